@@ -27,9 +27,11 @@ const EXTERNAL = [
     '@node-rs/crc32',
     'fastify',
     '@fastify/swagger',
+    'jose',
     'kafkajs',
     'lz4-napi',
     'msgpackr-extract',
+    'node-forge',
     'snappy'
   ]
 ]
