@@ -177,6 +177,7 @@ async function enter({ config, logger }: Parts, running: Running, progress: Prog
   progress.stage = 'quorum'
   await controller.start()
   await controller.metadataLog.whenCaughtUp()
+  running.services.authorizer.loaded()
   tellMinInsyncReplicas(config, logger)
   registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
   progress.stage = 'logs'

@@ -85,7 +85,7 @@ const layers: Rule = tree =>
 /** The folders in storage/, lowest first. Each one may only import itself and the folders before it. */
 const STORAGE_PARTS = ['files', 'log', 'cleaner', 'catalog']
 const BROKER_PARTS = [
-  ...['version.ts', 'runtime', 'memory', 'net', 'config', 'security', 'quorum', 'partitions', 'membership'],
+  ...['version.ts', 'runtime', 'memory', 'net', 'config', 'security', 'quotas', 'quorum', 'partitions', 'membership'],
   ...['controller', 'coordination', 'groups', 'transactions', 'transaction-writes', 'fetch'],
   ...['handlers', 'startup', 'broker.ts', 'http', 'start.ts']
 ]

@@ -8,8 +8,18 @@ import { checkTogether } from './consistency.ts'
 import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } from './endpoints.ts'
 import { groupComplaint } from './group-bounds.ts'
 import { logConfigOf, topicComplaint } from './log-settings.ts'
+import { differsByListener, namesFor } from './of-listener.ts'
 import { canonicalText, parseSetting } from './setting.ts'
-import { BUILT_IN, type Gathered, type Given, gather, type Sources, underlyingKey, unknownReason } from './sources.ts'
+import {
+  BUILT_IN,
+  type Gathered,
+  type Given,
+  gather,
+  keyOfListener,
+  type Sources,
+  underlyingKey,
+  unknownReason
+} from './sources.ts'
 import { type BrokerKey, brokerSettings, settingOf, type ValueOf } from './table.ts'
 import { checkBootstrapServers, checkVoters, type VoterAddress, votersOf } from './voters.ts'
 
@@ -70,6 +80,7 @@ export class BrokerConfig {
     this.#given = withOlderNames(given)
     this.#texts = this.#effectiveTexts()
     this.#values = this.#parsed()
+    for (const key of this.prefixedKeys) this.#parse(key, this.#given.get(key)?.text ?? '')
     const endpoints = this.#endpoints()
     this.listeners = endpoints.listeners
     this.advertisedListeners = endpoints.advertised
@@ -84,6 +95,32 @@ export class BrokerConfig {
 
   get<K extends BrokerKey>(key: K): ValueOf<K> {
     return this.#values.get(key) as ValueOf<K>
+  }
+
+  /** The value for one listener, and optionally for one of its SASL mechanisms. */
+  ofListener<K extends BrokerKey>(listener: string, key: K, mechanism?: string): ValueOf<K> {
+    const [source] = namesFor(listener, key, mechanism).flatMap(name => this.sourcesOf(name))
+    return (
+      source === undefined ? null : parseSetting<unknown>(source.key, brokerSettings[key], source.text)
+    ) as ValueOf<K>
+  }
+
+  /** All settings that can differ between listeners, with the values for this listener and without prefixes. */
+  propertiesOf(listener: string, mechanism?: string): Map<string, string> {
+    const values = KEYS.filter(differsByListener).map(key => [key, this.ofListener(listener, key, mechanism)] as const)
+    return new Map(values.filter(([, value]) => value !== null).map(([key, value]) => [key, String(value)]))
+  }
+
+  /** A copy with other dynamic settings of this broker. It is used to check a change before the change is made. */
+  withOverrides(brokerOverrides: ReadonlyMap<string, string>): BrokerConfig {
+    const copy = new BrokerConfig(this.#given)
+    copy.applyDynamic(brokerOverrides, this.#ofCluster)
+    return copy
+  }
+
+  /** The names of all given settings that have a listener's prefix and an effect. */
+  get prefixedKeys(): string[] {
+    return [...new Set([...this.#given.keys(), ...this.#ofBroker.keys(), ...this.#ofCluster.keys()])].filter(isPrefixed)
   }
 
   /** The exact text of the current value; null if there is no value. */
@@ -170,7 +207,8 @@ export class BrokerConfig {
     this.#texts = this.#effectiveTexts()
     this.#values = this.#parsed()
     this.#plainLogConfig = null
-    const changed = new Set(KEYS.filter(key => this.#texts.get(key) !== before.get(key)))
+    const keys = [...before.keys(), ...this.#texts.keys()]
+    const changed = new Set(keys.filter(key => this.#texts.get(key) !== before.get(key)))
     if (changed.size > 0) for (const listener of this.#changeListeners) listener(changed)
     return complaints
   }
@@ -185,8 +223,8 @@ export class BrokerConfig {
 
   #effectiveTexts(): ReadonlyMap<string, string | null> {
     return new Map(
-      KEYS.map(key => {
-        const setting = brokerSettings[key]
+      [...KEYS, ...this.prefixedKeys].map(key => {
+        const setting = brokerSettings[keyOfListener(key) as BrokerKey]
         const text =
           this.#ofBroker.get(key) ?? this.#ofCluster.get(key) ?? this.#given.get(key)?.text ?? setting.defaultText
         return [key, text === null ? null : canonicalText(setting, text)]
@@ -203,9 +241,9 @@ export class BrokerConfig {
     )
   }
 
-  #parse(key: BrokerKey, text: string): unknown {
+  #parse(key: string, text: string): unknown {
     try {
-      return parseSetting<unknown>(key, brokerSettings[key], text)
+      return parseSetting<unknown>(key, brokerSettings[keyOfListener(key) as BrokerKey], text)
     } catch (error) {
       const origin = this.#given.get(key)?.origin
       if (!(error instanceof MoldauError) || origin === undefined || origin === '--set') throw error
@@ -240,16 +278,21 @@ function withOlderNames(given: ReadonlyMap<string, Given>): ReadonlyMap<string, 
   )
 }
 
+function isPrefixed(key: string): boolean {
+  const general = keyOfListener(key)
+  return general !== null && general !== key && differsByListener(general)
+}
+
 /** Dynamic settings whose names this broker does not know. */
 function unknownIn(overrides: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const isKnown = (key: string) => settingOf('broker', key) ?? settingOf('broker quota', key)
-  return new Map([...overrides].filter(([key]) => isKnown(key) === undefined))
+  return new Map([...overrides].filter(([key]) => isKnown(key) === undefined && !isPrefixed(key)))
 }
 
 function usable(overrides: ReadonlyMap<string, string>, complaints: string[]): ReadonlyMap<string, string> {
   const kept = new Map<string, string>()
   for (const [key, text] of overrides) {
-    const setting = settingOf('broker', key)
+    const setting = settingOf('broker', isPrefixed(key) ? (keyOfListener(key) as string) : key)
     if (setting === undefined || setting.update === 'read-only') continue
     try {
       parseSetting(key, setting, text)

@@ -57,8 +57,7 @@ export const connectionsSettings = {
   ),
   'max.connection.creation.rate': int(2147483647, 'The maximum number of new connections per second.', {
     update: 'cluster-wide',
-    min: 0,
-    ignored: LATER.quotas
+    min: 0
   }),
   'queued.max.requests': int(500, 'The maximum number of requests that wait for a request thread.', {
     min: 1,

@@ -2,6 +2,7 @@
 // (KafkaConfig.scala, validateValues).
 import { MoldauError } from '../../protocol/failure.ts'
 import { parseFirstTopics } from './first-topics.ts'
+import { STANDARD_AUTHORIZER } from './security.ts'
 import type { BrokerKey, ValueOf } from './table.ts'
 
 export interface Settings {
@@ -13,12 +14,16 @@ export function checkTogether(settings: Settings): string {
   checkRoles(settings)
   checkLimits(settings)
   parseFirstTopics(settings.get('moldau.topics'), 'moldau.topics')
-  if (settings.get('authorizer.class.name') !== '') {
-    fail(
-      'authorizer.class.name must be empty: ACLs are not supported yet, and without them every client may do everything'
-    )
-  }
+  checkAuthorizer(settings.get('authorizer.class.name'))
   return dataDirectory(settings)
+}
+
+/** Another authorizer has other rules, so the standard one must not silently replace it. */
+function checkAuthorizer(name: string): void {
+  if (name === '' || name === STANDARD_AUTHORIZER) return
+  fail(
+    `authorizer.class.name=${name}: Java classes cannot be loaded; the built-in authorizer is ${STANDARD_AUTHORIZER}`
+  )
 }
 
 function checkRoles(settings: Settings): void {

@@ -88,7 +88,11 @@ export function describeBroker(config: BrokerConfig): DescribedConfig[] {
     ]
     return described('broker', name, value, own)
   })
-  return [...broker, ...throttles, ...unknown]
+  const prefixed = config.prefixedKeys.map(name => {
+    const synonyms = [name, keyOfListener(name) as string].flatMap(key => synonymsIn(config, [key]))
+    return described('broker', name, config.textOf(name), synonyms)
+  })
+  return [...broker, ...prefixed, ...throttles, ...unknown]
 }
 
 /** The cluster-wide dynamic defaults, without the other settings. */

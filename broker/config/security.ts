@@ -1,5 +1,20 @@
 // Authentication and authorisation. Names, types, defaults and bounds are Kafka's.
-import { className, double, ignoredRows, int, LATER, list, long, password, short, text, word } from './setting.ts'
+import {
+  boolean,
+  className,
+  double,
+  ignoredRows,
+  int,
+  LATER,
+  list,
+  long,
+  password,
+  short,
+  text,
+  word
+} from './setting.ts'
+
+export const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 
 export const securitySettings = {
   'security.inter.broker.protocol': word(
@@ -9,8 +24,10 @@ export const securitySettings = {
   ),
   'authorizer.class.name': text(
     '',
-    'The class that checks permissions. The value must be empty, because ACLs are not supported yet.'
+    `With ${STANDARD_AUTHORIZER}, ACLs decide what each user may do. If the value is empty, every client may do everything.`
   ),
+  'super.users': text('', 'Principals to which ACLs do not apply, separated by semicolons: User:admin;User:CN=node-1.'),
+  'allow.everyone.if.no.acl.found': boolean(false, 'Whether all users may use a resource for which no ACL exists.'),
   ...ignoredRows(LATER.security, {
     'principal.builder.class': className(
       'org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder',

@@ -4,6 +4,7 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { clusterIdVariable, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
+import { differsByListener } from './of-listener.ts'
 import { readProperties } from './properties.ts'
 import { readList } from './setting.ts'
 import { complaintAbout, nearestKey, settingOf } from './table.ts'
@@ -186,7 +187,7 @@ function ignoredOnes(values: ReadonlyMap<string, Given>): string[] {
     const known = underlyingKey(key)
     const setting = known === null ? undefined : settingOf('broker', known)
     if (setting === undefined || origin === BUILT_IN) continue
-    const oneForAll = key !== known ? 'one value applies to all listeners' : null
+    const oneForAll = key !== known && !differsByListener(known ?? '') ? 'one value applies to all listeners' : null
     const why = setting.ignored ?? oneForAll
     // A setting without effect needs no warning if its value is the default.
     if (why === null || (key === known && text.trim() === setting.defaultText)) continue

@@ -5,6 +5,7 @@ import { onCreateAcls, onDeleteAcls, onDescribeAcls } from './acls.ts'
 import { onAddOffsetsToTxn } from './add-offsets-to-txn.ts'
 import { onAddPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { onAllocateProducerIds } from './allocate-producer-ids.ts'
+import { onAlterClientQuotas } from './alter-client-quotas.ts'
 import { onAlterConfigs } from './alter-configs.ts'
 import { onAlterPartition } from './alter-partition.ts'
 import { onAlterPartitionReassignments } from './alter-partition-reassignments.ts'
@@ -61,6 +62,7 @@ import { onOffsetFetch } from './offset-fetch.ts'
 import { onOffsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { onProduce } from './produce.ts'
 import { onPushTelemetry } from './push-telemetry.ts'
+import { withRights } from './rights/index.ts'
 import { onSaslAuthenticate, onSaslHandshake } from './sasl.ts'
 import { onSyncGroup } from './sync-group.ts'
 import { onTxnOffsetCommit } from './txn-offset-commit.ts'
@@ -73,7 +75,7 @@ import { onWriteTxnMarkers } from './write-txn-markers.ts'
 const onEnvelope = envelopeHandler(() => HANDLERS)
 const onApiVersions = apiVersionsOf(() => HANDLERS.map(each => each.api))
 
-export const HANDLERS: readonly Handler[] = [
+const UNGUARDED = [
   onProduce,
   onFetch,
   onListOffsets,
@@ -139,7 +141,10 @@ export const HANDLERS: readonly Handler[] = [
   onExpireDelegationToken,
   onDescribeDelegationToken,
   onDescribeClientQuotas,
+  onAlterClientQuotas,
   onDescribeUserScramCredentials,
   onDescribeTransactions,
   onListTransactions
 ] as unknown as readonly Handler[]
+
+export const HANDLERS: readonly Handler[] = UNGUARDED.map(each => withRights(each))

@@ -10,9 +10,11 @@ import type { FetchSessions } from '../fetch/sessions.ts'
 import type { WokenFetches } from '../fetch/woken.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+import type { Quotas } from '../quotas/quotas.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Measures } from '../runtime/measures.ts'
+import type { Authorizer } from '../security/acls/authorizer.ts'
 import type { TransactionServices } from '../transaction-writes/setup.ts'
 
 export interface Services extends TransactionServices {
@@ -36,6 +38,8 @@ export interface Services extends TransactionServices {
   readonly fetchSessions: FetchSessions
   /** Examines the fetches that were woken in one iteration of the event loop. */
   readonly wokenFetches: WokenFetches
+  readonly authorizer: Authorizer
+  readonly quotas: Quotas
   readonly groups: GroupCoordinator
   readonly producerIds: ProducerIds
   /** If this broker runs in a container: the address from which connections of the host machine arrive. */

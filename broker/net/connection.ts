@@ -5,12 +5,13 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { ConnectionMemory } from '../memory/connection-memory.ts'
-import { type ResponseAccount, ResponseReservation } from '../memory/responses.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
-import { isLater, type Later } from '../runtime/later.ts'
+import { isLater } from '../runtime/later.ts'
+import { DeferredQueue } from './deferred-queue.ts'
 import { FrameReader } from './frames.ts'
 import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
+import { ANONYMOUS, type Caller } from './request-context.ts'
 import { type Answer, abandon, DeferredRequest, DONE, type Response, type Slot } from './slot.ts'
 import { REQUEST_COST_BYTES, type TurnWork } from './turn-work.ts'
 
@@ -46,11 +47,6 @@ export interface ConnectionOptions {
   readonly after: Clock['after']
 }
 
-interface WaitingRequest {
-  readonly slot: Slot
-  readonly request: DeferredRequest
-}
-
 export class Connection {
   readonly id: number
   readonly listenerName: string
@@ -58,6 +54,8 @@ export class Connection {
   readonly remotePort: number
   readonly localAddress: string
   readonly localPort: number
+  /** A client certificate or a login replaces the anonymous caller. */
+  caller: Caller
   readonly #stream: ByteStream
   readonly #options: ConnectionOptions
   readonly #reader: FrameReader
@@ -68,15 +66,14 @@ export class Connection {
   #receivedMs: number
   #slots: Slot[] = []
   #pendingBytes = 0
-  /** Large requests that have not begun, in order. `#isDeferredBusy` is true while one is in progress or waits for
-   *  memory. */
-  readonly #deferred: WaitingRequest[] = []
-  #isDeferredBusy = false
-  /** Set while the next large request waits for memory. Calling this function ends the wait. */
-  #stopWaiting: (() => void) | null = null
+  readonly #deferred: DeferredQueue
   readonly #outlet: Outlet
   #flushScheduled = false
   #paused = false
+  /** The number of calls of `hold` that have not been released. */
+  #holdCount = 0
+  /** TLS reports that the peer has closed its side even while reading is paused and received requests still wait. */
+  #isEndPostponed = false
   /** True if the remaining frames of this connection wait for a later turn of the event loop. */
   #isLate = false
   #draining = false
@@ -96,6 +93,7 @@ export class Connection {
       isPooled: key => key === PRODUCE,
       hasRoom: size => this.#memory.hasRoom(size)
     })
+    this.#deferred = new DeferredQueue(options.budget, (slot, response) => this.#await(slot, response))
     this.#outlet = new Outlet({ stream, turnWork: options.sendWork, onSent: () => this.#onSent() })
     this.#memory = new ConnectionMemory({
       budget: options.budget,
@@ -108,6 +106,7 @@ export class Connection {
     this.id = options.id
     this.listenerName = options.listenerName
     this.remoteAddress = plainAddress(stream.remoteAddress)
+    this.caller = { principal: ANONYMOUS, clientHost: this.remoteAddress }
     this.remotePort = stream.remotePort ?? 0
     this.localAddress = plainAddress(stream.localAddress)
     this.localPort = stream.localPort ?? 0
@@ -134,8 +133,23 @@ export class Connection {
   /** True if nothing was received or sent for `idleMs`, and no request is in progress. Unread responses do not
    *  matter. */
   isIdle(idleMs: number): boolean {
-    const isWaiting = this.#slots.length > 0 && !this.#draining
+    const isWaiting = (this.#slots.length > 0 || this.#holdCount > 0) && !this.#draining
     return !isWaiting && this.#options.nowMs() - this.#lastActiveMs >= idleMs
+  }
+
+  /** Takes no further requests until the returned function is called, which must happen only once. Responses to
+   *  earlier requests are still sent. */
+  hold(): () => void {
+    this.#holdCount++
+    return () => {
+      this.#holdCount--
+      this.#schedule()
+    }
+  }
+
+  /** Changes the maximum size of the following requests. */
+  limitFrames(maxBytes: number): void {
+    this.#reader.maxBytes = maxBytes
   }
 
   /** Sends every finished response in one write. */
@@ -235,12 +249,16 @@ export class Connection {
     this.#slots.push(slot)
     this.#pendingBytes += slot.bytes
     if (isDeferred) {
-      this.#deferred.push({ slot, request: response })
+      this.#deferred.add(slot, response)
       this.#beginNextDeferred()
     } else this.#await(slot, response)
   }
 
-  #await(slot: Slot, response: Promise<Response> | Later<Response>): void {
+  #await(slot: Slot, response: Answer): void {
+    if (!isLater<Response>(response)) {
+      this.#answered(slot, response, null)
+      return
+    }
     void response.then(
       buffers => this.#answered(slot, buffers, null),
       error => this.#answered(slot, null, error as Error)
@@ -248,28 +266,7 @@ export class Connection {
   }
 
   #beginNextDeferred(): void {
-    const [next] = this.#deferred
-    if (this.#isDeferredBusy || next === undefined || this.#outlet.unsentBytes >= MAX_UNSENT_BYTES) return
-    this.#isDeferredBusy = true
-    const answers = this.#options.budget.answers[next.request.reader]
-    if (answers.hasRoom) this.#begin(answers)
-    else this.#stopWaiting = answers.whenFit(() => this.#begin(answers))
-  }
-
-  #begin(answers: ResponseAccount): void {
-    this.#stopWaiting = null
-    const { slot, request } = this.#deferred.shift() as WaitingRequest
-    const lease = new ResponseReservation(answers)
-    slot.lease = lease
-    let response: Answer
-    try {
-      response = request.begin(lease)
-    } catch (error) {
-      this.#answered(slot, null, error as Error)
-      return
-    }
-    if (isLater<Response>(response)) this.#await(slot, response)
-    else this.#answered(slot, response, null)
+    if (this.#outlet.unsentBytes < MAX_UNSENT_BYTES) this.#deferred.beginNext()
   }
 
   #answered(slot: Slot, buffers: readonly Buffer[] | null, failure: Error | null): void {
@@ -294,7 +291,7 @@ export class Connection {
       if (slot.lease !== null) this.#memory.sending(slot.lease)
       slot.lease = null
       if (slot.holds === null) continue
-      this.#isDeferredBusy = false
+      this.#deferred.finished()
       if (!slot.holds.isEmpty) this.#outlet.hold(slot.holds)
     }
     this.#beginNextDeferred()
@@ -324,6 +321,7 @@ export class Connection {
 
   #isFull(): boolean {
     return (
+      this.#holdCount > 0 ||
       this.#slots.length >= MAX_PENDING_REQUESTS ||
       this.#pendingBytes >= MAX_PENDING_BYTES ||
       this.#outlet.unsentBytes >= MAX_UNSENT_BYTES ||
@@ -337,6 +335,7 @@ export class Connection {
     if (full && !this.#paused) this.#stream.pause()
     else if (!full && this.#paused) this.#stream.resume()
     this.#paused = full
+    if (this.#isEndPostponed) this.#onEnd()
   }
 
   #resumeIfPossible(): void {
@@ -353,6 +352,8 @@ export class Connection {
 
   /** Called when the peer has sent its last request. The peer still gets the responses to earlier requests. */
   #onEnd(): void {
+    this.#isEndPostponed = this.#paused && !this.#draining
+    if (this.#isEndPostponed) return
     if (this.#slots.length === 0 && this.#outlet.isEmpty) this.#stream.end()
     else this.#stopTaking()
   }
@@ -377,10 +378,8 @@ export class Connection {
     this.#hasEnded = true
     for (const each of this.#slots) if (each.done) abandon(each)
     this.#slots = []
-    this.#stopWaiting?.()
-    this.#stopWaiting = null
     // These requests have not begun, and get no response.
-    for (const { slot } of this.#deferred.splice(0)) this.#memory.answered(slot.bytes, slot.room)
+    for (const slot of this.#deferred.clear()) this.#memory.answered(slot.bytes, slot.room)
   }
 
   #onClose(): void {

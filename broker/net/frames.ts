@@ -26,6 +26,7 @@ export interface FrameOptions {
 }
 
 export class FrameReader {
+  maxBytes: number
   readonly #o: FrameOptions
   /** Received bytes that are not in a frame yet. They begin at `#at`. Until `keep` is called, they may be in the
    *  stream's memory. */
@@ -55,6 +56,7 @@ export class FrameReader {
 
   constructor(options: FrameOptions) {
     this.#o = options
+    this.maxBytes = options.maxBytes
   }
 
   get bufferedBytes(): number {
@@ -128,7 +130,7 @@ export class FrameReader {
   #begin(): boolean {
     const available = this.#rest.length - this.#at
     if (available < SIZE_BYTES) return false
-    const size = checkedSize(this.#rest.readInt32BE(this.#at), this.#o.maxBytes)
+    const size = checkedSize(this.#rest.readInt32BE(this.#at), this.maxBytes)
     if (size >= 2 && available < HEAD_BYTES) return false
     const here = Math.min(size, available - SIZE_BYTES)
     this.#isFramePooled = size >= 2 && this.#o.isPooled?.(this.#rest.readInt16BE(this.#at + SIZE_BYTES)) === true

@@ -3,15 +3,24 @@ import type { Holds } from '../../protocol/memory-pool.ts'
 import type { Listener } from '../../protocol/schema.ts'
 import type { ResponseMemory } from '../memory/responses.ts'
 
-/** Properties of the current request. */
-export interface RequestContext {
-  readonly apiVersion: number
-  readonly correlationId: number
-  readonly clientId: string | null
-  /** `User:ANONYMOUS` without authentication. */
+/** The principal of a connection without a login and without a client certificate. */
+export const ANONYMOUS = 'User:ANONYMOUS'
+
+/** The client to which ACLs and quotas are applied. */
+export interface Caller {
+  /** For example `User:alice`. */
   readonly principal: string
   /** The client's address without the port. */
   readonly clientHost: string
+  /** True if the client has logged in with a delegation token of the principal (KIP-48). */
+  readonly isDelegated?: boolean | undefined
+}
+
+/** Properties of the current request. */
+export interface RequestContext extends Caller {
+  readonly apiVersion: number
+  readonly correlationId: number
+  readonly clientId: string | null
   /** Name of the listener (PLAINTEXT, ...), which determines the advertised addresses. */
   readonly listenerName: string
   /** Whether the listener serves clients or controllers. */

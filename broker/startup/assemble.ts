@@ -21,10 +21,12 @@ import type { Network } from '../net/network.ts'
 import { countedReplication } from '../partitions/counted-replication.ts'
 import { sicknessOf } from '../partitions/damaged-logs.ts'
 import { Partitions } from '../partitions/partitions.ts'
+import { Quotas } from '../quotas/quotas.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Measures } from '../runtime/measures.ts'
 import { Stalls } from '../runtime/stalls.ts'
+import { Authorizer } from '../security/acls/authorizer.ts'
 import { setUpTransactions, type Transactions } from '../transaction-writes/setup.ts'
 
 export interface AssemblyOptions {
@@ -147,13 +149,16 @@ function servicesOf(
 ): Services {
   const { catalog, controller, channel, partitions, groups, transactions, measures, producerIds } = parts
   const { nodeId } = config
+  const { metadata } = controller
   return {
     nodeId,
     config,
     clock,
     random,
     logger,
-    metadata: controller.metadata,
+    metadata,
+    authorizer: new Authorizer({ config, metadata, logger, clock }),
+    quotas: new Quotas({ config, metadata, clock, logger }),
     controller,
     channel,
     partitions,
