@@ -20,6 +20,8 @@ export const COMMANDS: readonly Definition[] = [
     description: 'List open transactions, or abort one.',
     load: () => import('./transaction.ts')
   },
+  { name: 'acl', description: 'List, add, remove or check the rights of users.', load: () => import('./acl.ts') },
+  { name: 'quota', description: 'List, set or remove the limits of clients.', load: () => import('./quota.ts') },
   {
     name: 'cluster',
     description: 'Show the brokers and the state of the partitions.',

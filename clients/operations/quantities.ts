@@ -10,7 +10,11 @@ export function plainValue(name: string, text: string): string {
     const ms = parseAge(text)
     return ms === null ? text : String(Math.round(ms))
   }
-  if (!name.endsWith('.bytes')) return text
+  return name.endsWith('.bytes') ? plainBytes(text) : text
+}
+
+/** Converts a size with a unit to bytes. Any other text is returned unchanged. */
+export function plainBytes(text: string): string {
   const [, amount, unit = ''] = /^(\d+(?:\.\d+)?)\s*([kmgt])i?b?$/i.exec(text) ?? []
   return amount === undefined ? text : String(Math.round(Number(amount) * (UNIT_BYTES[unit.toLowerCase()] ?? 1)))
 }

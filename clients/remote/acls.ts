@@ -1,0 +1,128 @@
+// Lists, adds and removes ACLs. Their fields have Kafka's names here instead of the codes of the protocol.
+import {
+  type Acl,
+  type AclFilter,
+  AclOperation,
+  AclPattern,
+  AclPermission,
+  AclResource,
+  type Operation,
+  type ResourceKind,
+  WILDCARD
+} from '../../protocol/acls.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { createAcls } from '../../protocol/messages/create-acls.ts'
+import { deleteAcls } from '../../protocol/messages/delete-acls.ts'
+import { describeAcls } from '../../protocol/messages/describe-acls.ts'
+import { type Remote, ResponseError } from './remote.ts'
+
+export interface NamedAcl {
+  readonly principal: string
+  readonly permission: 'ALLOW' | 'DENY'
+  readonly operation: Operation | 'ALL'
+  readonly resourceType: ResourceKind
+  readonly patternType: 'LITERAL' | 'PREFIXED'
+  readonly resourceName: string
+  readonly host: string
+}
+
+/** A missing field matches every ACL. The pattern type MATCH selects all ACLs that apply to the resource name. */
+export type AclSelection = Partial<Omit<NamedAcl, 'patternType'> & { readonly patternType: keyof typeof AclPattern }>
+
+/** Returns the ACLs ordered by principal and resource. Rejects with SECURITY_DISABLED if there is no authorizer. */
+export async function listAcls(remote: Remote, selection: AclSelection = {}): Promise<NamedAcl[]> {
+  return await remote.persist(async () => {
+    const response = await remote.any(describeAcls, filterOf(selection))
+    check(response)
+    return sorted(response.resources.flatMap(resource => resource.acls.map(acl => named({ ...resource, ...acl }))))
+  })
+}
+
+/** An ACL that exists already is not an error. */
+export async function addAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<void> {
+  const creations = acls.map(coded).map(({ patternType, ...rest }) => ({ ...rest, resourcePatternType: patternType }))
+  await remote.persist(async () => {
+    for (const result of (await remote.any(createAcls, { creations })).results) check(result)
+  })
+}
+
+/** Returns the ACLs that were removed. */
+export async function removeAcls(remote: Remote, selections: readonly AclSelection[]): Promise<NamedAcl[]> {
+  return await remote.persist(async () => {
+    const { filterResults } = await remote.any(deleteAcls, { filters: selections.map(filterOf) })
+    const removed = filterResults.flatMap(each => each.matchingAcls)
+    for (const result of [...filterResults, ...removed]) check(result)
+    return sorted(removed.map(named))
+  })
+}
+
+/** Adds the type User to a bare name. A colon after an equals sign is part of the subject of a certificate. */
+export function principalOf(name: string): string {
+  return /^[A-Za-z]+:/.test(name) ? name.replace(/^user:/i, 'User:') : `User:${name}`
+}
+
+/** "ALLOW User:alice to WRITE on topic orders from 10.0.0.1" */
+export function aclText(acl: NamedAcl): string {
+  const from = acl.host === WILDCARD ? '' : ` from ${acl.host}`
+  return `${acl.permission} ${acl.principal} to ${acl.operation} on ${resourceText(acl)}${from}`
+}
+
+export function resourceText(resource: Pick<NamedAcl, 'resourceType' | 'resourceName'> & AclSelection): string {
+  const { resourceType, resourceName, patternType } = resource
+  if (resourceType === 'CLUSTER') return 'the cluster'
+  const kind = resourceType.toLowerCase().replace('_', ' ')
+  if (patternType === 'PREFIXED') return `every ${kind} that begins with ${resourceName}`
+  return resourceName === WILDCARD ? `every ${kind}` : `${kind} ${resourceName}`
+}
+
+export function coded(acl: NamedAcl): Acl {
+  return {
+    principal: acl.principal,
+    permissionType: AclPermission[acl.permission],
+    operation: AclOperation[acl.operation],
+    resourceType: AclResource[acl.resourceType],
+    patternType: AclPattern[acl.patternType],
+    resourceName: acl.resourceName,
+    host: acl.host
+  }
+}
+
+export function named(acl: Acl): NamedAcl {
+  return {
+    principal: acl.principal,
+    permission: nameOf(AclPermission, acl.permissionType),
+    operation: nameOf(AclOperation, acl.operation),
+    resourceType: nameOf(AclResource, acl.resourceType),
+    patternType: nameOf(AclPattern, acl.patternType),
+    resourceName: acl.resourceName,
+    host: acl.host
+  } as NamedAcl
+}
+
+/** Orders ACLs by principal and resource, and removes duplicates. */
+export function sorted(acls: readonly NamedAcl[]): NamedAcl[] {
+  const keyOf = (acl: NamedAcl): string => [acl.principal, acl.resourceType, acl.resourceName, aclText(acl)].join('\0')
+  return [...new Map(acls.map(acl => [keyOf(acl), acl]))].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, acl]) => acl)
+}
+
+function nameOf(codes: Readonly<Record<string, number>>, code: number): string {
+  return Object.keys(codes).find(name => codes[name] === code) ?? 'UNKNOWN'
+}
+
+function filterOf(selection: AclSelection): AclFilter {
+  return {
+    principalFilter: selection.principal ?? null,
+    permissionType: AclPermission[selection.permission ?? 'ANY'],
+    operation: AclOperation[selection.operation ?? 'ANY'],
+    resourceTypeFilter: AclResource[selection.resourceType ?? 'ANY'],
+    patternTypeFilter: AclPattern[selection.patternType ?? 'ANY'],
+    resourceNameFilter: selection.resourceName ?? null,
+    hostFilter: selection.host ?? null
+  }
+}
+
+function check({ errorCode, errorMessage }: { errorCode: number; errorMessage: string | null }): void {
+  if (errorCode === ErrorCode.NONE) return
+  const disabled = "the cluster checks no rights; set authorizer.class.name, or run 'moldau secure'"
+  throw new ResponseError(errorCode, 'ACLs', errorCode === ErrorCode.SECURITY_DISABLED ? disabled : errorMessage)
+}
