@@ -59,12 +59,17 @@ export interface FetchServices {
   readonly wokenFetches: WokenFetches
 }
 
+/** Returns the error code if the client may not read a topic, otherwise NONE. The name of an unknown id is null. */
+export type TopicRefusal = (name: string | null) => number
+
 /** What a fetch asks for, and its limits. These values do not change while the fetch waits. */
 export interface FetchPlan {
   readonly request: RequestOf<typeof fetch>
   readonly context: RequestContext
   readonly services: FetchServices
   readonly targets: readonly FetchTarget[]
+  /** Undefined if the client may read all topics. */
+  readonly topicRefusal: TopicRefusal | undefined
   readonly maxBytes: number
   readonly responseMemory: ResponseMemory
   /** The id of a follower, -1 for a consumer, -2 for a debugging consumer. */
@@ -138,6 +143,8 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   const { plan, leftBytes } = pass
   const minOneMessage = leftBytes === plan.maxBytes
   const located = locate(target, plan)
+  const denial = plan.topicRefusal?.(target.topic) ?? ErrorCode.NONE
+  if (denial !== ErrorCode.NONE) return failed(denial, -1, -1)
   const { leaderId, leaderEpoch, partition } = located
   // Any negative epoch means that there is no epoch (FetchRequest.java, optionalEpoch).
   const claimed = Math.max(-1, target.currentLeaderEpoch)

@@ -44,6 +44,7 @@ interface Session {
   readonly id: number
   readonly usesTopicIds: boolean
   readonly isFollower: boolean
+  readonly principal: string
   readonly createdMs: number
   lastUsedMs: number
   epoch: number
@@ -57,6 +58,7 @@ export interface SessionRequest {
   readonly sessionEpoch: number
   readonly usesTopicIds: boolean
   readonly isFollower: boolean
+  readonly principal: string
   readonly targets: readonly FetchTarget[]
   readonly forgotten: readonly { topic: string | null; topicId: Uuid; partition: number }[]
 }
@@ -85,11 +87,13 @@ export class FetchSessions {
 
   open(request: SessionRequest, nowMs: number): FetchContext | { errorCode: number } {
     const { sessionId, sessionEpoch } = request
+    const found = this.#sessions.get(sessionId)
+    // Another user must neither close a session nor learn its topics.
+    const session = found?.principal === request.principal ? found : undefined
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
-      if (sessionId !== 0) this.#sessions.delete(sessionId)
+      if (session !== undefined) this.#sessions.delete(sessionId)
       return sessionEpoch === FINAL_EPOCH ? sessionless(request.targets) : this.#full(request, nowMs)
     }
-    const session = this.#sessions.get(sessionId)
     if (session === undefined) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
     if (session.epoch !== sessionEpoch) return { errorCode: ErrorCode.INVALID_FETCH_SESSION_EPOCH }
     if (session.usesTopicIds !== request.usesTopicIds) return { errorCode: ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR }
@@ -116,6 +120,7 @@ export class FetchSessions {
       id,
       usesTopicIds: request.usesTopicIds,
       isFollower: request.isFollower,
+      principal: request.principal,
       createdMs: nowMs,
       lastUsedMs: nowMs,
       epoch: 1,

@@ -9,7 +9,7 @@ import type { Services } from './services.ts'
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'config' | 'metadata' | 'transactions'>
 
-const FROM_LEADERS_SINCE = 4
+export const FROM_LEADERS_SINCE = 4
 
 export const onAddPartitionsToTxn = handler(addPartitionsToTxn, async (request, { apiVersion }, services: Needs) => {
   if (apiVersion >= FROM_LEADERS_SINCE) {

@@ -1,18 +1,22 @@
 // DescribeCluster, versions 0-2: returns the brokers (KIP-700). Since version 1, a client can ask for the controllers
 // instead, if it is connected to a controller listener (KIP-919). Since version 2, the response can include fenced
 // brokers (KIP-1073).
+
+import { OPERATIONS_NOT_ASKED } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { Listener } from '../../protocol/schema.ts'
 import type { RequestContext } from '../net/request-context.ts'
-import { authorizedOperations, OPERATIONS_NOT_ASKED } from '../security/authorized-operations.ts'
 import { VERSION } from '../version.ts'
 import { controllerEndpoints, liveEndpoints } from './endpoints.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'measures'>
+type Needs = Pick<
+  Services,
+  'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'measures' | 'authorizer'
+>
 
 /** EndpointType.java */
 const ENDPOINT_TYPE: Readonly<Record<Listener, number>> = { broker: 1, controller: 2 }
@@ -31,7 +35,7 @@ export const onDescribeCluster = handler(describeCluster, (request, context, ser
     controllerId: brokers.some(({ brokerId }) => brokerId === activeControllerId) ? activeControllerId : -1,
     brokers,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-      ? authorizedOperations('CLUSTER')
+      ? services.authorizer.clusterOperations(context)
       : OPERATIONS_NOT_ASKED,
     ...(request.includeMeasures && { measures: [measuresOf(services)] })
   }

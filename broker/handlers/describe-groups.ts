@@ -1,15 +1,16 @@
 // DescribeGroups, versions 0-6.
+
+import { OPERATIONS_NOT_ASKED } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeGroups } from '../../protocol/messages/describe-groups.ts'
-import { authorizedOperations, OPERATIONS_NOT_ASKED } from '../security/authorized-operations.ts'
 import { handler } from './handler.ts'
 
-export const onDescribeGroups = handler(describeGroups, (request, { apiVersion }, { groups }) => ({
-  groups: groups.describeGroups(request.groups, apiVersion).map(group => ({
+export const onDescribeGroups = handler(describeGroups, (request, context, { groups, authorizer }) => ({
+  groups: groups.describeGroups(request.groups, context.apiVersion).map(group => ({
     ...group,
     authorizedOperations:
       request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
-        ? authorizedOperations('GROUP')
+        ? authorizer.operations(context, 'GROUP', group.groupId)
         : OPERATIONS_NOT_ASKED,
     ...(request.includeHistory && {
       history: groups.historyOf(group.groupId).map(({ to, ...cause }) => ({ ...cause, state: to }))

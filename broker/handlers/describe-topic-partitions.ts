@@ -8,30 +8,33 @@ import { topicNameFault } from '../../replication/controller/topic-names.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Partition, Topic } from '../../replication/metadata/partition.ts'
 import { isInternalTopic } from '../partitions/partitions.ts'
-import { authorizedOperations } from '../security/authorized-operations.ts'
 import { liveEndpoints, offlineReplicas } from './endpoints.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'config' | 'hostGateway' | 'metadata'>
+type Needs = Pick<Services, 'nodeId' | 'config' | 'hostGateway' | 'metadata' | 'authorizer'>
 
 type Request = RequestOf<typeof describeTopicPartitions>
 type Shown = (partition: Partition, partitionIndex: number) => ReturnType<typeof described>
 
 export const onDescribeTopicPartitions = handler(describeTopicPartitions, (request, context, services: Needs) => {
-  const { metadata, config } = services
-  const { cursor } = request
-  const named = request.topics.map(topic => topic.name)
-  const isBadCursor =
-    cursor !== null && (cursor.partitionIndex < 0 || (named.length > 0 && !named.includes(cursor.topicName)))
-  if (isBadCursor) return { topics: named.map(name => missing(name, ErrorCode.INVALID_REQUEST)) }
+  const { metadata, config, authorizer } = services
+  if (hasBadCursor(request))
+    return { topics: request.topics.map(({ name }) => missing(name, ErrorCode.INVALID_REQUEST)) }
   const limit = Math.max(1, Math.min(request.responsePartitionLimit, config.get('max.request.partition.size.limit')))
   const isReachable = new Set(liveEndpoints(context, services).map(each => each.nodeId))
   const shown = (partition: Partition, partitionIndex: number) =>
     described(partition, partitionIndex, isReachable, offlineReplicas(partition, context, services))
-  return page(request, metadata.image, limit, shown)
+  const { topics, nextCursor } = page(request, metadata.image, limit, shown)
+  const operationsOn = (name: string): number => authorizer.operations(context, 'TOPIC', name)
+  return { topics: topics.map(each => ({ ...each, topicAuthorizedOperations: operationsOn(each.name) })), nextCursor }
 })
+
+export function hasBadCursor({ cursor, topics }: Request): boolean {
+  if (cursor === null) return false
+  return cursor.partitionIndex < 0 || (topics.length > 0 && !topics.some(({ name }) => name === cursor.topicName))
+}
 
 function page({ topics, cursor }: Request, { topicsByName }: MetadataImage, limit: number, shown: Shown) {
   const names = topics.length === 0 ? [...topicsByName.keys()] : [...new Set(topics.map(topic => topic.name))]
@@ -62,7 +65,6 @@ function present(topic: Topic, from: number, upto: number, shown: Shown) {
     name: topic.name,
     topicId: topic.topicId,
     isInternal: isInternalTopic(topic.name),
-    topicAuthorizedOperations: authorizedOperations('TOPIC'),
     partitions: topic.partitions.slice(from, upto).map((partition, index) => shown(partition, from + index))
   }
 }
@@ -88,13 +90,11 @@ function described(
 }
 
 function missing(name: string, errorCode: number) {
-  const topicAuthorizedOperations = authorizedOperations('TOPIC')
   return {
     errorCode,
     name,
     topicId: ZERO_UUID,
     isInternal: isInternalTopic(name),
-    topicAuthorizedOperations,
     partitions: []
   }
 }

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { isDone, LongPoll } from '../fetch/long-poll.ts'
-import { type FetchPlan, READ_COMMITTED, type Result, readAll } from '../fetch/read.ts'
+import { type FetchPlan, READ_COMMITTED, type Result, readAll, type TopicRefusal } from '../fetch/read.ts'
 import { type FetchContext, type FetchTarget, newTarget } from '../fetch/sessions.ts'
 import { WITHOUT_ACCOUNT } from '../memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -36,7 +36,12 @@ const STORAGE_ERROR_SINCE = 6
 
 export const onFetch = handler(fetch, answer, true, isOfBroker)
 
-function answer(request: Request, context: RequestContext, services: Needs): Answer<typeof fetch> {
+function answer(
+  request: Request,
+  context: RequestContext,
+  services: Needs,
+  topicRefusal?: TopicRefusal
+): Answer<typeof fetch> {
   // On a controller's listener, only the metadata log can be fetched. Brokers do not serve this log.
   if (context.listener === 'controller') return services.controller.metadataLog.serveFetch(request, context.signal)
   const nowMs = services.clock.monotonicMs()
@@ -47,6 +52,7 @@ function answer(request: Request, context: RequestContext, services: Needs): Ans
     context,
     services,
     targets: session.targets,
+    topicRefusal,
     maxBytes: Math.min(request.maxBytes, services.config.get('fetch.max.bytes')),
     responseMemory: context.responseMemory ?? WITHOUT_ACCOUNT,
     replicaId: replicaOf(request),
@@ -79,11 +85,19 @@ function openSession(
   )
   const { sessionId, sessionEpoch } = request
   const isFollower = replicaOf(request) >= 0
-  const asked = { sessionId, sessionEpoch, usesTopicIds: byId, isFollower, targets, forgotten }
+  const asked = {
+    sessionId,
+    sessionEpoch,
+    usesTopicIds: byId,
+    isFollower,
+    principal: context.principal,
+    targets,
+    forgotten
+  }
   return services.fetchSessions.open(asked, nowMs)
 }
 
-function replicaOf(request: Request): number {
+export function replicaOf(request: Request): number {
   return request.replicaState.replicaId === CONSUMER ? request.replicaId : request.replicaState.replicaId
 }
 
@@ -187,10 +201,14 @@ function knownCode(errorCode: number, apiVersion: number): number {
   return isUnheardOf ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode
 }
 
-/** Whether the partition does not exist. In this case, Kafka returns an empty list of aborted transactions
- *  (FetchResponse.java). */
+/** Whether the partition does not exist, or the client may not read it. In these cases, Kafka returns an empty list of
+ *  aborted transactions (FetchResponse.java). */
 function isUnknown(errorCode: number): boolean {
-  return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || errorCode === ErrorCode.UNKNOWN_TOPIC_ID
+  return (
+    errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
+    errorCode === ErrorCode.UNKNOWN_TOPIC_ID ||
+    errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  )
 }
 
 function isLeaderChange(errorCode: number): boolean {

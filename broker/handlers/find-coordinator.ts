@@ -55,11 +55,11 @@ export const onFindCoordinator = handler(findCoordinator, async (request, contex
 async function find(key: string, keyType: number, context: RequestContext, services: Needs): Promise<Found> {
   const name = TOPICS[keyType]
   if (name === undefined)
-    return none(ErrorCode.INVALID_REQUEST, `coordinators of key type ${keyType} are not supported`)
+    return noCoordinator(ErrorCode.INVALID_REQUEST, `coordinators of key type ${keyType} are not supported`)
   const fault = faultOf(keyType, services)
   if (fault !== null) {
     services.transactionRefusals.tell(key, fault)
-    return none(ErrorCode.COORDINATOR_NOT_AVAILABLE, fault)
+    return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE, fault)
   }
   const coordinator = keyType === TRANSACTION ? services.transactions : services.groups
   const leader = services.metadata.image.topicsByName.get(name)?.partitions[coordinator.partitionOf(key)]?.leader
@@ -68,9 +68,9 @@ async function find(key: string, keyType: number, context: RequestContext, servi
   // still be opening its logs.
   const isHere = leader === services.nodeId
   if (isHere && !coordinator.isCoordinatorOf(key)) await services.partitions.settled()
-  if (isHere && !coordinator.isCoordinatorOf(key)) return none(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  if (isHere && !coordinator.isCoordinatorOf(key)) return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const endpoint = leader === undefined ? null : endpointOf(leader, context, services)
-  if (!endpoint) return none(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  if (!endpoint) return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const { nodeId, host, port } = endpoint
   return { nodeId, host, port, errorCode: ErrorCode.NONE, errorMessage: null }
 }
@@ -79,6 +79,6 @@ function faultOf(keyType: number, { metadata }: Needs): string | null {
   return keyType === TRANSACTION ? transactionsFault(metadata.image) : null
 }
 
-function none(errorCode: number, why: string = errorMessage(errorCode)): Found {
+export function noCoordinator(errorCode: number, why: string = errorMessage(errorCode)): Found {
   return { nodeId: -1, host: '', port: -1, errorCode, errorMessage: why }
 }

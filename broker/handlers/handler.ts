@@ -1,7 +1,9 @@
 // Defines what a handler is: a function that takes a request and returns a response or a promise of one. Handlers never
 // use sockets or buffers. Requests of one connection begin in the order of their arrival, and their responses are sent
 // in the same order (net/connection.ts). If a response lacks fields, these get the defaults of the schema.
+
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
+import type { TopicRefusal } from '../fetch/read.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Later } from '../runtime/later.ts'
 import type { Services } from './services.ts'
@@ -31,7 +33,8 @@ export interface Handler<A extends Api = Api> {
   /** Creates the response to a refused request. Null if the response has an error code for the whole request, because
    *  this code is then enough. */
   readonly refuse: Refuse<A> | null
-  handle(request: RequestOf<A>, context: RequestContext, services: Services): Answer<A>
+  /** Only the guard of Fetch passes `topicRefusal` (rights/records.ts). */
+  handle(request: RequestOf<A>, context: RequestContext, services: Services, topicRefusal?: TopicRefusal): Answer<A>
 }
 
 const NO = (): boolean => false

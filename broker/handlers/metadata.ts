@@ -2,6 +2,8 @@
 // the response is sent when they can be used. Clients then succeed at the first attempt; kafkajs does not try again
 // after UNKNOWN_TOPIC_OR_PARTITION. Versions 8-10 can return the authorized operations of the cluster (KIP-430).
 // Version 10 adds topic ids (KIP-516).
+
+import { OPERATIONS_NOT_ASKED } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
@@ -10,13 +12,15 @@ import { CONSUMER_OFFSETS, TRANSACTION_STATE, topicNameFault } from '../../repli
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { isInternalTopic } from '../partitions/partitions.ts'
-import { authorizedOperations, OPERATIONS_NOT_ASKED } from '../security/authorized-operations.ts'
 import { liveEndpoints, offlineReplicas } from './endpoints.ts'
 import { handler, type Response } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'channel'>
+type Needs = Pick<
+  Services,
+  'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'channel' | 'authorizer'
+>
 
 type Request = RequestOf<typeof metadata>
 type Asked = NonNullable<Request['topics']>[number]
@@ -25,23 +29,33 @@ type TopicResponse = NonNullable<ResponseDraft<typeof metadata>['topics']>[numbe
 const NOTHING: ReadonlyMap<string, number> = new Map()
 
 export const onMetadata = handler(metadata, (request, context, services: Needs) => {
-  const { apiVersion } = context
-  if (apiVersion < 12 && request.topics?.some(each => each.name === null || each.topicId !== ZERO_UUID)) {
+  if (hasUnsupportedIds(request, context)) {
     return {
       errorCode: ErrorCode.INVALID_REQUEST,
       // In these versions, the response cannot contain null as a name.
-      topics: request.topics.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
+      topics: request.topics?.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
     }
   }
-  const asksForAll = request.topics === null || (apiVersion === 0 && request.topics.length === 0)
-  const missing = asksForAll ? null : toCreate(request, services)
-  if (missing === null) return response(request, asksForAll, NOTHING, context, services)
-  return services.channel.autoCreate(missing).then(created => response(request, asksForAll, created, context, services))
+  const missing = toCreate(request, services)
+  if (missing === null) return response(request, NOTHING, context, services)
+  return services.channel.autoCreate(missing).then(created => response(request, created, context, services))
 })
+
+/** Versions 10 and 11 have a field for topic ids, but topics can be looked up by id only since version 12. */
+export function hasUnsupportedIds({ topics }: Request, { apiVersion }: RequestContext): boolean {
+  return apiVersion < 12 && (topics ?? []).some(isById)
+}
+
+export function asksForAll({ topics }: Request, { apiVersion }: RequestContext): boolean {
+  return topics === null || (apiVersion === 0 && topics.length === 0)
+}
+
+export function createsTopics(request: Request, { config }: Needs): boolean {
+  return request.allowAutoTopicCreation && config.get('auto.create.topics.enable')
+}
 
 function response(
   request: Request,
-  asksForAll: boolean,
   created: ReadonlyMap<string, number>,
   context: RequestContext,
   services: Needs
@@ -50,7 +64,7 @@ function response(
   const isReachable = new Set(brokers.map(each => each.nodeId))
   const describe = (topic: Topic): TopicResponse => topicResponse(topic, request, context, isReachable, services)
   const { image } = services.metadata
-  const topics = asksForAll
+  const topics = asksForAll(request, context)
     ? Array.from(image.topicsByName.values(), describe)
     : distinct(request.topics ?? []).map(asked => {
         const topic = isById(asked) ? image.topicsById.get(asked.topicId) : image.topicsByName.get(asked.name ?? '')
@@ -62,7 +76,7 @@ function response(
     controllerId: adminNode(isReachable, services),
     topics,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-      ? authorizedOperations('CLUSTER')
+      ? services.authorizer.clusterOperations(context)
       : OPERATIONS_NOT_ASKED
   }
 }
@@ -77,7 +91,7 @@ function adminNode(isReachable: ReadonlySet<number>, { controller, nodeId }: Nee
 
 /** Returns the topics that must be created, or null if there are none. */
 function toCreate(request: Request, services: Needs): string[] | null {
-  if (!request.allowAutoTopicCreation || !services.config.get('auto.create.topics.enable')) return null
+  if (!createsTopics(request, services)) return null
   const { topicsByName } = services.metadata.image
   const missing = new Set<string>()
   for (const asked of request.topics ?? []) {
@@ -99,7 +113,7 @@ function distinct(topics: readonly Asked[]): readonly Asked[] {
 }
 
 /** Whether the topic is looked up by its id. If the request contains an id and a name, the id is used. */
-function isById({ name, topicId }: Asked): boolean {
+export function isById({ name, topicId }: Asked): boolean {
   return name === null || topicId !== ZERO_UUID
 }
 
@@ -145,7 +159,7 @@ function topicResponse(
       offlineReplicas: offlineReplicas(partition, context, services)
     })),
     topicAuthorizedOperations: request.includeTopicAuthorizedOperations
-      ? authorizedOperations('TOPIC')
+      ? services.authorizer.operations(context, 'TOPIC', topic.name)
       : OPERATIONS_NOT_ASKED
   }
 }

@@ -67,6 +67,6 @@ async function fetchGroup(
   }
 }
 
-function withCode({ name, topicId, partitionIndexes }: AskedTopic, errorCode: number): FetchedTopic {
+export function withCode({ name, topicId, partitionIndexes }: AskedTopic, errorCode: number): FetchedTopic {
   return { name, topicId, partitions: partitionIndexes.map(index => noOffset(index, errorCode)) }
 }

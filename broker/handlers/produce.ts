@@ -336,18 +336,24 @@ function emptyResponse(index: number): PartitionResponse {
 
 /** With acks=0, there is no response. An error closes the connection instead, and the client then refreshes its
  *  metadata. */
-function unacknowledged(responses: readonly { partitionResponses: readonly PartitionResponse[] }[]): null {
+export function unacknowledged(responses: readonly { partitionResponses: readonly PartitionResponse[] }[]): null {
   const failed = responses.flatMap(topic => topic.partitionResponses).find(each => each.errorCode !== ErrorCode.NONE)
   if (failed) throw new MoldauError('ERR_CLOSED', `a produce with acks=0 failed: ${failed.errorMessage}`)
   return null
 }
 
+export function hasTransactionalBatch({ topicData }: Request): boolean {
+  const isInTransaction = ({ records }: PartitionRequest): boolean =>
+    records !== null && records.length >= BATCH_HEADER_BYTES && isTransactional(records, 0)
+  return topicData.some(({ partitionData }) => partitionData.some(isInTransaction))
+}
+
+export function refusedTopic({ name, topicId, partitionData }: TopicRequest, errorCode: number): TopicResponse {
+  return { name, topicId, partitionResponses: partitionData.map(each => fail(emptyResponse(each.index), errorCode)) }
+}
+
 function refuseAll(request: Request, errorCode: number): Response<typeof produce> {
-  const responses = request.topicData.map(topic => ({
-    name: topic.name,
-    topicId: topic.topicId,
-    partitionResponses: topic.partitionData.map(each => fail(emptyResponse(each.index), errorCode))
-  }))
+  const responses = request.topicData.map(topic => refusedTopic(topic, errorCode))
   return request.acks === 0 ? unacknowledged(responses) : { responses }
 }
 

@@ -2,6 +2,7 @@
 // heartbeats, asks to be unfenced when it can serve clients, and stops with a controlled shutdown. If the controller
 // has fenced or removed this broker by mistake, the broker registers again. Heartbeats do not wait for slow requests of
 // other parts of the broker.
+
 import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
@@ -14,10 +15,13 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { Sickness } from '../partitions/damaged-logs.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { PeerDenials } from '../security/acls/peer-denials.ts'
 
 const RETRY_MS = 20
 /** The pause after the controller has refused a registration temporarily. */
 const AGAIN_MS = 100
+/** The pause after the controller has denied a request. An operator can grant the right while this broker runs. */
+const DENIED_MS = 500
 /** How long a stopping broker waits for the end of the controlled shutdown. */
 const STOP_MS = 5000
 /** How long a stopping broker waits, after the controlled shutdown, for the metadata that names the new leaders. */
@@ -72,13 +76,13 @@ export interface RegistrationOptions {
 const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.INCONSISTENT_CLUSTER_ID,
   ErrorCode.INVALID_REGISTRATION,
-  ErrorCode.UNSUPPORTED_VERSION,
-  ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+  ErrorCode.UNSUPPORTED_VERSION
 ])
 const FORGOTTEN: ReadonlySet<number> = new Set([ErrorCode.BROKER_ID_NOT_REGISTERED, ErrorCode.STALE_BROKER_EPOCH])
 
 export class Registration {
   readonly #o: RegistrationOptions
+  readonly #denials: PeerDenials
   #brokerEpoch = -1
   #heardMs = Number.NEGATIVE_INFINITY
   #previousBrokerEpoch: Promise<number> | null = null
@@ -90,6 +94,7 @@ export class Registration {
 
   constructor(o: RegistrationOptions) {
     this.#o = o
+    this.#denials = new PeerDenials(o)
   }
 
   /** -1 before the registration is committed. */
@@ -122,8 +127,9 @@ export class Registration {
         throw new MoldauError('ERR_WRONG_DIRECTORY', `the controller refuses to register this broker: ${why}`)
       }
       const error = response === null ? 'no controller' : errorName(response.errorCode)
+      const isDenied = this.#denials.note('BrokerRegistration', response?.errorCode)
       if (attempt % 50 === 0) logger.warn({ error }, 'registration-waits')
-      await this.#pause(AGAIN_MS)
+      await this.#pause(isDenied ? DENIED_MS : AGAIN_MS)
       if (this.#isStopping) throw new MoldauError('ERR_CLOSED', 'this broker is stopping')
     }
   }
@@ -135,11 +141,10 @@ export class Registration {
     while (!this.#isStopping) {
       const response = await channel.registerController(self).catch(passing)
       if (response?.errorCode === ErrorCode.NONE) return
-      logger.warn(
-        { error: errorName(response?.errorCode ?? ErrorCode.REQUEST_TIMED_OUT) },
-        'controller-registration-failed'
-      )
-      await this.#pause(AGAIN_MS)
+      const errorCode = response?.errorCode ?? ErrorCode.REQUEST_TIMED_OUT
+      const isDenied = this.#denials.note('ControllerRegistration', errorCode)
+      if (!isDenied) logger.warn({ error: errorName(errorCode) }, 'controller-registration-failed')
+      await this.#pause(isDenied ? DENIED_MS : AGAIN_MS)
     }
   }
 
@@ -288,6 +293,10 @@ export class Registration {
     if (response.errorCode === ErrorCode.NONE) {
       this.#heardMs = this.#o.clock.monotonicMs()
       return !response.isFenced
+    }
+    if (this.#denials.note('BrokerHeartbeat', response.errorCode)) {
+      await this.#pause(DENIED_MS)
+      return false
     }
     if (!FORGOTTEN.has(response.errorCode)) {
       this.#o.logger.warn({ error: errorName(response.errorCode) }, 'heartbeat-refused')

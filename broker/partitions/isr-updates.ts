@@ -1,6 +1,7 @@
 // Sends proposed in-sync sets to the controller. One AlterPartition request is in flight per broker. The next one
 // contains everything that was proposed in the meantime (AlterPartitionManager.scala, KIP-497). A request with an
 // unknown outcome is sent again, and its partition epoch tells the controller whether it was applied before.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
@@ -9,6 +10,7 @@ import type { Effect } from '../../replication/leader.ts'
 import { RECOVERED } from '../../replication/metadata/partition.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { PeerDenials } from '../security/acls/peer-denials.ts'
 
 export type IsrProposal = Extract<Effect, { kind: 'propose-isr' }>
 type Response = ResponseOf<typeof alterPartition>
@@ -50,6 +52,7 @@ const FINAL: ReadonlySet<number> = new Set([
 
 export class IsrUpdates {
   readonly #o: IsrUpdatesOptions
+  readonly #denials: PeerDenials
   /** Proposals that are not sent yet, in order. Each partition has at most one. */
   #waiting = new Map<string, Pending>()
   #inFlight = new Map<string, Pending>()
@@ -60,6 +63,7 @@ export class IsrUpdates {
 
   constructor(options: IsrUpdatesOptions) {
     this.#o = options
+    this.#denials = new PeerDenials(options)
   }
 
   /** Proposes an in-sync set. `answered` is called once with the controller's answer for the partition, unless the
@@ -101,6 +105,7 @@ export class IsrUpdates {
     try {
       const response = await this.#o.alterPartition(this.#request(asked.values()))
       errorCode = response.errorCode
+      this.#denials.note('AlterPartition', errorCode)
       if (errorCode === ErrorCode.NONE) errorCode = this.#answer(response)
     } catch (error) {
       errorCode = ErrorCode.UNKNOWN_SERVER_ERROR

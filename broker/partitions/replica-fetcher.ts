@@ -3,6 +3,7 @@
 // or a truncation) and during a pause after a failure. The other partitions continue. The next fetch waits until the
 // records of the last response are synced, but only briefly if a log is slow. Each response is matched with its
 // request, and ignored for partitions that have changed since the request (broker/partitions/following.ts).
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
@@ -11,6 +12,7 @@ import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { Following } from './following.ts'
 import { LeaderLink, type LogBounds, type ReplicaLink, SHORT_WAIT_MS } from './leader-link.ts'
 import type { Partition } from './partition.ts'
@@ -50,6 +52,7 @@ const SYNC_ROUND_MS = 50
 export class ReplicaFetcher {
   readonly leaderId: BrokerId
   readonly #o: ReplicaFetcherOptions
+  readonly #denials: PeerDenials
   readonly #entries = new Map<string, Entry>()
   /** Partitions for which the session may have outdated values. */
   readonly #changed = new Set<Entry>()
@@ -70,6 +73,7 @@ export class ReplicaFetcher {
 
   constructor(options: ReplicaFetcherOptions) {
     this.#o = options
+    this.#denials = new PeerDenials(options)
     this.leaderId = options.leaderId
     this.#leader = new LeaderLink(options)
   }
@@ -288,6 +292,7 @@ export class ReplicaFetcher {
       for (const answer of partitions) {
         const entry = this.#entries.get(keyOf(topicId, answer.partitionIndex))
         if (!entry?.sent) continue
+        this.#denials.note('Fetch', answer.errorCode, this.leaderId)
         // If there is no disk space, the records are dropped. The rest of the response is used, because the leader's
         // high watermark, its log start offset or a truncation may free disk space.
         const isDropped = entry.following.isShortOfRoom && (answer.records?.length ?? 0) > 0

@@ -2,6 +2,7 @@
 // leader's differs, and fetches a snapshot if the leader's log begins later. One request at a time. Invariant: the log
 // changes only in a job of the quorum's runner, and only while the quorum follows this leader in this epoch. Otherwise
 // this node could append records of its earlier leader after it has voted for another node.
+
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -14,6 +15,7 @@ import type { Input } from '../../replication/quorum/inputs.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { QuorumPeers } from './peers.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
@@ -69,10 +71,12 @@ export interface Following {
 
 export class QuorumFollower {
   readonly #o: FollowerOptions
+  readonly #denials: PeerDenials
   #following: Following | null = null
 
   constructor(o: FollowerOptions) {
     this.#o = o
+    this.#denials = new PeerDenials(o)
   }
 
   follow(following: Following): void {
@@ -114,6 +118,7 @@ export class QuorumFollower {
     peers.answered(following.leaderId)
     if (this.#following !== following) return false
     if (response.errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) this.#o.onForeign(following.leaderId)
+    if (this.#denials.note(fetch.name, response.errorCode, following.leaderId)) return false
     const partition = response.responses[0]?.partitions[0]
     if (response.errorCode !== ErrorCode.NONE || !partition) {
       this.#o.logger.warn({ leader: following.leaderId, error: errorName(response.errorCode) }, 'quorum-fetch-refused')

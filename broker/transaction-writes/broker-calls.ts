@@ -1,15 +1,18 @@
 // Requests of one kind to other brokers. Everything that is sent to a broker in one turn of the event loop goes into one
 // request. Each kind has its own connections, because responses keep the order of their requests, and a verification may
 // wait for a marker.
+
 import { isFailure } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { PeerLink } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
+import type { PeerDenials } from '../security/acls/peer-denials.ts'
 
 export type Link = Pick<PeerLink, 'send' | 'close'>
 
 export interface CallOptions {
   readonly clock: Clock
+  readonly denials: PeerDenials
   readonly openLink: (brokerId: BrokerId) => Link
 }
 

@@ -29,7 +29,8 @@ export class CoordinatorRequests {
   constructor(options: AdditionParts & CallOptions) {
     this.#o = options
     this.#calls = new BrokerCalls(options, async (link, transactions) => {
-      const { resultsByTransaction } = await link.send(addPartitionsToTxn, VERSION, { transactions })
+      const { errorCode, resultsByTransaction } = await link.send(addPartitionsToTxn, VERSION, { transactions })
+      options.denials.note(addPartitionsToTxn.name, errorCode)
       return resultsByTransaction.map(({ topicResults }) => topicResults)
     })
   }

@@ -26,6 +26,7 @@ export class MarkerSender {
     this.#o = options
     this.#calls = new BrokerCalls(options, async (link, markers) => {
       const response = await link.send(writeTxnMarkers, VERSION, { markers })
+      options.denials.note(writeTxnMarkers.name, response.markers[0]?.topics[0]?.partitions[0]?.errorCode)
       return response.markers.map(({ topics }) => topics)
     })
   }

@@ -1,4 +1,5 @@
 // Creates the transaction coordinator and connects it with the partition leaders on this broker and on the others.
+
 import type { BrokerId } from '../../protocol/types.ts'
 import { linkTo } from '../controller/links.ts'
 import type { ProducerIds } from '../controller/producer-ids.ts'
@@ -6,6 +7,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { TransactionRefusals } from '../transactions/refusals.ts'
 import { COMMIT_TIMEOUT_MS, coordinateTransactions, type TransactionSetup } from '../transactions/setup.ts'
@@ -47,6 +49,7 @@ export interface Transactions {
 export function setUpTransactions(o: TransactionOptions): Transactions {
   const { config, metadata, partitions, groups, clock, dataClock, logger } = o
   const linksFor = (purpose: string) => (brokerId: BrokerId) => linkTo(brokerId, o, purpose, () => LINK_TIMEOUT_MS)
+  const denials = new PeerDenials(o)
   const transactionRefusals = new TransactionRefusals(logger, clock)
   const verification: Verification = new Verification({
     isEnabled: () => config.get('transaction.partition.verification.enable'),
@@ -59,6 +62,7 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
     metadata,
     clock,
     writer: markerWriter,
+    denials,
     openLink: linksFor('markers')
   })
   const transactions = coordinateTransactions({
@@ -78,6 +82,7 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
     metadata,
     transactions,
     clock,
+    denials,
     openLink: linksFor('verification')
   })
   return {

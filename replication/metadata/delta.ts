@@ -18,11 +18,12 @@ export class MetadataDelta {
   readonly partitions = new Map<Uuid, Set<number>>()
   readonly brokers = new Set<BrokerId>()
   readonly controllers = new Set<BrokerId>()
+  /** The ids of created and deleted ACLs. */
+  readonly acls = new Set<Uuid>()
   readonly #configs = new Map<string, ConfigResource>()
   featuresChanged = false
   clientQuotasChanged = false
   scramChanged = false
-  aclsChanged = false
   delegationTokensChanged = false
   producerIdsChanged = false
 
@@ -46,16 +47,21 @@ export class MetadataDelta {
     else this.partitions.set(topicId, new Set([partitionId]))
   }
 
+  aclChanged(id: Uuid): void {
+    this.acls.add(id)
+  }
+
   configChanged(resourceType: number, resourceName: string): void {
     this.#configs.set(`${resourceType} ${resourceName}`, { resourceType, resourceName })
   }
 }
 
-/** A delta for callers that do not need the changes. It ignores all changes of topics, partitions and settings, so it
- *  stays small, and all callers can share one instance. */
+/** A delta for callers that do not need the changes. It ignores all changes of topics, partitions, ACLs and settings,
+ *  so it stays small, and all callers can share one instance. */
 export class UnheardDelta extends MetadataDelta {
   override topicCreated(): void {}
   override topicDeleted(): void {}
   override partitionChanged(): void {}
+  override aclChanged(): void {}
   override configChanged(): void {}
 }

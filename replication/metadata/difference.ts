@@ -17,7 +17,9 @@ export function deltaBetween(before: MetadataImage, after: MetadataImage): Metad
   delta.featuresChanged = differs(before.features, after.features)
   delta.clientQuotasChanged = differs(before.clientQuotas, after.clientQuotas)
   delta.scramChanged = differs(before.scramCredentials, after.scramCredentials)
-  delta.aclsChanged = differs(before.acls, after.acls)
+  // The ACL with a given id never changes.
+  for (const id of before.acls.keys()) if (!after.acls.has(id)) delta.aclChanged(id)
+  for (const id of after.acls.keys()) if (!before.acls.has(id)) delta.aclChanged(id)
   delta.delegationTokensChanged = differs(before.delegationTokens, after.delegationTokens)
   delta.producerIdsChanged = before.nextProducerId !== after.nextProducerId
   return delta

@@ -1,7 +1,6 @@
 // The state of the cluster that results from its metadata records. An image can be converted back to records, for a
 // snapshot. A controller has two images. The first contains all appended records and is used only for the controller's
-// decisions. The second contains only committed records and is used for everything else. Records of features that
-// moldau does not enforce (quotas, ACLs, tokens) are kept as well.
+// decisions. The second contains only committed records and is used for everything else.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { type ConfigResource, type MetadataDelta, ResourceType, UnheardDelta } from './delta.ts'
@@ -313,11 +312,11 @@ export class MetadataImage {
         return
       case 'AccessControlEntryRecord':
         this.acls.set(entry.record.id, entry.record)
-        delta.aclsChanged = true
+        delta.aclChanged(entry.record.id)
         return
       case 'RemoveAccessControlEntryRecord':
         this.acls.delete(entry.record.id)
-        delta.aclsChanged = true
+        delta.aclChanged(entry.record.id)
         return
       case 'DelegationTokenRecord':
         this.delegationTokens.set(entry.record.tokenId, entry.record)

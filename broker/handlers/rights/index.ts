@@ -1,6 +1,24 @@
-// Checks the rights of the caller before a handler runs.
+// Puts the guard from table.ts in front of a handler. Without an authorizer, the handler is called directly.
+import type { Api } from '../../../protocol/schema.ts'
 import type { Handler } from '../handler.ts'
+import { Check } from './check.ts'
+import { RIGHTS, type Row } from './table.ts'
 
 export function withRights(handler: Handler): Handler {
-  return handler
+  const { guard, rights } = RIGHTS[handler.api.name] ?? withoutRow(handler.api)
+  if (guard === null) return handler
+  return {
+    ...handler,
+    handle: (request, context, services) =>
+      services.authorizer.isEnabled
+        ? guard(request, new Check(handler, rights, context, services))
+        : handler.handle(request, context, services)
+  }
+}
+
+function withoutRow({ name }: Api): Row {
+  const guard = (): never => {
+    throw new Error(`${name} is refused, because the table of rights has no row for it`)
+  }
+  return { guard, rights: {} }
 }

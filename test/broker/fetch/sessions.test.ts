@@ -33,6 +33,7 @@ const ask = (
   sessionEpoch,
   usesTopicIds: false,
   isFollower: false,
+  principal: 'User:alice',
   targets,
   forgotten: [],
   ...more

@@ -1,0 +1,137 @@
+// Guards of the APIs for consumer groups and their offsets. The right on the group is checked before those on topics.
+
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
+import type { describeGroups } from '../../../protocol/messages/describe-groups.ts'
+import type { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import type { listGroups } from '../../../protocol/messages/list-groups.ts'
+import type { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import type { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
+import type { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
+import { noCoordinator } from '../find-coordinator.ts'
+import { withCode } from '../offset-fetch.ts'
+import { type Check, divide, type Guard, partitionErrors } from './check.ts'
+
+const TOPIC_IDS_SINCE = 10
+const SEVERAL_KEYS_SINCE = 4
+const SEVERAL_GROUPS_SINCE = 8
+/** The index is the key type of FindCoordinator. The handler refuses all other types. */
+const KEY_TYPES = ['group', 'transaction'] as const
+
+/** The handler is called only if a key is allowed, because it creates the coordinator's topic. */
+export const guardFindCoordinator: Guard<typeof findCoordinator, 'group' | 'transaction'> = async (request, check) => {
+  const type = KEY_TYPES[request.keyType]
+  if (type === undefined) return check.responseTo(request)
+  if (check.context.apiVersion < SEVERAL_KEYS_SINCE) {
+    const errorCode = check.refusal(type, request.key)
+    return errorCode === ErrorCode.NONE ? check.responseTo(request) : noCoordinator(errorCode)
+  }
+  const { allowed, merged } = divide(
+    request.coordinatorKeys,
+    key => check.refusal(type, key),
+    (key, errorCode) => ({ key, ...noCoordinator(errorCode) })
+  )
+  if (allowed.length === 0) return { coordinators: merged([]) }
+  const { coordinators } = await check.responseTo({ ...request, coordinatorKeys: allowed })
+  return { coordinators: merged(coordinators) }
+}
+
+export const guardDescribeGroups: Guard<typeof describeGroups, 'group'> = async (request, check) => {
+  const { allowed, merged } = divide(
+    request.groups,
+    groupId => check.refusal('group', groupId),
+    (groupId, errorCode) => ({ groupId, errorCode })
+  )
+  const { groups } = await check.responseTo({ ...request, groups: allowed })
+  return { groups: merged(groups) }
+}
+
+export const guardListGroups: Guard<typeof listGroups, 'group' | 'all'> = async (request, check) => {
+  const response = await check.responseTo(request)
+  if (check.has('all')) return response
+  return { ...response, groups: response.groups?.filter(({ groupId = '' }) => check.has('group', groupId)) }
+}
+
+export const guardDeleteGroups: Guard<typeof deleteGroups, 'group'> = async (request, check) => {
+  const { allowed, merged } = divide(
+    request.groupsNames,
+    groupId => check.refusal('group', groupId),
+    (groupId, errorCode) => ({ groupId, errorCode })
+  )
+  const { results } = await check.responseTo({ groupsNames: allowed })
+  return { results: merged(results) }
+}
+
+export function uncommitted(
+  { name, topicId, partitions }: RequestOf<typeof offsetCommit>['topics'][number],
+  errorCode: number
+) {
+  return { name, topicId, partitions: partitionErrors(partitions, errorCode) }
+}
+
+/** `removeMembers` needs no further right, because Read on the group also allows removing members with LeaveGroup. */
+export const guardOffsetCommit: Guard<typeof offsetCommit, 'group' | 'topic'> = async (request, check) => {
+  const ofGroup = check.refusal('group', request.groupId)
+  const { allowed, merged } = divide(
+    request.topics,
+    each => ofGroup || check.topicRefusal('topic', each, TOPIC_IDS_SINCE),
+    uncommitted
+  )
+  if (allowed.length === 0) return { topics: merged([]) }
+  const { topics } = await check.responseTo({ ...request, topics: allowed })
+  return { topics: merged(topics) }
+}
+
+export const guardOffsetDelete: Guard<typeof offsetDelete, 'group' | 'topic'> = async (request, check) => {
+  const ofGroup = check.refusal('group', request.groupId)
+  if (ofGroup !== ErrorCode.NONE) return { errorCode: ofGroup }
+  const { allowed, merged } = divide(
+    request.topics,
+    ({ name }) => check.refusal('topic', name),
+    ({ name, partitions }, errorCode) => ({ name, partitions: partitionErrors(partitions, errorCode) })
+  )
+  const response = await check.responseTo({ ...request, topics: allowed })
+  return response.errorCode ? response : { topics: merged(response.topics) }
+}
+
+type OffsetsCheck = Check<typeof offsetFetch, 'group' | 'topic'>
+type AskedGroup = RequestOf<typeof offsetFetch>['groups'][number]
+type FetchedGroup = NonNullable<ResponseDraft<typeof offsetFetch>['groups']>[number]
+
+export async function guardOffsetFetch(request: RequestOf<typeof offsetFetch>, check: OffsetsCheck) {
+  const { apiVersion } = check.context
+  if (apiVersion >= SEVERAL_GROUPS_SINCE) {
+    const groups = request.groups.map(group =>
+      offsetsOf(group, check, async topics => {
+        const response = await check.responseTo({ ...request, groups: [{ ...group, topics }] })
+        return response.groups?.[0] as FetchedGroup
+      })
+    )
+    return { groups: await Promise.all(groups) }
+  }
+  const asked = request.topics?.map(each => ({ ...each, topicId: ZERO_UUID })) ?? null
+  const response = await offsetsOf({ ...request, topics: asked }, check, topics =>
+    check.responseTo({ ...request, topics })
+  )
+  const { errorCode } = response
+  // Version 1 has no error code for the whole request.
+  return apiVersion === 1 && errorCode ? { topics: asked?.map(each => withCode(each, errorCode)) } : response
+}
+
+async function offsetsOf(
+  { groupId, topics }: Pick<AskedGroup, 'groupId' | 'topics'>,
+  check: OffsetsCheck,
+  read: (topics: AskedGroup['topics']) => Promise<FetchedGroup>
+): Promise<FetchedGroup> {
+  const errorCode = check.refusal('group', groupId)
+  if (errorCode !== ErrorCode.NONE) return { groupId, errorCode }
+  if (topics === null) {
+    const all = await read(null)
+    return { ...all, topics: all.topics?.filter(({ name = '' }) => check.has('topic', name)) }
+  }
+  const { allowed, merged } = divide(topics, each => check.topicRefusal('topic', each, TOPIC_IDS_SINCE), withCode)
+  const group = await read(allowed)
+  return group.errorCode ? group : { ...group, topics: merged(group.topics) }
+}
