@@ -1,7 +1,7 @@
 // Quotas: the samples from which rates are computed. Names, types, defaults and bounds are Kafka's.
 import { ignoredRows, int, LATER } from './setting.ts'
 
-export const quotasSettings = ignoredRows(LATER.quotas, {
+const ofReplication = ignoredRows(LATER.quotas, {
   'alter.log.dirs.replication.quota.window.num': int(
     11,
     'The number of samples from which the rate of moves between directories is computed.',
@@ -14,6 +14,15 @@ export const quotasSettings = ignoredRows(LATER.quotas, {
     'The time span of one sample of the rate of moves between directories.',
     { min: 1 }
   ),
+  'replication.quota.window.num': int(11, 'The number of samples from which the replication rate is computed.', {
+    min: 1
+  }),
+  'replication.quota.window.size.seconds': int(1, 'The time span of one sample of the replication rate.', {
+    min: 1
+  })
+})
+
+export const quotasSettings = {
   'controller.quota.window.num': int(
     11,
     'The number of samples from which the rate of controller mutations is computed.',
@@ -24,10 +33,5 @@ export const quotasSettings = ignoredRows(LATER.quotas, {
   }),
   'quota.window.num': int(11, 'The number of samples from which the rates of clients are computed.', { min: 1 }),
   'quota.window.size.seconds': int(1, 'The time span of one sample of the rates of clients.', { min: 1 }),
-  'replication.quota.window.num': int(11, 'The number of samples from which the replication rate is computed.', {
-    min: 1
-  }),
-  'replication.quota.window.size.seconds': int(1, 'The time span of one sample of the replication rate.', {
-    min: 1
-  })
-})
+  ...ofReplication
+}

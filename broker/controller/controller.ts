@@ -35,7 +35,12 @@ import {
 import { type Decision, isActive, isElrEnabled, type Rules } from '../../replication/controller/decision.ts'
 import { decideAllocateProducerIds, decideElectLeaders } from '../../replication/controller/leaders.ts'
 import { isFull } from '../../replication/controller/sick-replicas.ts'
-import { decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from '../../replication/controller/topics.ts'
+import {
+  type AdmitsPartitions,
+  decideCreatePartitions,
+  decideCreateTopics,
+  decideDeleteTopics
+} from '../../replication/controller/topics.ts'
 import { WAITS_FOR_OTHERS, wouldLeaveUnheard } from '../../replication/controller/unheard.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -223,8 +228,11 @@ export class Controller implements MachineState<MetadataRecord> {
 
   // Topics.
 
-  async createTopics(request: Pick<RequestOf<typeof createTopics>, 'topics' | 'validateOnly'>) {
-    const response = await this.decideAndShow((image, rules) => decideCreateTopics(image, request, rules))
+  async createTopics(
+    request: Pick<RequestOf<typeof createTopics>, 'topics' | 'validateOnly'>,
+    admits?: AdmitsPartitions
+  ) {
+    const response = await this.decideAndShow((image, rules) => decideCreateTopics(image, request, rules, admits))
     for (const { name, topicId, partitionCount, errorCode } of response) {
       if (errorCode === ErrorCode.NONE && !request.validateOnly) {
         this.#o.logger.info({ topic: name, topicId, partitions: partitionCount }, 'topic-created')
@@ -233,16 +241,19 @@ export class Controller implements MachineState<MetadataRecord> {
     return response
   }
 
-  async deleteTopics(topics: RequestOf<typeof deleteTopics>['topics']) {
-    const response = await this.decideAndShow((image, rules) => decideDeleteTopics(image, topics, rules))
+  async deleteTopics(topics: RequestOf<typeof deleteTopics>['topics'], admits?: AdmitsPartitions) {
+    const response = await this.decideAndShow((image, rules) => decideDeleteTopics(image, topics, rules, admits))
     for (const { name, topicId, errorCode } of response) {
       if (errorCode === ErrorCode.NONE) this.#o.logger.info({ topic: name, topicId }, 'topic-deleted')
     }
     return response
   }
 
-  createPartitions(request: Pick<RequestOf<typeof createPartitions>, 'topics' | 'validateOnly'>) {
-    return this.decideAndShow((image, rules) => decideCreatePartitions(image, request, rules))
+  createPartitions(
+    request: Pick<RequestOf<typeof createPartitions>, 'topics' | 'validateOnly'>,
+    admits?: AdmitsPartitions
+  ) {
+    return this.decideAndShow((image, rules) => decideCreatePartitions(image, request, rules, admits))
   }
 
   // Settings.

@@ -3,13 +3,17 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { describeTopic } from '../config/describe.ts'
+import { mutationsFor } from '../quotas/mutations.ts'
 import { forwarded } from './handler.ts'
 
 export const onCreateTopics = forwarded(
   createTopics,
-  async (request, _context, { controller, config }) => {
-    const topics = await controller.createTopics(request)
+  async (request, context, services) => {
+    const { controller, config } = services
+    const mutations = mutationsFor(createTopics, request, context, services)
+    const topics = await controller.createTopics(request, mutations.admits)
     return {
+      throttleTimeMs: mutations.finish(),
       topics: topics.map(({ name, topicId, errorCode, errorMessage, partitionCount, replicationFactor, configs }) => {
         if (errorCode !== ErrorCode.NONE) return { name, errorCode, errorMessage }
         const made = { name, topicId, errorCode, errorMessage, numPartitions: partitionCount, replicationFactor }

@@ -3,15 +3,18 @@
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
+import { mutationsFor } from '../quotas/mutations.ts'
 import { forwarded } from './handler.ts'
 
 type Request = RequestOf<typeof deleteTopics>
 
 export const onDeleteTopics = forwarded(
   deleteTopics,
-  async (request, { apiVersion }, { controller }) => ({
-    responses: await controller.deleteTopics(namedIn(request, apiVersion))
-  }),
+  async (request, context, services) => {
+    const mutations = mutationsFor(deleteTopics, request, context, services)
+    const responses = await services.controller.deleteTopics(namedIn(request, context.apiVersion), mutations.admits)
+    return { throttleTimeMs: mutations.finish(), responses }
+  },
   (request, outcome, { apiVersion }) => ({
     responses: namedIn(request, apiVersion).map(each => ({ ...each, ...outcome }))
   })

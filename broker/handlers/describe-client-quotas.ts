@@ -1,9 +1,8 @@
-// DescribeClientQuotas, versions 0-1 (KIP-546): returns the quotas in the metadata. This broker enforces no quotas and
-// does not support AlterClientQuotas. But the metadata may contain quotas if Apache Kafka has used the data directory
-// before.
+// DescribeClientQuotas, versions 0-1 (KIP-546): returns the quotas in the metadata.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeClientQuotas } from '../../protocol/messages/describe-client-quotas.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
+import { ENTITY_TYPES, type QuotaEntity } from '../../replication/controller/client-quotas.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
@@ -11,11 +10,9 @@ import type { Services } from './services.ts'
 type Needs = Pick<Services, 'metadata'>
 
 type Component = RequestOf<typeof describeClientQuotas>['components'][number]
-type Entity = readonly { readonly entityType: string; readonly entityName: string | null }[]
 
 /** Values of `matchType`: the given name, the default (a null name), or any name. */
 const Match = { EXACT: 0, DEFAULT: 1, SPECIFIED: 2 } as const
-const TYPES: readonly string[] = ['user', 'client-id', 'ip']
 
 export const onDescribeClientQuotas = handler(
   describeClientQuotas,
@@ -37,7 +34,7 @@ function faultOf(components: readonly Component[]): { errorCode: number; errorMe
   const invalid = (errorMessage: string) => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
   const types = components.map(each => each.entityType)
   for (const [index, { entityType, matchType, match }] of components.entries()) {
-    if (!TYPES.includes(entityType)) {
+    if (!ENTITY_TYPES.includes(entityType)) {
       if (entityType === '') return invalid('a filter has no entity type')
       return {
         errorCode: ErrorCode.UNSUPPORTED_VERSION,
@@ -52,7 +49,7 @@ function faultOf(components: readonly Component[]): { errorCode: number; errorMe
   return types.includes('ip') && types.length > 1 ? invalid('ip cannot be combined with user or client-id') : null
 }
 
-function isMatch(entity: Entity, components: readonly Component[], strict: boolean): boolean {
+function isMatch(entity: QuotaEntity, components: readonly Component[], strict: boolean): boolean {
   if (strict && entity.length !== components.length) return false
   return components.every(({ entityType, matchType, match }) =>
     entity.some(each => each.entityType === entityType && (matchType === Match.SPECIFIED || each.entityName === match))

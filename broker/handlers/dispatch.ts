@@ -3,7 +3,13 @@
 // version 0, so that newer clients can adapt (KIP-511).
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { decodeRequest, encodeResponse, parseRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
+import {
+  decodeRequest,
+  decodeResponse,
+  encodeResponse,
+  parseRequestHeader,
+  type RequestHeader
+} from '../../protocol/frame.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { Api, Listener, RequestOf } from '../../protocol/schema.ts'
 import type { PeerKind, ResponseMemory } from '../memory/responses.ts'
@@ -11,6 +17,8 @@ import type { Connection } from '../net/connection.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { type Answer, DeferredRequest, type Response } from '../net/slot.ts'
+import { isExempt } from '../quotas/exemptions.ts'
+import { MeteredRequest } from '../quotas/metered-request.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import type { Handler } from './handler.ts'
@@ -38,7 +46,8 @@ export class Dispatch {
 
   /** Returns the response. Throws a MoldauError (or rejects with one) if the connection must be closed. */
   handle(frame: Buffer, connection: Connection): Answer | DeferredRequest {
-    const { clock, measures } = this.#services
+    const { clock, measures, quotas } = this.#services
+    const meteredSinceMs = quotas.hasClientQuotas ? clock.monotonicMs() : null
     const arrivedMs = connection.receivedMs
     const header = headerOf(frame)
     const found = this.#handlers.get(header.apiKey)
@@ -51,7 +60,13 @@ export class Dispatch {
     const request = decodeRequest(found.api, header.apiVersion, frame, header.position)
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
+    let metered: MeteredRequest | null = null
+    if (meteredSinceMs !== null && !isExempt(found.api, request, context, this.#services)) {
+      metered = new MeteredRequest(this.#services, found.api, context, connection)
+      metered.arrived(request, frame.length, meteredSinceMs)
+    }
     if (holds) {
+      metered?.chargeTime()
       const reader = this.#readerOf(found, request, listener)
       // Kafka's names for the two kinds of Fetch requests (RequestMetrics.java).
       const times = measures.timesOf(reader === 'consumer' ? 'FetchConsumer' : 'FetchFollower')
@@ -59,7 +74,8 @@ export class Dispatch {
       return new DeferredRequest(
         memory => {
           timer.begun(clock.monotonicMs())
-          return this.#work(found, header, request, withMemory(context, memory), timer)
+          const limited = metered?.beginFetch(request) ?? request
+          return this.#work(found, header, limited, withMemory(context, memory), timer, metered)
         },
         holds,
         reader
@@ -67,9 +83,11 @@ export class Dispatch {
     }
     const timer = new RequestTimer(this.#times[found.api.key] as RequestTimes, arrivedMs)
     if (found.forwards === 'whole' && listener === 'broker') {
-      return this.#forward(found, header, request, context, frame).finally(() => timer.done(clock.monotonicMs()))
+      const response = this.#forward(found, header, request, context, frame, metered)
+      metered?.chargeTime()
+      return response.finally(() => timer.done(clock.monotonicMs()))
     }
-    return this.#work(found, header, request, context, timer)
+    return this.#work(found, header, request, context, timer, metered)
   }
 
   #readerOf(found: Handler, request: RequestOf<Api>, listener: Listener): PeerKind {
@@ -82,17 +100,18 @@ export class Dispatch {
     header: RequestHeader,
     request: RequestOf<Api>,
     context: RequestContext,
-    timer: RequestTimer
+    timer: RequestTimer,
+    metered: MeteredRequest | null
   ): Answer {
     const { clock } = this.#services
     const encoded = (body: object | null): Response => {
-      const buffers = encode(found.api, header, body)
+      const buffers = encode(found.api, header, body, metered)
       timer.done(clock.monotonicMs())
       return buffers
     }
     const failed = (error: unknown): Response => {
       timer.done(clock.monotonicMs())
-      return this.#failed(found, header, request, context, error)
+      return encode(found.api, header, this.#failed(found, header, request, context, error), metered)
     }
     let response: ReturnType<Handler['handle']>
     try {
@@ -101,6 +120,7 @@ export class Dispatch {
       return failed(error)
     }
     if (!isLater(response)) return encoded(response)
+    metered?.chargeTime()
     return response instanceof Later ? response.map(encoded, failed) : response.then(encoded, failed)
   }
 
@@ -111,14 +131,19 @@ export class Dispatch {
     header: RequestHeader,
     request: RequestOf<Api>,
     context: RequestContext,
-    frame: Buffer
+    frame: Buffer,
+    metered: MeteredRequest | null
   ): Promise<Response> {
-    const here = async () => encode(found.api, header, await found.handle(request, context, this.#services)) ?? []
+    const here = async () => encode(found.api, header, await found.handle(request, context, this.#services), null) ?? []
     try {
-      return await this.#services.channel.forward(frame, context, here)
+      const response = await this.#services.channel.forward(frame, context, here)
+      if (metered === null) return response
+      // The response is decoded, because this broker has to read and to set its throttle time.
+      const { body } = decodeResponse(found.api, header.apiVersion, Buffer.concat(response).subarray(4))
+      return encode(found.api, header, body, metered)
     } catch (error) {
       if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
-      return this.#failed(found, header, request, context, error)
+      return encode(found.api, header, this.#failed(found, header, request, context, error), metered)
     }
   }
 
@@ -141,17 +166,16 @@ export class Dispatch {
     request: RequestOf<Api>,
     context: RequestContext,
     error: unknown
-  ): readonly Buffer[] {
+  ): object {
     const errorCode = errorCodeOf(error)
     if (errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) {
       this.#services.logger.error({ err: error, api: api.name, version: header.apiVersion }, 'request-failed')
     }
     const outcome = { errorCode, errorMessage: messageOf(error, errorCode) }
-    const { apiVersion, correlationId } = header
-    if (refuse) return encodeResponse(api, apiVersion, correlationId, refuse(request, outcome, context))
+    if (refuse) return refuse(request, outcome, context)
     const fields = api.response.fields
     if (!('errorCode' in fields)) throw error instanceof MoldauError ? error : unexpected(api, error)
-    return encodeResponse(api, apiVersion, correlationId, 'errorMessage' in fields ? outcome : { errorCode })
+    return 'errorMessage' in fields ? outcome : { errorCode }
   }
 }
 
@@ -164,8 +188,11 @@ function headerOf(frame: Buffer): RequestHeader {
   }
 }
 
-function encode(api: Api, header: RequestHeader, body: object | null): readonly Buffer[] | null {
-  return body === null ? null : encodeResponse(api, header.apiVersion, header.correlationId, body)
+function encode(api: Api, header: RequestHeader, body: object | null, metered: MeteredRequest | null): Response {
+  if (body === null) return null
+  const buffers = encodeResponse(api, header.apiVersion, header.correlationId, metered?.withThrottleTime(body) ?? body)
+  metered?.chargeTime()
+  return buffers
 }
 
 function messageOf(error: unknown, errorCode: number): string | null {

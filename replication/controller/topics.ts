@@ -15,6 +15,7 @@ import {
   type Decision,
   DONE,
   defaultDirectory,
+  grouped,
   isActive,
   isCordoned,
   type Outcome,
@@ -29,6 +30,13 @@ import { collisionKey, METADATA_TOPIC, mayCollide, topicNameFault } from './topi
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
 
+/** Asked once for each valid topic of a request, with the number of partitions that are created or deleted. Returns
+ *  false if the client has exceeded its controller_mutation_rate. */
+export type AdmitsPartitions = (count: number) => boolean
+
+const ALWAYS: AdmitsPartitions = () => true
+const THROTTLED = refused(ErrorCode.THROTTLING_QUOTA_EXCEEDED)
+
 export interface CreatedTopic extends Outcome {
   readonly name: string
   readonly topicId: Uuid
@@ -41,7 +49,8 @@ export interface CreatedTopic extends Outcome {
 export function decideCreateTopics(
   image: MetadataImage,
   request: Pick<RequestOf<typeof createTopics>, 'topics' | 'validateOnly'>,
-  rules: Rules
+  rules: Rules,
+  admits: AdmitsPartitions = ALWAYS
 ): Decision<CreatedTopic[]> {
   const records: MetadataRecord[] = []
   const taken = collisionNames(image, request.topics)
@@ -50,22 +59,12 @@ export function decideCreateTopics(
       ? refused(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
       : createOne(image, topic, taken, RECORDS_MAX - records.length, rules)
     if ('errorCode' in made) return notCreated(name, made)
+    if (!admits(made.created.partitionCount)) return notCreated(name, THROTTLED)
     taken.set(collisionKey(name), name)
     records.push(...made.records)
     return made.created
   })
   return { records: request.validateOnly ? [] : records, response }
-}
-
-/** Groups the elements by key. The groups are in the order in which their keys first occur. */
-function grouped<T>(list: readonly T[], keyOf: (one: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>()
-  for (const one of list) {
-    const group = groups.get(keyOf(one))
-    if (group) group.push(one)
-    else groups.set(keyOf(one), [one])
-  }
-  return groups
 }
 
 /** The existing topic names by collision key. Empty if none of the new names can collide. */
@@ -237,7 +236,8 @@ type Wanted = RequestOf<typeof deleteTopics>['topics'][number]
 export function decideDeleteTopics(
   image: MetadataImage,
   topics: readonly Wanted[],
-  rules: Rules
+  rules: Rules,
+  admits: AdmitsPartitions = ALWAYS
 ): Decision<DeletedTopic[]> {
   const records: MetadataRecord[] = []
   const make = recordFor(image)
@@ -252,6 +252,7 @@ export function decideDeleteTopics(
       const message = 'The provided topic name maps to an ID that was already supplied.'
       return { ...named, ...refused(ErrorCode.INVALID_REQUEST, message) }
     }
+    if (!admits(found.partitions.length)) return { ...named, ...THROTTLED }
     doomed.add(found.topicId)
     records.push(make('RemoveTopicRecord', { topicId: found.topicId }))
     return { name: found.name, topicId: found.topicId, ...DONE }
@@ -284,7 +285,8 @@ type GrowingTopic = RequestOf<typeof createPartitions>['topics'][number]
 export function decideCreatePartitions(
   image: MetadataImage,
   request: Pick<RequestOf<typeof createPartitions>, 'topics' | 'validateOnly'>,
-  rules: Rules
+  rules: Rules,
+  admits: AdmitsPartitions = ALWAYS
 ): Decision<GrownTopic[]> {
   const isTooMany = additionalPartitions(image, request.topics) > RECORDS_MAX
   const records: MetadataRecord[] = []
@@ -296,6 +298,7 @@ export function decideCreatePartitions(
     if (!topic) return { name, ...refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) }
     const grown = grow(image, topic, asked, RECORDS_MAX - records.length, rules)
     if ('errorCode' in grown) return { name, ...grown }
+    if (!admits(grown.length)) return { name, ...THROTTLED }
     const first = topic.partitions.length
     for (const [index, partition] of grown.entries()) {
       records.push(make('PartitionRecord', recordFieldsOf(topic.topicId, first + index, partition)))

@@ -1,0 +1,130 @@
+// Limits the rate of new connections (KIP-612). Above the rate of its address, a connection is closed after a delay.
+// Above the rate of the broker or the listener, connections wait and are accepted one after the other. As in Kafka, each
+// delay lasts at most one sample.
+import { ADDRESS_QUOTA } from '../../replication/controller/client-quotas.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
+import { Meters } from './meters.ts'
+import { SampledRate, type Window } from './rates.ts'
+import { CREATION_RATE, type ThrottleCounts } from './throttle-counts.ts'
+
+/** A waiting connection uses a file descriptor. So at most this many wait for each listener, and at most this many wait
+ *  to be closed. Further connections are closed at once. */
+export const WAITING_MAX = 256
+
+/** The limits are new connections per second, or null if there is no limit. */
+export interface ConnectionRateOptions {
+  readonly clock: Clock
+  readonly window: Window
+  readonly counts: Pick<ThrottleCounts, 'add'>
+  readonly addressLimit: (address: string, listener: string) => number | null
+  readonly brokerLimit: (listener: string) => number | null
+  readonly listenerLimit: (listener: string) => number | null
+}
+
+type Decide = (isAdmitted: boolean) => void
+
+interface Queue {
+  readonly listener: string
+  readonly rate: SampledRate
+  /** Only the first connection has been added to the rates. `timer` ends its delay. */
+  readonly waiting: Decide[]
+  timer: Timer | null
+}
+
+export class ConnectionRates {
+  readonly #o: ConnectionRateOptions
+  readonly #ofBroker: SampledRate
+  readonly #ofAddresses: Meters<SampledRate>
+  readonly #queues = new Map<string, Queue>()
+  readonly #refusals = new Map<Decide, Timer>()
+
+  constructor(o: ConnectionRateOptions) {
+    this.#o = o
+    this.#ofBroker = new SampledRate(o.window)
+    this.#ofAddresses = new Meters(() => new SampledRate(o.window))
+  }
+
+  get waiting(): number {
+    return [...this.#queues.values()].reduce((sum, { waiting }) => sum + waiting.length, this.#refusals.size)
+  }
+
+  admit(address: string, listener: string): boolean | Promise<boolean> {
+    // The address is checked first, so that its refused connections do not use up the rate of the broker.
+    const refusalMs = this.#chargeAddress(address, listener)
+    if (refusalMs > 0) return this.#refuseAfter(refusalMs)
+    const queue = this.#queueOf(listener)
+    if (queue.waiting.length === 0 && !this.#delayNext(queue)) return true
+    if (queue.waiting.length < WAITING_MAX) return new Promise(decide => queue.waiting.push(decide))
+    this.#o.counts.add(CREATION_RATE, 0, { listener })
+    return false
+  }
+
+  /** Refuses all waiting connections. */
+  close(): void {
+    for (const { timer, waiting } of this.#queues.values()) {
+      timer?.cancel()
+      for (const decide of waiting.splice(0)) decide(false)
+    }
+    for (const [decide, timer] of this.#refusals) {
+      timer.cancel()
+      decide(false)
+    }
+    this.#refusals.clear()
+  }
+
+  /** Returns 0 if the address may connect, otherwise the delay before the connection is closed. */
+  #chargeAddress(address: string, listener: string): number {
+    const { addressLimit, clock, counts, window } = this.#o
+    const limit = addressLimit(address, listener)
+    if (limit === null) return 0
+    const rate = this.#ofAddresses.of(address)
+    const nowMs = clock.monotonicMs()
+    const delayMs = Math.min(window.sampleMs, rate.throttleMs(limit, nowMs, 1))
+    if (delayMs === 0) rate.add(1, nowMs)
+    else counts.add(ADDRESS_QUOTA, delayMs, { address })
+    return delayMs
+  }
+
+  /** The delay slows down a client that reconnects as soon as its connection is closed. */
+  #refuseAfter(delayMs: number): boolean | Promise<boolean> {
+    if (this.#refusals.size >= WAITING_MAX) return false
+    return new Promise(decide => {
+      const refuse = (): void => {
+        this.#refusals.delete(decide)
+        decide(false)
+      }
+      this.#refusals.set(decide, this.#o.clock.after(delayMs, refuse))
+    })
+  }
+
+  #queueOf(listener: string): Queue {
+    let queue = this.#queues.get(listener)
+    if (queue === undefined) {
+      queue = { listener, rate: new SampledRate(this.#o.window), waiting: [], timer: null }
+      this.#queues.set(listener, queue)
+    }
+    return queue
+  }
+
+  /** Adds the next connection of the listener to the rates. Returns true if this connection has to wait. */
+  #delayNext(queue: Queue): boolean {
+    const { brokerLimit, listenerLimit, clock, counts } = this.#o
+    const { listener, rate, waiting } = queue
+    const ofBroker = this.#charge(this.#ofBroker, brokerLimit(listener))
+    const delayMs = Math.max(ofBroker, this.#charge(rate, listenerLimit(listener)))
+    if (delayMs === 0) return false
+    counts.add(CREATION_RATE, delayMs, { listener })
+    queue.timer = clock.after(delayMs, () => {
+      do waiting.shift()?.(true)
+      while (waiting.length > 0 && !this.#delayNext(queue))
+    })
+    return true
+  }
+
+  #charge(rate: SampledRate, limit: number | null): number {
+    if (limit === null) return 0
+    const nowMs = this.#o.clock.monotonicMs()
+    rate.add(1, nowMs)
+    return Math.min(this.#o.window.sampleMs, rate.throttleMs(limit, nowMs))
+  }
+}

@@ -1,0 +1,56 @@
+// Recognises the requests that brokers send to each other. They are never throttled, because delayed replication or
+// elections would affect all clients. Any client can send such a request, so the sender also needs ClusterAction.
+
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
+import { addPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
+import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { fetch } from '../../protocol/messages/fetch.ts'
+import { writeTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
+import type { Api, RequestOf } from '../../protocol/schema.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { ANONYMOUS, type RequestContext } from '../net/request-context.ts'
+import type { Authorizer } from '../security/acls/authorizer.ts'
+
+/** The parts of the broker that this file uses. */
+export interface ExemptionNeeds {
+  readonly nodeId: number
+  readonly config: BrokerConfig
+  readonly metadata: MetadataCache
+  readonly authorizer: Authorizer
+}
+
+/** The first version of AddPartitionsToTxn that partition leaders send (KIP-890). */
+const FROM_LEADERS_SINCE = 4
+
+export function isExempt(api: Api, request: object, context: RequestContext, needs: ExemptionNeeds): boolean {
+  if (context.isForwarded) return false
+  if (isBeforeLogin(api, context, needs)) return true
+  if (!isBetweenBrokers(api, request, context, needs)) return false
+  return needs.authorizer.wouldAllow(context, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
+}
+
+/** Before its login, every peer is anonymous. With a quota shared by all of them, any client could delay the logins of
+ *  brokers. */
+function isBeforeLogin(api: Api, { principal, listenerName }: RequestContext, { config }: ExemptionNeeds): boolean {
+  if (api.key !== apiVersions.key || principal !== ANONYMOUS) return false
+  return config.listeners.some(({ name, protocol }) => name === listenerName && protocol.startsWith('SASL_'))
+}
+
+function isBetweenBrokers(api: Api, request: object, context: RequestContext, needs: ExemptionNeeds): boolean {
+  if (context.listener === 'controller') return true
+  switch (api.key) {
+    case fetch.key: {
+      const { replicaId, replicaState } = request as RequestOf<typeof fetch>
+      return isOtherBroker(Math.max(replicaId, replicaState.replicaId), needs)
+    }
+    case addPartitionsToTxn.key:
+      return context.apiVersion >= FROM_LEADERS_SINCE
+    default:
+      return api.key === writeTxnMarkers.key
+  }
+}
+
+function isOtherBroker(replicaId: number, { nodeId, metadata }: ExemptionNeeds): boolean {
+  return replicaId !== nodeId && metadata.image.brokers.has(replicaId)
+}
