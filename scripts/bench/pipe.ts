@@ -1,6 +1,7 @@
 // One connection of the load process, with any number of requests in flight. Requests are encoded before the
 // measurement, and responses are checked in the receive buffer. So two cores are enough for a broker and its load.
 import { connect, type Socket } from 'node:net'
+import { connect as connectTls, type SecureContext } from 'node:tls'
 
 const RECEIVE_BYTES = 256 * 1024
 
@@ -8,7 +9,15 @@ const RECEIVE_BYTES = 256 * 1024
  *  call. `size` is the size of the whole response. */
 export type Answered = (frame: Buffer, size: number) => void
 
+/** How to connect to a listener with TLS, a login, or both. */
+export interface Access {
+  readonly secureContext: SecureContext | null
+  readonly logIn: ((pipe: Pipe) => Promise<void>) | null
+}
+
 export class Pipe {
+  /** The listeners with security, by address. Every row can run on them, because it only passes addresses around. */
+  static readonly access = new Map<string, Access>()
   sentBytes = 0
   receivedBytes = 0
   readonly #socket: Socket
@@ -26,27 +35,32 @@ export class Pipe {
   private constructor(address: string, keep: number) {
     this.#keep = keep
     const at = address.lastIndexOf(':')
-    this.#socket = connect({
+    const options = {
       host: address.slice(0, at),
       port: Number(address.slice(at + 1)),
-      noDelay: true,
       onread: {
         buffer: Buffer.allocUnsafe(RECEIVE_BYTES),
-        callback: (length, bytes) => {
+        callback: (length: number, bytes: Uint8Array) => {
           this.#received(bytes as Buffer, length)
           return true
         }
       }
-    })
+    }
+    const secureContext = Pipe.access.get(address)?.secureContext
+    this.#socket = secureContext ? connectTls({ ...options, secureContext }) : connect(options)
+    this.#socket.setNoDelay(true)
   }
 
   static async open(address: string, keep = Number.POSITIVE_INFINITY): Promise<Pipe> {
     const pipe = new Pipe(address, keep)
-    await new Promise((resolve, reject) => pipe.#socket.once('connect', resolve).once('error', reject))
+    const access = Pipe.access.get(address)
+    const connected = access?.secureContext ? 'secureConnect' : 'connect'
+    await new Promise((resolve, reject) => pipe.#socket.once(connected, resolve).once('error', reject))
     const fail = (error: Error) => {
       if (!pipe.#isClosed) throw error
     }
     pipe.#socket.on('error', fail).on('close', () => fail(new Error(`${address} closed the connection`)))
+    await access?.logIn?.(pipe)
     return pipe
   }
 

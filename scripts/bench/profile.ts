@@ -14,6 +14,7 @@ const LINES = 10
 const INTERVAL_MICROS = 500
 /** In the profile, these names stand for the time in which the event loop waits. */
 const WAITING = new Set(['(idle)', '(root)'])
+const AUTHORIZATION = / (security\/acls|handlers\/rights)\//
 
 interface ProfileNode {
   readonly id: number
@@ -101,10 +102,17 @@ async function profiled(row: Row, build: string, place: SubjectOptions, options:
     if (/: round /.test(text)) fromMicros = Number(process.hrtime.bigint() / 1000n)
     options.progress(text)
   }
-  const result = await runRow(row, [subject], { ...options, progress })
+  // A row may start two brokers, and both write a profile.
+  let pid: number | undefined
+  const placeOf: Subject['place'] = async each => {
+    const found = await subject.place(each)
+    pid = found?.pids[0]
+    return found
+  }
+  const result = await runRow(row, [{ ...subject, place: placeOf }], { ...options, progress })
   await subject.end()
   for (const note of result.notes) console.error(`${row.name}: ${note}`)
-  const file = readdirSync(directory).find(each => each.endsWith('.cpuprofile'))
+  const file = readdirSync(directory).find(each => each.endsWith('.cpuprofile') && each.includes(`.${pid}.0.`))
   if (file === undefined) throw new Error('the broker has written no profile')
   const times = selfTimes(JSON.parse(readFileSync(join(directory, file), 'utf8')) as CpuProfile, {
     fromMicros,
@@ -114,6 +122,9 @@ async function profiled(row: Row, build: string, place: SubjectOptions, options:
   for (const { name, ms, share } of times.slice(0, LINES)) {
     console.log(`  ${(share * 100).toFixed(1).padStart(5)} %  ${ms.toFixed(0).padStart(6)} ms  ${name}`)
   }
+  if (row.secured?.[0] !== 'with-authorizer') return
+  const share = times.filter(({ name }) => AUTHORIZATION.test(name)).reduce((sum, each) => sum + each.share, 0)
+  console.log(`\nauthorization takes ${(share * 100).toFixed(2)} % of the busy time of the event loop`)
 }
 
 async function traced(row: Row, build: string, place: SubjectOptions, options: RunOptions, directory: string) {

@@ -93,9 +93,15 @@ export function batchOf(shape: BatchShape): Buffer {
 }
 
 /** Encodes a produce request for some partitions of one topic. Each partition gets the same batch. */
-export function produceFrame(topic: string, partitions: readonly number[], acks: number, batch: Buffer): Buffer {
+export function produceFrame(
+  topic: string,
+  partitions: readonly number[],
+  acks: number,
+  batch: Buffer,
+  clientId = 'bench'
+): Buffer {
   return Buffer.concat(
-    encodeRequest(produce, PRODUCE_VERSION, 0, 'bench', {
+    encodeRequest(produce, PRODUCE_VERSION, 0, clientId, {
       acks,
       timeoutMs: 30_000,
       topicData: [{ name: topic, partitionData: partitions.map(index => ({ index, records: batch })) }]

@@ -3,6 +3,7 @@ import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, livePartitions, liveStart } from './lives.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
+import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
 import { setUpCatchUp, setUpFanOut } from './tail.ts'
 import { TRANSACTIONS } from './transactions.ts'
@@ -352,7 +353,8 @@ const LIVES: readonly Row[] = [
 ]
 
 export const ROWS: readonly Row[] = [
-  ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...VARIANTS]
+  ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...VARIANTS],
+  ...SECURITY
 ]
 
 /** Former names of rows, which still work. */

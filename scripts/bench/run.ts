@@ -24,6 +24,7 @@ export interface RunOptions {
 
 const VIRTUAL_MACHINE_FACTOR = 3
 const COLD_FACTOR = 3
+const NOT_STARTED = 'cannot run: the benchmark has not started this broker'
 
 interface Runner {
   readonly subject: Subject
@@ -36,7 +37,7 @@ const warmed = new Set<Subject>()
 
 function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | string {
   const { launch } = subject
-  if (launch === null) return subject.isFloor ? '' : 'cannot run: the benchmark has not started this broker'
+  if (launch === null) return subject.isFloor ? '' : NOT_STARTED
   const { directory, idleSeconds, crashBytes } = options
   const loader = new Loader(text => options.progress(`${row.name}: ${subject.name}: ${text}`))
   return {
@@ -49,15 +50,17 @@ function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | stri
 
 async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promise<Runner | string> {
   if (row.live !== undefined) return liverOf(row, subject, options)
-  const place = await subject.place(row)
-  if (place === null) return ''
+  const place = await subject.place(row).catch(reasonOf)
+  if (place === null || typeof place === 'string') return place ?? ''
+  if (row.secured !== undefined && place.secured === undefined) return NOT_STARTED
   const loader = new Loader(options.progress)
   const scene: Scene = { ...place, oldBytes: options.oldBytes }
   try {
     await loader.setUp(row.name, scene)
-    const again = warmed.has(subject) ? 1 : COLD_FACTOR
+    const isShared = row.secured === undefined
+    const again = isShared && warmed.has(subject) ? 1 : COLD_FACTOR
     const factor = subject.isVirtualMachine ? VIRTUAL_MACHINE_FACTOR * again : 1
-    warmed.add(subject)
+    if (isShared) warmed.add(subject)
     if (row.isWarm !== true) await loader.measure(options.warmSeconds * factor)
     return {
       subject,

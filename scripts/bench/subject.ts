@@ -6,9 +6,10 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { freePort } from '../../clients/free-ports.ts'
 import { atWorst, ended, freshDirectory, KafkaHome, type Launch, readyOn, said, spawnMoldau } from './launch.ts'
+import { SecuredBrokers } from './secured-brokers.ts'
 import type { Durability, Row, Scene } from './workload.ts'
 
-export type Place = Pick<Scene, 'bootstrap' | 'pids' | 'configs' | 'isFloor' | 'metricsUrl'>
+export type Place = Pick<Scene, 'bootstrap' | 'pids' | 'configs' | 'isFloor' | 'metricsUrl' | 'secured'>
 
 export interface Subject {
   readonly name: string
@@ -16,7 +17,7 @@ export interface Subject {
   readonly isVirtualMachine: boolean
   readonly isFloor: boolean
   /** Returns a running broker with the durability that the row needs, or null if the subject cannot run the row. */
-  place(row: Pick<Row, 'durability' | 'floor' | 'name'>): Promise<Place | null>
+  place(row: Pick<Row, 'durability' | 'floor' | 'name' | 'secured'>): Promise<Place | null>
   /** How to start a broker, for rows that start and end brokers. Null if the subject is a broker that runs already. */
   readonly launch: Launch | null
   end(): Promise<void>
@@ -42,6 +43,24 @@ function programOf(build: string, asModules: boolean): string {
   return places.find(existsSync) ?? (places[0] as string)
 }
 
+/** Lets a subject run the rows that need brokers with security. */
+function withSecured(directory: string, subject: Subject & { readonly launch: Launch }): Subject {
+  const brokers = new SecuredBrokers(subject.launch, directory)
+  return {
+    ...subject,
+    place: async row => {
+      const secured = await brokers.replace(row.secured)
+      const [first] = secured
+      if (first === undefined) return await subject.place(row)
+      return { bootstrap: first.addresses.PLAINTEXT, pids: [first.pid], configs: {}, isFloor: false, secured }
+    },
+    end: async () => {
+      await brokers.end()
+      await subject.end()
+    }
+  }
+}
+
 /** moldau from a build folder. There is one process for each flush policy. It is started when a row first needs it. */
 export function moldauOf(name: string, build: string, options: SubjectOptions): Subject {
   const program = programOf(build, options.asModules === true)
@@ -56,7 +75,7 @@ export function moldauOf(name: string, build: string, options: SubjectOptions): 
     const place = { bootstrap, pids: [child.pid as number], configs: {}, isFloor: false, metricsUrl: `${url}/metrics` }
     return { child, place }
   }
-  return {
+  return withSecured(options.directory, {
     name,
     isVirtualMachine: false,
     isFloor: false,
@@ -70,7 +89,7 @@ export function moldauOf(name: string, build: string, options: SubjectOptions): 
     end: async () => {
       for (const { child } of running.values()) await ended(child, 'SIGTERM')
     }
-  }
+  })
 }
 
 /** Apache Kafka. Null if the program that starts it does not exist. */
@@ -86,7 +105,7 @@ export function kafkaOf(options: SubjectOptions): Subject | null {
     const place = { bootstrap: `127.0.0.1:${port}`, pids: [home.pid], configs: {}, isFloor: false }
     return { home, directory, place }
   }
-  return {
+  return withSecured(options.directory, {
     name: 'kafka',
     isVirtualMachine: true,
     isFloor: false,
@@ -101,7 +120,7 @@ export function kafkaOf(options: SubjectOptions): Subject | null {
       await home.stop()
       rmSync(directory, { recursive: true, force: true })
     }
-  }
+  })
 }
 
 /** Settings that make Apache Kafka sync each append before it is acknowledged. */

@@ -7,10 +7,23 @@ import type { Histogram, Quantiles } from './histogram.ts'
  *  both subjects. default: as the broker does by default (moldau syncs, Apache Kafka does not). */
 export type Durability = 'page-cache' | 'synced' | 'default'
 
+export type SecuredKind = 'with-authorizer' | 'without-authorizer'
+
+/** A broker that was started for one row about security. */
+export interface SecuredBroker {
+  readonly kind: SecuredKind
+  readonly pid: number
+  readonly addresses: Readonly<Record<'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL', string>>
+  /** The certificate of the authority that has signed the broker's certificate. */
+  readonly authority: string
+}
+
 export interface Scene {
   readonly bootstrap: string
   readonly pids: readonly number[]
   readonly isFloor: boolean
+  /** The brokers that `Row.secured` asks for. `bootstrap` and `pids` belong to the first one. */
+  readonly secured?: readonly SecuredBroker[]
   /** The address of moldau's /metrics. */
   readonly metricsUrl?: string
   /** Topic settings for the durability that the row needs. */
@@ -100,6 +113,8 @@ export interface Row {
   readonly ratios?: { readonly rate: string; readonly cpu: string }
   /** What the floor does for comparison: receive bytes (take), or send them (give). */
   readonly floor?: 'take' | 'give'
+  /** Set if the row needs new brokers with TLS and SASL, instead of the broker that the other rows share. */
+  readonly secured?: readonly SecuredKind[]
   /** True if the row needs no warm-up. */
   readonly isWarm?: boolean
   /** Prepares the row on a running broker. Called in the load process. */

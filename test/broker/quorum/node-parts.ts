@@ -7,7 +7,9 @@ import { Stalls } from '../../../broker/runtime/stalls.ts'
 /** The services of the request handlers that exist before the metadata log is open. The other services for the quorum
  *  are added later. */
 export function servicesOf(parts: Pick<Services, 'config' | 'logger' | 'clock'>) {
-  return { ...parts, measures: new Measures(), quotas: { hasClientQuotas: false } } as { -readonly [K in keyof Services]: Services[K] }
+  return { ...parts, measures: new Measures(), quotas: { hasClientQuotas: false } } as {
+    -readonly [K in keyof Services]: Services[K]
+  }
 }
 
 export function startedStalls(clock: Clock): Stalls {
