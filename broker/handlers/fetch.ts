@@ -10,6 +10,7 @@ import { type FetchContext, type FetchTarget, newTarget } from '../fetch/session
 import { WITHOUT_ACCOUNT } from '../memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { CONSUMER } from '../partitions/local-replica.ts'
+import type { MeteredContext } from '../quotas/metered-request.ts'
 import type { Measures, TopicCounts } from '../runtime/measures.ts'
 import { endpointOf } from './endpoints.ts'
 import { type Answer, handler, type Response } from './handler.ts'
@@ -115,12 +116,16 @@ type PartitionResponse = NonNullable<TopicResponse['partitions']>[number]
 
 function respond(
   request: Request,
-  context: RequestContext,
+  context: MeteredContext,
   session: FetchContext,
   results: readonly Result[],
   services: Needs
 ): Response<typeof fetch> {
   const { targets } = session
+  if (context.isOverQuota?.()) {
+    // The client does not get the results, so the session must not store them.
+    return { sessionId: request.sessionEpoch > 0 && targets.length > 0 ? request.sessionId : 0, responses: [] }
+  }
   const { sessionId, include } = session.finish(results)
   count(targets, results, replicaOf(request) >= 0, services.measures)
   const responses: { topic: string; topicId: string; partitions: PartitionResponse[] }[] = []

@@ -19,7 +19,7 @@ import type { Services } from './services.ts'
 /** The parts of the broker that this file uses. */
 type Needs = Pick<
   Services,
-  'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'channel' | 'authorizer'
+  'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'channel' | 'authorizer' | 'quotas'
 >
 
 type Request = RequestOf<typeof metadata>
@@ -36,7 +36,7 @@ export const onMetadata = handler(metadata, (request, context, services: Needs) 
       topics: request.topics?.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
     }
   }
-  const missing = toCreate(request, services)
+  const missing = toCreate(request, context, services)
   if (missing === null) return response(request, NOTHING, context, services)
   return services.channel.autoCreate(missing).then(created => response(request, created, context, services))
 })
@@ -90,7 +90,7 @@ function adminNode(isReachable: ReadonlySet<number>, { controller, nodeId }: Nee
 }
 
 /** Returns the topics that must be created, or null if there are none. */
-function toCreate(request: Request, services: Needs): string[] | null {
+function toCreate(request: Request, context: RequestContext, services: Needs): string[] | null {
   if (!createsTopics(request, services)) return null
   const { topicsByName } = services.metadata.image
   const missing = new Set<string>()
@@ -98,7 +98,9 @@ function toCreate(request: Request, services: Needs): string[] | null {
     if (asked.name === null || isById(asked) || topicsByName.has(asked.name) || isReserved(asked.name)) continue
     missing.add(asked.name)
   }
-  return missing.size === 0 ? null : [...missing]
+  if (missing.size === 0) return null
+  const admitted = services.quotas.mayAutoCreate(context, [...missing])
+  return admitted.length === 0 ? null : admitted
 }
 
 /** Whether this is the internal topic of share groups. It is not created, because a later version of this broker will

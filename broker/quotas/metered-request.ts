@@ -11,11 +11,16 @@ import type { Quotas, RateQuota } from './quotas.ts'
 /** request_percentage is measured in percent of a second. */
 const PERCENT_PER_MS = 0.1
 
+export interface MeteredContext extends RequestContext {
+  /** Set for a Fetch request with a consumer_byte_rate. If it returns true, the response must contain no records. */
+  isOverQuota?: () => boolean
+}
+
 export class MeteredRequest {
   readonly #quotas: Quotas
   readonly #clock: Clock
   readonly #api: Api
-  readonly #context: RequestContext
+  readonly #context: MeteredContext
   readonly #connection: MutedConnection
   /** Since when the event loop has been working on this request; null while the request waits. */
   #workingSinceMs: number | null = null

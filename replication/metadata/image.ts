@@ -15,6 +15,11 @@ interface ClientQuota {
   readonly values: Map<string, number>
 }
 
+/** The key of an entity in `clientQuotas`. It does not depend on the order of the entity's parts. */
+export function quotaKeyOf(entity: ClientQuota['entity']): string {
+  return JSON.stringify(entity.map(part => [part.entityType, part.entityName]).sort())
+}
+
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 /** The delta that `apply` uses if the caller passes none. */
 const unheard = new UnheardDelta()
@@ -284,8 +289,7 @@ export class MetadataImage {
   }
 
   #applyQuota(record: RecordOfType<'ClientQuotaRecord'>, delta: MetadataDelta): void {
-    const parts = record.entity.map(part => [part.entityType, part.entityName])
-    const key = JSON.stringify(parts.sort())
+    const key = quotaKeyOf(record.entity)
     delta.clientQuotasChanged = true
     let quota = this.clientQuotas.get(key)
     if (record.remove) {
