@@ -10,6 +10,7 @@ import { NodeFiles } from '../storage/files/files-node.ts'
 import type { BoundListener } from './config/broker-settings.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { tellMinInsyncReplicas } from './config/dynamic-config.ts'
+import { actFor, isEnvelope } from './handlers/act-for.ts'
 import { Dispatch } from './handlers/dispatch.ts'
 import type { Handler } from './handlers/handler.ts'
 import { HANDLERS } from './handlers/index.ts'
@@ -19,6 +20,8 @@ import type { Listeners } from './net/listener.ts'
 import { type Network, nodeNetwork } from './net/network.ts'
 import { type Clock, type Random, systemClock, systemRandom } from './runtime/clock.ts'
 import type { Logger } from './runtime/logger.ts'
+import { type FirstUser, parseFirstUsers } from './security/first-users.ts'
+import { Security } from './security/security.ts'
 import { assemble, type Running } from './startup/assemble.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
@@ -58,6 +61,7 @@ export interface Outside {
   /** One line that says what the starting broker is waiting for; null if it is not waiting. */
   readonly waitingFor: string | null
   readonly memory: MemoryBudget
+  readonly security: Security
   /** The sockets with their actual ports. */
   readonly listeners: readonly BoundListener[]
   readonly connectionCount: number
@@ -79,7 +83,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const system = { clock: systemClock, random: systemRandom, files: new NodeFiles(), network: nodeNetwork }
   const unobserved = { onAssembled: () => {}, onListening: () => {} }
   const dataClock = options.clock ?? system.clock
-  const parts = {
+  const given = {
     ...system,
     dataClock,
     hostGateway: null,
@@ -88,35 +92,43 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     ...unobserved,
     ...options
   }
+  const security = new Security(given)
+  const firstUsers = await parseFirstUsers([given.config.get('moldau.first.users') ?? ''], 'moldau.first.users')
+  const parts = { ...given, security, firstUsers }
   const gates = { broker: new Gate(), controller: new Gate() }
   const memory = memoryBudget(parts)
-  const listeners = openListeners(parts, gates, memory)
   const progress = new Progress<Running>()
+  const listeners = openListeners(parts, gates, memory, () => progress.assembled?.services.quotas)
   try {
+    await security.open()
     const firstTopics = await firstTopicsOf(parts.config, parts.files)
-    const bound = await listenOn(listeners, parts.config)
-    parts.onListening(outsideOf(progress, listeners, bound, memory))
+    const bound = await listenOn(listeners, parts, gates)
+    parts.onListening(outsideOf(progress, listeners, bound, { memory, security }))
     const [running] = await Promise.all([startBehind(parts, bound, gates.controller, progress), prepareCompression()])
     const isAwaited = parts.config.voters.length <= 1
     await createFirstTopics({ topics: firstTopics, isAwaited, ...running.services })
-    gates.broker.open(new Dispatch(running.services, parts.handlers))
+    const dispatch = new Dispatch(running.services, parts.handlers)
+    gates.broker.open((frame, connection) =>
+      isEnvelope(frame) ? actFor(frame, connection, running.services) : dispatch.handle(frame, connection)
+    )
     return brokerOf(parts, listeners, bound, running, memory, progress)
   } catch (error) {
+    security.close()
     await listeners.close()
     throw error
   }
 }
 
-type Parts = Required<BrokerOptions>
+type Parts = Required<BrokerOptions> & { readonly security: Security; readonly firstUsers: readonly FirstUser[] }
 
 function outsideOf(
   progress: Progress<Running>,
   listeners: Listeners,
   bound: readonly BoundListener[],
-  memory: MemoryBudget
+  parts: Pick<Outside, 'memory' | 'security'>
 ): Outside {
   return {
-    memory,
+    ...parts,
     listeners: bound,
     get readiness() {
       return progress.readiness
@@ -158,7 +170,8 @@ async function startBehind(
     running = await assemble(parts, catalog, bound)
     progress.assembled = running
     parts.onAssembled(running.services)
-    controllers.open(new Dispatch(running.services, HANDLERS))
+    const dispatch = new Dispatch(running.services, HANDLERS)
+    controllers.open((frame, connection) => dispatch.handle(frame, connection))
     await enter(parts, running, progress)
     return running
   } catch (error) {
@@ -172,12 +185,17 @@ async function startBehind(
 
 /** The last part of the start: loads the metadata, opens every log, registers the broker, and only then lets the broker
  *  lead partitions. */
-async function enter({ config, logger }: Parts, running: Running, progress: Progress<Running>): Promise<void> {
+async function enter(
+  { config, logger, security }: Parts,
+  running: Running,
+  progress: Progress<Running>
+): Promise<void> {
   const { catalog, controller, partitions, registration } = running
   progress.stage = 'quorum'
   await controller.start()
   await controller.metadataLog.whenCaughtUp()
   running.services.authorizer.loaded()
+  await security.loaded()
   tellMinInsyncReplicas(config, logger)
   registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
   progress.stage = 'logs'
@@ -234,6 +252,7 @@ function brokerOf(
       channel.close()
       controller.stop()
       stalls.stop()
+      parts.security.close()
       await catalog.close({ brokerEpoch: registration.brokerEpoch })
     }
     parts.logger.info({ nodeId: services.nodeId }, 'broker-stopped')

@@ -2,7 +2,7 @@
 // responses come in order. The connection never retries, batches or asks for metadata, because tests, tools and load
 // generators have to see every response.
 import { Exchange, failureOf } from '../broker/net/exchange.ts'
-import { type ByteStream, type Network, nodeNetwork } from '../broker/net/network.ts'
+import { type ByteStream, type Login, type Network, nodeNetwork } from '../broker/net/network.ts'
 import { MoldauError } from '../protocol/failure.ts'
 
 export interface ConnectionOptions {
@@ -16,9 +16,9 @@ export interface ConnectionOptions {
 export class Connection extends Exchange {
   readonly #stream: ByteStream
 
-  constructor(stream: ByteStream, options: ConnectionOptions = {}) {
+  constructor(stream: ByteStream, options: ConnectionOptions = {}, login?: Login) {
     const { clientId = 'moldau', maxResponseBytes = 0x7fffffff } = options
-    super(stream, { clientId, maxResponseBytes })
+    super(stream, { clientId, maxResponseBytes, login })
     this.#stream = stream
   }
 
@@ -55,7 +55,8 @@ export class Connection extends Exchange {
   }
 }
 
-/** Connects to a broker's listener. Rejects with ERR_REFUSED if nothing listens there. */
+/** Connects to a broker's listener. Rejects with ERR_REFUSED if nothing listens there, and with
+ *  ERR_AUTHENTICATION if the TLS handshake or the login of `network` fails. */
 export function connect(
   host: string,
   port: number,
@@ -67,7 +68,8 @@ export function connect(
     stream.once('error', refuse)
     stream.once('connect', () => {
       stream.off('error', refuse)
-      resolve(new Connection(stream, options))
+      const connection = new Connection(stream, options, network.loginAt?.({ host, port }))
+      connection.loggedIn().then(() => resolve(connection), reject)
     })
   })
 }

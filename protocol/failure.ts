@@ -27,6 +27,7 @@ export const FAILURES = {
   ERR_NOT_CONTROLLER: 'this node is not the active controller',
   ERR_REFUSED: 'an address on which no process listens',
   ERR_AUTHENTICATION: 'a login or a TLS handshake that one side refused',
+  ERR_WRONG_PROTOCOL: "a client whose security.protocol is not the listener's",
   ERR_DISCONNECTED: 'a connection that was closed before the response',
   ERR_TIMEOUT: 'no response in time',
   ERR_CLOSED: 'the broker, the connection or the log is closing'

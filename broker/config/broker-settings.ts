@@ -5,7 +5,7 @@ import { FEW_DESCRIPTORS, shareDescriptors } from '../../storage/files/descripto
 import type { Files } from '../../storage/files/files.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { BrokerConfig } from './config.ts'
-import { type AdvertisedListener, isEveryAddress } from './endpoints.ts'
+import { type AdvertisedListener, isEveryAddress, PROTOCOLS } from './endpoints.ts'
 
 /** A listener and its actual port. */
 export interface BoundListener {
@@ -15,29 +15,31 @@ export interface BoundListener {
   readonly isController: boolean
 }
 
-/** The only supported security protocol (SecurityProtocol.java). */
-const PLAINTEXT = 0
-
 /** The endpoints registered for clients and other brokers. A listener without a host gets this machine's name. */
 export function advertised(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
   return config.advertisedListeners.map(each => ({
     name: each.name,
     host: each.host ?? hostname(),
     port: portOf(each, bound),
-    securityProtocol: PLAINTEXT
+    securityProtocol: PROTOCOLS.indexOf(each.protocol)
   }))
 }
 
 /** The endpoints registered for this controller. A listener without a host gets the host that controller.quorum.voters
- *  has for this node. If the first listener has no host, it also gets the port from there, because other nodes may
+ *  has for this node. If the voters' listener has no host, it also gets the port from there, because other nodes may
  *  reach this node through a forwarded port. */
 export function advertisedControllers(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
   const voter = config.voters.find(each => each.nodeId === config.nodeId)
   const known = voter === undefined || isEveryAddress(voter.host) ? null : voter
-  return config.advertisedControllers.map((each, index) => {
-    const isMapped = each.host === null && index === 0 && known !== null && known.port !== 0
+  return config.advertisedControllers.map(each => {
+    const isMapped = each.host === null && each.name === config.controllerListener && known !== null && known.port !== 0
     const port = isMapped ? known.port : portOf(each, bound)
-    return { name: each.name, host: each.host ?? known?.host ?? hostname(), port, securityProtocol: PLAINTEXT }
+    return {
+      name: each.name,
+      host: each.host ?? known?.host ?? hostname(),
+      port,
+      securityProtocol: PROTOCOLS.indexOf(each.protocol)
+    }
   })
 }
 

@@ -44,7 +44,11 @@ export interface LoadedConfig {
 /** Reads the settings from all sources and checks them, except for what needs the disk. Throws ERR_CONFIG. */
 export function loadConfig(sources: Sources = {}): LoadedConfig {
   const { values, warnings }: Gathered = gather(sources)
-  return { config: new BrokerConfig(values), warnings: [...warnings] }
+  const config = new BrokerConfig(values)
+  const prefixes = config.listeners.map(({ name }) => namesFor(name, '')[0] as string)
+  const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))
+  const why = `the name must be in lower case and begin with ${prefixes.join(' or ')}`
+  return { config, warnings: [...warnings, ...strays.map(key => `without effect: ${key} (${why})`)] }
 }
 
 interface Unknown {
@@ -64,6 +68,8 @@ export class BrokerConfig {
   readonly advertisedListeners: readonly AdvertisedListener[]
   readonly advertisedControllers: readonly AdvertisedListener[]
   readonly interBrokerListener: string
+  /** The listener to which controller.quorum.voters refers: the first of controller.listener.names, or ''. */
+  readonly controllerListener: string
   /** controller.quorum.voters; empty if this node is alone. */
   readonly voters: readonly VoterAddress[]
   readonly #given: ReadonlyMap<string, Given>
@@ -86,6 +92,7 @@ export class BrokerConfig {
     this.advertisedListeners = endpoints.advertised
     this.advertisedControllers = endpoints.advertisedControllers
     this.interBrokerListener = endpoints.interBrokerListener
+    this.controllerListener = this.get('controller.listener.names')[0]?.toUpperCase() ?? ''
     this.nodeId = this.get('node.id')
     this.dataDirectory = checkTogether(this)
     this.voters = votersOf(this.get('controller.quorum.voters'))

@@ -93,13 +93,11 @@ export const connectionsSettings = {
   'socket.connection.setup.timeout.max.ms': long(30000, 'The maximum time-out for a connection to another broker.', {
     ignored: 'the time-out of a request includes the time to connect'
   }),
-  'connections.max.reauth.ms': long(0, 'A SASL connection must authenticate again within this time.', {
-    ignored: LATER.security
-  }),
+  'connections.max.reauth.ms': long(0, 'A SASL connection must authenticate again within this time; 0: no limit.'),
   'connection.failed.authentication.delay.ms': int(
     100,
     'If the authentication of a connection fails, the connection is closed after this time.',
-    { min: 0, ignored: LATER.security }
+    { min: 0 }
   ),
   'fetch.max.bytes': int(57671680, 'The maximum size of a Fetch response, whatever the client asks for.', {
     min: 1024

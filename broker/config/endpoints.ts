@@ -1,5 +1,5 @@
 // Listeners and advertised addresses. The settings are lists of `NAME://host:port`, as in Kafka (EndPoint,
-// ListenerName). Upper and lower case do not matter in names. Only PLAINTEXT is supported.
+// ListenerName). Upper and lower case do not matter in names.
 import { MoldauError } from '../../protocol/failure.ts'
 import { isPlaceholder } from './placeholders.ts'
 
@@ -47,7 +47,8 @@ export interface EndpointSettings {
   readonly interBrokerProtocol: string
 }
 
-const PROTOCOLS: readonly string[] = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
+/** The index is the protocol's id in the metadata (SecurityProtocol.java). */
+export const PROTOCOLS: readonly string[] = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const EVERYWHERE = new Set(['', '0.0.0.0', '::'])
 
 /** Whether the host stands for all addresses of this machine. A broker can listen on it, but a client cannot connect to
@@ -56,10 +57,19 @@ export function isEveryAddress(host: string): boolean {
   return EVERYWHERE.has(host)
 }
 
+export function usesTls(protocol: string): boolean {
+  return protocol.endsWith('SSL')
+}
+
+export function usesSasl(protocol: string): boolean {
+  return protocol.startsWith('SASL')
+}
+
 export function endpointsOf(settings: EndpointSettings): Endpoints {
   const controllers = new Set(settings.controllerNames.map(each => each.toUpperCase()))
   const protocols = protocolMap(settings.protocolMap)
-  if (!settings.protocolMapGiven)
+  // Beside secure listeners, an open controller listener must be asked for by name (KafkaConfig.scala).
+  if (!settings.protocolMapGiven && !settings.listeners.some(each => /^(SSL|SASL_\w+):/i.test(each)))
     for (const name of controllers) protocols.set(name, protocols.get(name) ?? 'PLAINTEXT')
   const listeners = settings.listeners.map(text => {
     const { name, host, port } = parseEndpoint('listeners', text)
@@ -115,9 +125,7 @@ function protocolOf(name: string, protocols: ReadonlyMap<string, string>): Secur
   if (protocol === undefined) {
     return fail(`listeners: listener.security.protocol.map has no protocol for ${name}`)
   }
-  if (protocol !== 'PLAINTEXT')
-    return fail(`listeners: ${name} has the protocol ${protocol}; only PLAINTEXT is supported so far`)
-  return protocol
+  return protocol as SecurityProtocol
 }
 
 function checkListeners(listeners: readonly Listener[], controllers: ReadonlySet<string>): void {
@@ -169,8 +177,11 @@ function interBrokerListener(settings: EndpointSettings, advertised: readonly Ad
     if (!advertised.some(each => each.name === name)) fail(`inter.broker.listener.name: ${name} is not advertised`)
     return name
   }
-  const found = advertised.find(each => each.protocol === interBrokerProtocol) ?? advertised[0]
-  return found?.name ?? fail('advertised.listeners: at least one is needed')
+  const found = advertised.find(each => each.protocol === interBrokerProtocol)
+  if (found === undefined && interBrokerProtocol !== 'PLAINTEXT') {
+    fail(`security.inter.broker.protocol=${interBrokerProtocol}: no advertised listener has this protocol`)
+  }
+  return (found ?? advertised[0])?.name ?? fail('advertised.listeners: at least one is needed')
 }
 
 function fail(message: string): never {

@@ -60,3 +60,9 @@ export function clusterIdVariable(env: Environment): Variable | null {
 export function withoutClusterId(env: Environment): Environment {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !CLUSTER_ID_VARIABLES.includes(name)))
 }
+
+/** Kafka gets the path of its JAAS file as an option of the JVM. */
+export function jaasFileVariable(env: Environment): Variable | null {
+  const text = /-Djava\.security\.auth\.login\.config==?["']?([^\s"']+)/.exec(env.KAFKA_OPTS ?? '')?.[1]
+  return text === undefined ? null : { name: 'KAFKA_OPTS', key: 'moldau.jaas.file', text }
+}

@@ -47,10 +47,13 @@ export const nodeSettings = {
   'alter.config.policy.class.name': className(null, 'A Java class that can refuse changes of settings.', {
     ignored: LATER.jvm
   }),
-  'config.providers': list('', 'Java classes that replace placeholders in settings by values.', {
-    update: 'cluster-wide',
-    ignored: LATER.jvm
-  }),
+  'config.providers': list(
+    '',
+    'Names of providers that replace placeholders in the settings at the start. config.providers.NAME.class must be FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider of Kafka.',
+    {
+      update: 'cluster-wide'
+    }
+  ),
   'kafka.metrics.polling.interval.secs': int(10, "How often Kafka's own reporters poll.", {
     min: 1,
     ignored: LATER.jvm

@@ -1,7 +1,7 @@
 // OAuth. Names, types, defaults and bounds are Kafka's.
-import { boolean, className, ignoredRows, int, LATER, list, long, password, text } from './setting.ts'
+import { boolean, className, ignoredRows, int, list, long, password, text } from './setting.ts'
 
-export const oauthSettings = ignoredRows(LATER.security, {
+export const oauthSettings = {
   'sasl.oauthbearer.allow.unverified.audience': boolean(
     false,
     'Whether tokens for any audience are accepted if no expected audience is configured.'
@@ -10,27 +10,6 @@ export const oauthSettings = ignoredRows(LATER.security, {
     false,
     'Whether tokens of any issuer are accepted if no expected issuer is configured.'
   ),
-  'sasl.oauthbearer.assertion.algorithm': text('RS256', 'Algorithm that signs assertions.', {
-    ignoreCase: true,
-    oneOf: ['ES256', 'RS256']
-  }),
-  'sasl.oauthbearer.assertion.claim.aud': text(null, 'The audience claim.'),
-  'sasl.oauthbearer.assertion.claim.exp.seconds': int(300, 'How long an assertion is valid.', { min: 0, max: 86400 }),
-  'sasl.oauthbearer.assertion.claim.iss': text(null, 'The issuer claim.'),
-  'sasl.oauthbearer.assertion.claim.jti.include': boolean(false, 'Whether each assertion gets an id.'),
-  'sasl.oauthbearer.assertion.claim.nbf.seconds': int(
-    60,
-    'The nbf claim ("not valid before") is this many seconds before the creation of the assertion.',
-    {
-      min: 0,
-      max: 3600
-    }
-  ),
-  'sasl.oauthbearer.assertion.claim.sub': text(null, 'The subject claim.'),
-  'sasl.oauthbearer.assertion.file': text(null, 'File with a complete assertion.'),
-  'sasl.oauthbearer.assertion.private.key.file': text(null, 'File with the key that signs assertions.'),
-  'sasl.oauthbearer.assertion.private.key.passphrase': password('Passphrase of the key that signs assertions.'),
-  'sasl.oauthbearer.assertion.template.file': text(null, 'File with further claims for assertions.'),
   'sasl.oauthbearer.client.credentials.client.id': text(null, 'Client id at the identity provider.'),
   'sasl.oauthbearer.client.credentials.client.secret': password('Client secret at the identity provider.'),
   'sasl.oauthbearer.clock.skew.seconds': int(
@@ -52,16 +31,41 @@ export const oauthSettings = ignoredRows(LATER.security, {
     'The wait after the first failed attempt to fetch keys.'
   ),
   'sasl.oauthbearer.jwks.endpoint.url': text(null, 'The address of the keys that verify tokens.'),
-  'sasl.oauthbearer.jwt.retriever.class': className(
-    'org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever',
-    'A Java class that fetches tokens.'
-  ),
   'sasl.oauthbearer.jwt.validator.class': className(
     'org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator',
-    'A Java class that checks tokens.'
+    "The class that checks tokens. Only Kafka's own classes are accepted."
   ),
   'sasl.oauthbearer.scope': text(null, 'The requested scope.'),
-  'sasl.oauthbearer.scope.claim.name': text('scope', 'The claim that contains the scope.'),
   'sasl.oauthbearer.sub.claim.name': text('sub', 'The claim that contains the subject.'),
-  'sasl.oauthbearer.token.endpoint.url': text(null, 'The address from which tokens are fetched.')
-})
+  'sasl.oauthbearer.token.endpoint.url': text(null, 'The address from which tokens are fetched.'),
+  ...ignoredRows('the broker gets its own tokens with a client secret, or from a file', {
+    'sasl.oauthbearer.assertion.algorithm': text('RS256', 'Algorithm that signs assertions.', {
+      ignoreCase: true,
+      oneOf: ['ES256', 'RS256']
+    }),
+    'sasl.oauthbearer.assertion.claim.aud': text(null, 'The audience claim.'),
+    'sasl.oauthbearer.assertion.claim.exp.seconds': int(300, 'How long an assertion is valid.', { min: 0, max: 86400 }),
+    'sasl.oauthbearer.assertion.claim.iss': text(null, 'The issuer claim.'),
+    'sasl.oauthbearer.assertion.claim.jti.include': boolean(false, 'Whether each assertion gets an id.'),
+    'sasl.oauthbearer.assertion.claim.nbf.seconds': int(
+      60,
+      'The nbf claim ("not valid before") is this many seconds before the creation of the assertion.',
+      {
+        min: 0,
+        max: 3600
+      }
+    ),
+    'sasl.oauthbearer.assertion.claim.sub': text(null, 'The subject claim.'),
+    'sasl.oauthbearer.assertion.file': text(null, 'File with a complete assertion.'),
+    'sasl.oauthbearer.assertion.private.key.file': text(null, 'File with the key that signs assertions.'),
+    'sasl.oauthbearer.assertion.private.key.passphrase': password('Passphrase of the key that signs assertions.'),
+    'sasl.oauthbearer.assertion.template.file': text(null, 'File with further claims for assertions.'),
+    'sasl.oauthbearer.jwt.retriever.class': className(
+      'org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever',
+      'A Java class that fetches tokens.'
+    )
+  }),
+  ...ignoredRows('rights come from ACLs, not from scopes', {
+    'sasl.oauthbearer.scope.claim.name': text('scope', 'The claim that contains the scope.')
+  })
+}

@@ -28,57 +28,54 @@ export const securitySettings = {
   ),
   'super.users': text('', 'Principals to which ACLs do not apply, separated by semicolons: User:admin;User:CN=node-1.'),
   'allow.everyone.if.no.acl.found': boolean(false, 'Whether all users may use a resource for which no ACL exists.'),
-  ...ignoredRows(LATER.security, {
-    'principal.builder.class': className(
-      'org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder',
-      'A Java class that determines the user of a connection.',
-      { update: 'per-broker' }
-    ),
-    'delegation.token.expiry.check.interval.ms': long(3600000, 'How often expired tokens are removed.', { min: 1 }),
-    'delegation.token.expiry.time.ms': long(86400000, 'A token expires if it is not renewed within this time.', {
-      min: 1
-    }),
-    'delegation.token.max.lifetime.ms': long(
-      604800000,
-      'The maximum lifetime of a token, however often it is renewed.',
-      { min: 1 }
-    ),
-    'delegation.token.secret.key': password('The secret that signs tokens.'),
-    'sasl.enabled.mechanisms': list('GSSAPI', 'The SASL mechanisms that are offered.', { update: 'per-broker' }),
-    'sasl.mechanism.controller.protocol': text('GSSAPI', 'The SASL mechanism between controllers.'),
-    'sasl.mechanism.inter.broker.protocol': text('GSSAPI', 'The SASL mechanism between brokers.', {
-      update: 'per-broker'
-    }),
-    'sasl.server.max.receive.size': int(524288, 'The largest accepted SASL message.'),
-    'sasl.server.callback.handler.class': className(
-      null,
-      'A Java class that handles the callbacks of the SASL server.'
-    ),
-    'sasl.client.callback.handler.class': className(
-      null,
-      'A Java class that handles the callbacks of the SASL client.'
-    ),
-    'sasl.login.callback.handler.class': className(null, 'A Java class that handles the callbacks of the login.'),
-    'sasl.login.class': className(null, 'A Java class that logs in.'),
-    'sasl.login.connect.timeout.ms': int(null, 'Time-out for connections to an identity provider.'),
-    'sasl.login.read.timeout.ms': int(null, 'Time-out for answers of an identity provider.'),
-    'sasl.login.refresh.buffer.seconds': short(300, 'Credentials are renewed at least this long before they expire.', {
-      update: 'per-broker'
-    }),
-    'sasl.login.refresh.min.period.seconds': short(60, 'Credentials are not renewed more often than this.', {
-      update: 'per-broker'
-    }),
-    'sasl.login.refresh.window.factor': double('0.8', 'Credentials are renewed after this part of their lifetime.', {
-      update: 'per-broker'
-    }),
-    'sasl.login.refresh.window.jitter': double(
-      '0.05',
-      'The maximum random delay of a renewal, as a part of the lifetime of the credentials.',
-      { update: 'per-broker' }
-    ),
-    'sasl.login.retry.backoff.max.ms': long(10000, 'The longest wait between two attempts to log in.'),
-    'sasl.login.retry.backoff.ms': long(100, 'The wait after the first failed attempt to log in.'),
-    'sasl.jaas.config': password('Login module and its options.', { update: 'per-broker' }),
+  'moldau.first.users': password(
+    'SCRAM users that are created if the cluster has none, separated by semicolons: SCRAM-SHA-512=[name=admin,password=SECRET].'
+  ),
+  'moldau.jaas.file': text(
+    null,
+    'A JAAS file with a section KafkaServer, for mechanisms without sasl.jaas.config. Default: -Djava.security.auth.login.config in KAFKA_OPTS.'
+  ),
+  'principal.builder.class': className(
+    'org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder',
+    "The class that determines the user of a connection. Only Kafka's own classes are accepted.",
+    { update: 'per-broker' }
+  ),
+  'delegation.token.expiry.check.interval.ms': long(3600000, 'How often expired tokens are removed.', { min: 1 }),
+  'delegation.token.expiry.time.ms': long(86400000, 'A token expires if it is not renewed within this time.', {
+    min: 1
+  }),
+  'delegation.token.max.lifetime.ms': long(604800000, 'The maximum lifetime of a token, however often it is renewed.', {
+    min: 1
+  }),
+  'delegation.token.secret.key': password('The secret that signs tokens.'),
+  'sasl.enabled.mechanisms': list(
+    'GSSAPI',
+    'The SASL mechanisms that are offered: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.',
+    { update: 'per-broker' }
+  ),
+  'sasl.mechanism.controller.protocol': text('GSSAPI', 'The SASL mechanism between controllers.'),
+  'sasl.mechanism.inter.broker.protocol': text('GSSAPI', 'The SASL mechanism between brokers.', {
+    update: 'per-broker'
+  }),
+  'sasl.server.max.receive.size': int(
+    524288,
+    'The largest accepted SASL message. Unless this is set, the limit is 65536.'
+  ),
+  'sasl.server.callback.handler.class': className(
+    null,
+    "The class that handles the callbacks of the SASL server. Only Kafka's own classes are accepted."
+  ),
+  'sasl.login.callback.handler.class': className(
+    null,
+    "The class that handles the callbacks of the login. Only Kafka's own classes are accepted."
+  ),
+  'sasl.login.connect.timeout.ms': int(null, 'Time-out for connections to an identity provider.'),
+  'sasl.login.read.timeout.ms': int(null, 'Time-out for answers of an identity provider.'),
+  'sasl.login.refresh.window.factor': double('0.8', 'Credentials are renewed after this part of their lifetime.', {
+    update: 'per-broker'
+  }),
+  'sasl.jaas.config': password('Login module and its options.', { update: 'per-broker' }),
+  ...ignoredRows('Kerberos is not supported', {
     'sasl.kerberos.kinit.cmd': text('/usr/bin/kinit', 'Path of kinit.', { update: 'per-broker' }),
     'sasl.kerberos.min.time.before.relogin': long(
       60000,
@@ -97,5 +94,27 @@ export const securitySettings = {
     'sasl.kerberos.ticket.renew.window.factor': double('0.8', 'A ticket is renewed after this part of its lifetime.', {
       update: 'per-broker'
     })
+  }),
+  ...ignoredRows(LATER.jvm, {
+    'sasl.client.callback.handler.class': className(
+      null,
+      'A Java class that handles the callbacks of the SASL client.'
+    ),
+    'sasl.login.class': className(null, 'A Java class that logs in.')
+  }),
+  ...ignoredRows('the broker fetches a new token when a login needs one', {
+    'sasl.login.refresh.buffer.seconds': short(300, 'Credentials are renewed at least this long before they expire.', {
+      update: 'per-broker'
+    }),
+    'sasl.login.refresh.min.period.seconds': short(60, 'Credentials are not renewed more often than this.', {
+      update: 'per-broker'
+    }),
+    'sasl.login.refresh.window.jitter': double(
+      '0.05',
+      'The maximum random delay of a renewal, as a part of the lifetime of the credentials.',
+      { update: 'per-broker' }
+    ),
+    'sasl.login.retry.backoff.max.ms': long(10000, 'The longest wait between two attempts to log in.'),
+    'sasl.login.retry.backoff.ms': long(100, 'The wait after the first failed attempt to log in.')
   })
 }

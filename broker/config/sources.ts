@@ -2,10 +2,11 @@
 // the environment over the file. An unknown key in a file or in the environment only causes a warning, because it can
 // belong to a plug-in. An unknown key in a flag is an error.
 import { MoldauError } from '../../protocol/failure.ts'
-import { clusterIdVariable, settingVariables } from './environment.ts'
+import { clusterIdVariable, jaasFileVariable, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
 import { differsByListener } from './of-listener.ts'
 import { readProperties } from './properties.ts'
+import { withProvidedValues } from './providers.ts'
 import { readList } from './setting.ts'
 import { complaintAbout, nearestKey, settingOf } from './table.ts'
 
@@ -72,11 +73,35 @@ export function gather({ file, env = {}, set = [], setOrigin = '--set' }: Source
     const why = 'it has no settings (to start with defaults on localhost, omit the file)'
     throw new MoldauError('ERR_CONFIG', `settings file ${file.path}: ${why}`)
   }
+  replacePlaceholders(values, { ...process.env, ...env }, warnings)
   if (isAmongSeveral(values)) {
     for (const key of Object.keys(WHERE_ALONE)) if (values.get(key)?.origin === BUILT_IN) values.delete(key)
   }
   warnings.push(...ignoredOnes(values))
   return { values, warnings }
+}
+
+function replacePlaceholders(values: Map<string, Given>, env: NonNullable<Sources['env']>, warnings: string[]): void {
+  const texts = withProvidedValues(new Map([...values].map(([key, { text }]) => [key, text])), env)
+  for (const [key, { origin }] of values) {
+    const text = texts.get(key) as string
+    values.set(key, { text, origin })
+    const open = /\$\{[^}]*\}|\{\{.*\}\}/.exec(text)?.[0]
+    if (open === undefined) continue
+    const what = mayBeSecret(key) ? 'a placeholder' : open
+    warnings.push(`${origin}: ${key}: ${what} is used literally, because no provider in config.providers replaces it`)
+  }
+}
+
+/** Unknown settings count as secret, because they may be misspelled passwords. */
+function mayBeSecret(key: string): boolean {
+  return (settingOf('broker', keyOfListener(key) ?? key)?.type ?? 'password') === 'password'
+}
+
+/** If a line of a PEM key or of a JAAS entry lacks its final backslash, the next line is read as the name of a setting.
+ *  Such a name must not be shown. */
+function shownKey(key: string): string {
+  return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
 }
 
 function isAmongSeveral(values: ReadonlyMap<string, Given>): boolean {
@@ -90,7 +115,7 @@ function fromFile(file: SettingsFile, values: Map<string, Given>, warnings: stri
   const [first] = properties
   if (first !== undefined && properties.every(({ key }) => underlyingKey(key) === null)) {
     const where = `${file.path}:${first.line}`
-    const what = `the first is '${first.key.slice(0, 60)}'`
+    const what = `the first is '${shownKey(first.key).slice(0, 60)}'`
     throw new MoldauError('ERR_CONFIG', `${where}: this file contains no known setting; ${what}`)
   }
   for (const { key, value, line } of properties) {
@@ -100,7 +125,7 @@ function fromFile(file: SettingsFile, values: Map<string, Given>, warnings: stri
       warnings.push(`${origin}: ${key} is set twice; this value is used, not the one from ${earlier.origin}`)
     if (file.isLatin1 === true && /[^\0-\x7f]/.test(key + value)) {
       warnings.push(
-        `${origin}: ${key}=${value} was read as Latin-1, as Kafka does; if it is wrong, save the file as UTF-8`
+        `${origin}: ${mayBeSecret(key) ? shownKey(key) : `${key}=${value}`} was read as Latin-1, as Kafka does; if it is wrong, save the file as UTF-8`
       )
     }
     const pitfall = pitfallIn(key, value)
@@ -126,6 +151,8 @@ function fromEnvironment(
   warnings: string[]
 ): void {
   for (const { name, key, text } of settingVariables(env)) take(key, { text, origin: name }, values, warnings)
+  const jaas = jaasFileVariable(env)
+  if (jaas !== null && !values.has(jaas.key)) values.set(jaas.key, { text: jaas.text, origin: jaas.name })
   const cluster = clusterIdVariable(env)
   if (cluster === null || values.has(cluster.key)) return
   // An invalid id is not an error, because the variable may belong to another program.
@@ -138,14 +165,11 @@ function fromFlag(assignment: string, origin: string, values: Map<string, Given>
   const at = assignment.indexOf('=')
   if (at < 1) throw new MoldauError('ERR_CONFIG', `${origin} ${assignment}: must be key=value`)
   const key = assignment.slice(0, at).trim()
-  if (underlyingKey(key) === null) throw new MoldauError('ERR_CONFIG', `${origin} ${assignment}: ${unknownReason(key)}`)
+  if (underlyingKey(key) === null) throw new MoldauError('ERR_CONFIG', `${origin}: ${unknownReason(key)}`)
   values.set(key, { text: assignment.slice(at + 1), origin })
 }
 
 function take(key: string, given: Given, values: Map<string, Given>, warnings: string[]): void {
-  const open = /\$\{[^}]*\}|\{\{.*\}\}/.exec(given.text)?.[0]
-  if (open !== undefined)
-    warnings.push(`${given.origin}: ${key}: ${open} is used literally, because placeholders are not replaced`)
   if (underlyingKey(key) === null) warnings.push(`${given.origin}: ${unknownReason(key)}`)
   else values.set(key, given)
 }
@@ -154,7 +178,7 @@ function take(key: string, given: Given, values: Map<string, Given>, warnings: s
 export function unknownReason(key: string): string {
   if (RETIRED.test(key)) return `${key} has no meaning since Kafka 4.0`
   const nearest = nearestKey(key)
-  return `unknown setting ${key}${nearest === null ? '' : `; did you mean ${nearest}?`}`
+  return `unknown setting ${shownKey(key)}${nearest === null ? '' : `; did you mean ${nearest}?`}`
 }
 
 /** If `key` applies to one listener (`listener.name.NAME.KEY`, or `listener.name.NAME.MECHANISM.KEY` for SASL), returns
@@ -169,6 +193,7 @@ export function keyOfListener(key: string): string | null {
  *  `key` itself. For a setting of one listener, it is the key without the listener. For a plug-in of tiered storage, it
  *  is remote.log.storage.system.enable. */
 export function underlyingKey(key: string): string | null {
+  if (key.startsWith('config.providers.')) return 'config.providers'
   return keyOfListener(key) ?? (/^(rsm|rlmm)\.config\./.test(key) ? 'remote.log.storage.system.enable' : null)
 }
 
@@ -187,7 +212,8 @@ function ignoredOnes(values: ReadonlyMap<string, Given>): string[] {
     const known = underlyingKey(key)
     const setting = known === null ? undefined : settingOf('broker', known)
     if (setting === undefined || origin === BUILT_IN) continue
-    const oneForAll = key !== known && !differsByListener(known ?? '') ? 'one value applies to all listeners' : null
+    const oneForAll =
+      key.startsWith('listener.name.') && !differsByListener(known ?? '') ? 'one value applies to all listeners' : null
     const why = setting.ignored ?? oneForAll
     // A setting without effect needs no warning if its value is the default.
     if (why === null || (key === known && text.trim() === setting.defaultText)) continue

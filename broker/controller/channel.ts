@@ -17,12 +17,12 @@ import type { Api, RequestDraft, RequestOf, ResponseDraft, ResponseOf } from '..
 import type { BrokerId } from '../../protocol/types.ts'
 import { type AutoCreation, autoTopics } from '../../replication/controller/auto-create.ts'
 import type { RegistrationChannel } from '../membership/registration.ts'
+import { answerIn, envelopeOf } from '../net/envelopes.ts'
 import type { Network } from '../net/network.ts'
 import { PeerLink } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
-import { answerIn, envelopeOf } from './envelopes.ts'
 
 /** Requests to the active controller, which runs on this node or on another one. The promises reject with ERR_TIMEOUT
  *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */

@@ -6,6 +6,7 @@ import type { Endpoint } from '../../replication/controller/activation.ts'
 import { initialFeatureRecords } from '../../replication/controller/features.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import { snapshotBatches } from '../../replication/metadata/batches.ts'
+import { recordAt } from '../../replication/metadata/records.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { BOOTSTRAP_CHECKPOINT, BOOTSTRAP_SNAPSHOT } from '../../storage/catalog/log-directory.ts'
 import { parseDirectoryName } from '../../storage/catalog/partition-names.ts'
@@ -19,6 +20,7 @@ import { MetadataLog } from '../quorum/metadata-log.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Stalls } from '../runtime/stalls.ts'
+import type { FirstUser } from '../security/first-users.ts'
 import { Controller } from './controller.ts'
 
 const METADATA_PARTITION: TopicPartition = { topic: METADATA_TOPIC, partition: 0 }
@@ -28,7 +30,10 @@ const PROBE_MS = 500
 export interface ControllerParts {
   readonly catalog: Catalog
   readonly files: Files
+  /** For connections to other controllers. */
   readonly network: Network
+  /** For connections to the inter-broker listeners. */
+  readonly toBrokers: Network
   readonly nodeId: BrokerId
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -47,12 +52,12 @@ export interface ControllerParts {
 /** Loads the metadata and creates the controller. Listeners of `controller.metadata` should be added before
  *  `controller.start()`. */
 export async function openController(parts: ControllerParts): Promise<Controller> {
-  const { network, nodeId, config, clock, stalls, random, logger } = parts
+  const { toBrokers, nodeId, config, clock, stalls, random, logger } = parts
   const metadataLog = await openMetadataLog(parts)
   const { incarnationId, controllerEndPoints, settled } = parts
   const self = { nodeId, incarnationId, controllerEndPoints }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
-  const probeThere = (address: Address) => probeProcess(network, clock, address, PROBE_MS)
+  const probeThere = (address: Address) => probeProcess(toBrokers, clock, address, PROBE_MS)
   return new Controller({
     metadataLog,
     nodeId,
@@ -111,8 +116,9 @@ export async function hasLived(files: Files, directory: string): Promise<boolean
 }
 
 /** The first snapshot of a newly formatted directory. */
-export function bootstrapCheckpoint(nowMs: number): Buffer {
-  return Buffer.concat([...snapshotBatches(initialFeatureRecords(), { epoch: 0, lastContainedLogTimestamp: 0, nowMs })])
+export function bootstrapCheckpoint(nowMs: number, users: readonly FirstUser[] = []): Buffer {
+  const records = [...initialFeatureRecords(), ...users.map(user => recordAt(0, 'UserScramCredentialRecord', user))]
+  return Buffer.concat([...snapshotBatches(records, { epoch: 0, lastContainedLogTimestamp: 0, nowMs })])
 }
 
 /** The limits for the age and the size of logs do not apply to the metadata log. Its records are deleted only when a

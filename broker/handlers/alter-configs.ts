@@ -8,7 +8,7 @@ import { forwarded } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'logger' | 'controller' | 'channel'>
+type Needs = Pick<Services, 'nodeId' | 'logger' | 'config' | 'security' | 'controller' | 'channel'>
 
 export const onAlterConfigs = forwarded(
   alterConfigs,

@@ -16,7 +16,7 @@ interface Answers {
 export interface Alteration<R> {
   readonly resources: readonly R[]
   /** Returns the result for a resource that this broker handles, or null for a resource that the controller handles. */
-  readonly settle: (resource: R) => Outcome | null
+  readonly settle: (resource: R) => Outcome | null | Promise<Outcome | null>
   readonly decide: (asked: readonly R[]) => Promise<readonly Outcome[]>
   /** Forwards resources to the active controller. If this node is the active controller, `here` is called instead. */
   readonly forward: (asked: R[], here: () => Promise<Answers>) => Promise<{ readonly responses: readonly Outcome[] }>
@@ -27,7 +27,11 @@ export async function alter<R extends Named>(
   { resources, settle, decide, forward }: Alteration<R>,
   { listener }: Pick<RequestContext, 'listener'>
 ): Promise<Answers> {
-  const here = resources.map(settle)
+  const settled = resources.map(settle)
+  // Without a wait, changes reach the controller in the order of their requests.
+  const here = settled.some(each => each instanceof Promise)
+    ? await Promise.all(settled)
+    : (settled as (Outcome | null)[])
   const asked = resources.filter((_, index) => here[index] === null)
   if (asked.length === 0) return { responses: inOrder(resources, here, []) }
   const answer = async () => ({ responses: inOrder(asked, [], await decide(asked)) })

@@ -4,14 +4,14 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ConfigOperation } from '../../replication/controller/configs.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'
-import { dynamicFault } from '../config/sources.ts'
+import { dynamicFault, keyOfListener } from '../config/sources.ts'
 import { complaintAbout, settingOf } from '../config/table.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { type LogLevel, setLogLevel } from '../runtime/logger.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'logger'>
+type Needs = Pick<Services, 'nodeId' | 'logger' | 'config' | 'security'>
 
 export interface Outcome {
   readonly errorCode: number
@@ -24,6 +24,12 @@ export interface Change {
   readonly value: string | null
 }
 
+interface Mode {
+  readonly validateOnly: boolean
+  /** True for AlterConfigs, which removes all settings that the request does not contain. */
+  readonly isLegacy: boolean
+}
+
 export interface ChangedResource {
   readonly resourceType: number
   readonly resourceName: string
@@ -34,10 +40,10 @@ export interface ChangedResource {
  *  decides. */
 export function settledHere(
   resource: ChangedResource,
-  { validateOnly, isLegacy }: { readonly validateOnly: boolean; readonly isLegacy: boolean },
+  { validateOnly, isLegacy }: Mode,
   { listener }: Pick<RequestContext, 'listener'>,
   services: Needs
-): Outcome | null {
+): Outcome | null | Promise<Outcome | null> {
   const { resourceType, resourceName, configs } = resource
   const names = configs.map(each => each.name)
   const twice = names.find((name, index) => names.indexOf(name) !== index)
@@ -50,7 +56,10 @@ export function settledHere(
         ? invalid('log levels can only be changed with IncrementalAlterConfigs')
         : changeLevels(resource, validateOnly, services)
     case ResourceType.BROKER:
-      return brokerFault(resource, listener === 'broker' ? services.nodeId : null)
+      return (
+        brokerFault(resource, listener === 'broker' ? services.nodeId : null) ??
+        securityFault(resource, { validateOnly, isLegacy }, services)
+      )
     case ResourceType.CLIENT_METRICS:
       return clientMetricsFault(resource)
     case ResourceType.TOPIC:
@@ -92,10 +101,37 @@ function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number 
   return null
 }
 
+/** Loads the certificates and SASL settings that a change would give this broker. Only this broker has the files. */
+function securityFault(
+  { resourceName, configs }: ChangedResource,
+  { validateOnly, isLegacy }: Mode,
+  { nodeId, config, security }: Needs
+): Promise<Outcome | null> | null {
+  const touched = [...configs.map(each => each.name), ...(isLegacy ? config.brokerOverrides.keys() : [])]
+  if (resourceName !== String(nodeId) || !touched.some(isSecuritySetting)) return null
+  const overrides = new Map(isLegacy ? [] : config.brokerOverrides)
+  for (const { name, configOperation, value } of configs) {
+    if (configOperation === ConfigOperation.DELETE) overrides.delete(name)
+    else if (configOperation === ConfigOperation.SET) overrides.set(name, value ?? '')
+  }
+  return security.faultWith(overrides).then(async fault => {
+    if (fault !== null) return invalid(fault)
+    // As in Kafka, setting a store's location to its present value reads the file again.
+    if (!validateOnly) await security.refresh()
+    return null
+  })
+}
+
+function isSecuritySetting(name: string): boolean {
+  return /^(ssl|sasl)\./.test(keyOfListener(name) ?? '')
+}
+
 /** Returns why a broker setting cannot be changed while the broker runs, or null if it can. Some settings can only be
  *  changed for one broker, not for all. */
 function unchangeable(name: string, perBroker: boolean): string | null {
-  const update = settingOf('broker', name)?.update ?? settingOf('broker quota', name)?.update
+  const update =
+    settingOf('broker', isSecuritySetting(name) ? (keyOfListener(name) as string) : name)?.update ??
+    settingOf('broker quota', name)?.update
   if (update === 'read-only') return `${name} is read when the broker starts; it cannot be changed while it runs`
   if (update === 'per-broker' && !perBroker) return `${name} can only be set for single brokers`
   return null

@@ -1,8 +1,7 @@
 // DescribeUserScramCredentials, version 0 (KIP-554): returns the credentials in the metadata, without their secrets.
-// This broker supports neither SASL nor AlterUserScramCredentials. But the metadata may contain credentials if Apache
-// Kafka has used the data directory before.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
+import { SCRAM } from '../../protocol/scram.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
@@ -12,15 +11,17 @@ type Needs = Pick<Services, 'metadata'>
 export const onDescribeUserScramCredentials = handler(
   describeUserScramCredentials,
   ({ users }, _context, services: Needs) => {
-    const credentials = [...services.metadata.image.scramCredentials.values()]
+    const credentials = services.metadata.image.scramCredentials
     const asked = users === null || users.length === 0 ? null : users.map(each => each.name)
-    const names = new Set(asked ?? credentials.map(each => each.name))
-    const results = [...names].map(user => {
+    const counts = new Map<string, number>()
+    for (const name of asked ?? [...credentials.values()].map(each => each.name))
+      counts.set(name, (counts.get(name) ?? 0) + 1)
+    const results = [...counts].map(([user, count]) => {
       const refused = (errorCode: number, errorMessage: string) => ({ user, errorCode, errorMessage })
-      if (asked !== null && asked.indexOf(user) !== asked.lastIndexOf(user)) {
+      if (asked !== null && count > 1) {
         return refused(ErrorCode.DUPLICATE_RESOURCE, `${user} is repeated`)
       }
-      const own = credentials.filter(each => each.name === user)
+      const own = Object.values(SCRAM).flatMap(({ id }) => credentials.get(`${id} ${user}`) ?? [])
       if (own.length === 0) return refused(ErrorCode.RESOURCE_NOT_FOUND, `${user} has no SCRAM credentials`)
       const credentialInfos = own.map(({ mechanism, iterations }) => ({ mechanism, iterations }))
       return { user, errorCode: ErrorCode.NONE, credentialInfos }

@@ -6,7 +6,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
 import { envelope } from '../../protocol/messages/envelope.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
-import { clientHostIn, principalIn } from '../controller/envelopes.ts'
+import { clientHostIn, principalIn } from '../net/envelopes.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { type Handler, handler } from './handler.ts'
@@ -31,7 +31,7 @@ export function envelopeHandler(handlers: () => readonly Handler[]) {
     const inner = requestIn(found.api, header, frame)
     if (!inner) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     if (!services.controller.isActive) return { errorCode: ErrorCode.NOT_CONTROLLER }
-    const client = { apiVersion, correlationId, clientId, principal, clientHost, isForwarded: true }
+    const client = { apiVersion, correlationId, clientId, ...principal, clientHost, isForwarded: true }
     return answer(found, inner, { ...context, ...client }, services)
   })
 }

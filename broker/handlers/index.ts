@@ -10,6 +10,7 @@ import { onAlterConfigs } from './alter-configs.ts'
 import { onAlterPartition } from './alter-partition.ts'
 import { onAlterPartitionReassignments } from './alter-partition-reassignments.ts'
 import { onAlterReplicaLogDirs } from './alter-replica-log-dirs.ts'
+import { onAlterUserScramCredentials } from './alter-user-scram-credentials.ts'
 import { apiVersionsOf } from './api-versions.ts'
 import { onBeginQuorumEpoch } from './begin-quorum-epoch.ts'
 import { onBrokerHeartbeat } from './broker-heartbeat.ts'
@@ -143,6 +144,7 @@ const UNGUARDED = [
   onDescribeClientQuotas,
   onAlterClientQuotas,
   onDescribeUserScramCredentials,
+  onAlterUserScramCredentials,
   onDescribeTransactions,
   onListTransactions
 ] as unknown as readonly Handler[]

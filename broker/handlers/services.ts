@@ -15,6 +15,7 @@ import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Measures } from '../runtime/measures.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
+import type { Security } from '../security/security.ts'
 import type { TransactionServices } from '../transaction-writes/setup.ts'
 
 export interface Services extends TransactionServices {
@@ -38,6 +39,7 @@ export interface Services extends TransactionServices {
   readonly fetchSessions: FetchSessions
   /** Examines the fetches that were woken in one iteration of the event loop. */
   readonly wokenFetches: WokenFetches
+  readonly security: Security
   readonly authorizer: Authorizer
   readonly quotas: Quotas
   readonly groups: GroupCoordinator

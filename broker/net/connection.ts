@@ -133,7 +133,7 @@ export class Connection {
   /** True if nothing was received or sent for `idleMs`, and no request is in progress. Unread responses do not
    *  matter. */
   isIdle(idleMs: number): boolean {
-    const isWaiting = (this.#slots.length > 0 || this.#holdCount > 0) && !this.#draining
+    const isWaiting = this.#slots.length > 0 && !this.#draining
     return !isWaiting && this.#options.nowMs() - this.#lastActiveMs >= idleMs
   }
 

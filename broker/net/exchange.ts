@@ -1,17 +1,18 @@
 // The client side of a connection: typed requests and responses, any number in flight. Kafka answers the requests of a
 // connection in order, so each response belongs to the oldest request that has no response yet. A response to any other
 // request closes the connection. Used for connections between brokers and by the raw client.
-import { MoldauError } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { type Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import { FrameReader } from './frames.ts'
-import { type ByteStream, systemCode } from './network.ts'
+import { type ByteStream, type Login, type Send, systemCode } from './network.ts'
 
 export interface ExchangeOptions {
   readonly clientId: string | null
   /** The maximum size of a response. */
   readonly maxResponseBytes: number
+  readonly login?: Login | undefined
   /** Called once when the connection ends. Requests in flight have failed with the same error. */
   readonly onEnd?: (failure: MoldauError) => void
 }
@@ -38,6 +39,8 @@ export class Exchange {
   #waitingFrom = 0
   #nextCorrelationId = 0
   #failure: MoldauError | null = null
+  /** During a login: the writes that wait for its end, in order. */
+  #afterLogin: (() => void)[] | null = null
 
   /** The stream may still be connecting; requests are sent once it is connected. */
   constructor(stream: ByteStream, options: ExchangeOptions) {
@@ -50,11 +53,19 @@ export class Exchange {
     })
     stream.on('data', chunk => this.#receive(chunk))
     stream.on('end', () => this.#lost())
-    stream.on('error', error => this.fail(failureOf(error)))
+    stream.on('error', error => this.abandon(failureOf(error)))
     stream.on('close', () => {
       this.#reader.close()
       this.#lost()
     })
+    if (options.login !== undefined) this.#logIn(options.login)
+  }
+
+  /** Resolves when no login is in progress. Rejects if the connection has failed. */
+  loggedIn(): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.#whenLoggedIn(() => (this.#failure ? reject(this.#failure) : resolve()))
+    )
   }
 
   /** Why the connection has ended; null while it is open. */
@@ -81,16 +92,51 @@ export class Exchange {
   /** Sends an encoded frame, whose size and header are in the first buffer, and returns the response frame without its
    *  size. Correlation ids may have any value. */
   exchange(frame: Buffer | readonly Buffer[], holds?: Holds): Promise<Buffer> {
+    if (this.#o.login === undefined) return this.#exchange(frame, holds)
+    return new Promise(resolve => this.#whenLoggedIn(() => resolve(this.#exchange(frame, holds))))
+  }
+
+  #exchange(frame: Buffer | readonly Buffer[], holds?: Holds): Promise<Buffer> {
     if (this.#failure) return Promise.reject(this.#failure)
     const correlationId = (Buffer.isBuffer(frame) ? frame : (frame[0] as Buffer)).readInt32BE(CORRELATION_AT)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ correlationId, holds, resolve, reject })
-      this.write(frame)
+      this.#write(frame)
     })
   }
 
   /** Sends any bytes. */
   write(bytes: Buffer | readonly Buffer[]): void {
+    this.#whenLoggedIn(() => this.#write(bytes))
+  }
+
+  #whenLoggedIn(write: () => void): void {
+    const { login } = this.#o
+    if (this.#afterLogin === null && this.#failure === null && login?.isDue()) this.#logIn(login)
+    if (this.#afterLogin === null) write()
+    else this.#afterLogin.push(write)
+  }
+
+  #logIn(login: Login): void {
+    this.#afterLogin = []
+    const send: Send = async (api, version, request) => {
+      const parts = encodeRequest(api, version, this.#correlate(), this.#o.clientId, request)
+      return decodeResponse(api, version, await this.#exchange(parts)).body
+    }
+    login.run(send).then(
+      () => this.#loginEnded(),
+      error => this.abandon(isFailure(error) ? error : failureOf(error))
+    )
+  }
+
+  #loginEnded(): void {
+    const writes = this.#afterLogin ?? []
+    this.#afterLogin = null
+    for (const write of writes) write()
+  }
+
+  #write(bytes: Buffer | readonly Buffer[]): void {
+    if (this.#failure) return
     if (Buffer.isBuffer(bytes)) {
       this.#stream.write(bytes)
       return
@@ -105,13 +151,15 @@ export class Exchange {
   }
 
   /** Fails all requests in flight and all later ones. The stream is not changed. */
-  fail(failure: MoldauError): void {
+  fail(reason: MoldauError): void {
     if (this.#failure) return
+    const failure = this.#afterLogin === null ? reason : (this.#o.login as Login).explain(reason)
     this.#failure = failure
     const waiting = this.#waiting.slice(this.#waitingFrom)
     this.#waiting = []
     this.#waitingFrom = 0
     for (const each of waiting) each.reject(failure)
+    this.#loginEnded()
     this.#o.onEnd?.(failure)
   }
 

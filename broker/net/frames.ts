@@ -187,7 +187,7 @@ function checkedSize(size: number, maxBytes: number): number {
   if (size >= 0 && size <= maxBytes) return size
   const foreign = foreignProtocol(size)
   throw new MoldauError(
-    'ERR_MALFORMED',
+    foreign === 'TLS' ? 'ERR_WRONG_PROTOCOL' : 'ERR_MALFORMED',
     foreign
       ? `the client uses ${foreign}, not Kafka's protocol`
       : `a frame of ${size} bytes is outside of the range 0 to ${maxBytes} (socket.request.max.bytes)`

@@ -1,12 +1,18 @@
 // The listening sockets of one broker and their connections. Applies the limits, closes idle connections, and sends the
-// responses of all connections at the end of each turn of the event loop. Only the security protocol PLAINTEXT is
-// supported.
-import { isBug, MoldauError } from '../../protocol/failure.ts'
+// responses of all connections at the end of each turn of the event loop. A new connection passes the limits, the quota for
+// new connections, and the TLS handshake, in this order.
+
+import type { X509Certificate } from 'node:crypto'
+import { isBug, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { QuietPeriods } from '../runtime/quiet-periods.ts'
+import { readClientHello } from './client-hello.ts'
 import { Connection, type OnFrame } from './connection.ts'
+import { Handshakes } from './handshakes.ts'
 import { type ByteStream, type Listening, type Network, plainAddress, systemCode } from './network.ts'
+import { acceptTls, type ServerTls } from './tls.ts'
 import { SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
 
 export interface Endpoint {
@@ -16,11 +22,39 @@ export interface Endpoint {
   /** '' listens on every address, 'localhost' on both loopback addresses. */
   readonly host: string
   readonly port: number
+  readonly tls?: TlsEndpoint | undefined
+  readonly sasl?: SaslEndpoint | undefined
+  /** Called for each connection whose handshake or login has failed. */
+  readonly onRefused?: () => void
+}
+
+export interface TlsEndpoint {
+  /** Called for each connection, because certificates can be replaced. */
+  current(): ServerTls
+  /** Returns the principal of a client. Throws ERR_AUTHENTICATION. */
+  identify(certificate: X509Certificate | undefined): string
+}
+
+export interface SaslEndpoint {
+  /** The maximum size of a request before the login. */
+  readonly maxFrameBytes: number
+  /** Returns the frame handler of one connection. It handles logins, and passes allowed requests on to `next`. */
+  guard(next: OnFrame, onLoggedIn: () => void, onFailed: (error: Error) => void): OnFrame
+}
+
+/** A socket from its acceptance until it is closed. */
+interface Accepted {
+  /** Replaced by the decrypted stream after a TLS handshake. */
+  stream: ByteStream
+  readonly endpoint: Endpoint
+  readonly address: string
+  endHandshake: () => void
 }
 
 export interface Limits {
   readonly maxFrameBytes: () => number
-  readonly maxConnections: () => number
+  /** The limit of one listener or, without a name, of the broker. */
+  readonly maxConnections: (listenerName?: string) => number
   /** The number of connections that the limit of open files allows. */
   readonly maxSockets: number
   readonly maxConnectionsPerIp: (address: string) => number
@@ -34,6 +68,8 @@ export interface ListenerOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly onFrame: OnFrame
+  /** Applies the quotas for new connections. If the result is false, the connection is closed. */
+  readonly admit?: (address: string, listenerName: string) => boolean | Promise<boolean>
 }
 
 const BACKLOG = 1024
@@ -45,6 +81,10 @@ export class Listeners {
   readonly #options: ListenerOptions
   readonly #listening: Listening[] = []
   readonly #connections = new Set<Connection>()
+  readonly #accepted = new Set<Accepted>()
+  readonly #handshakes: Handshakes
+  readonly #quiet: QuietPeriods
+  readonly #perListener = new Map<string, number>()
   readonly #perAddress = new Map<string, number>()
   readonly #turnWork: TurnWork
   readonly #sendWork: TurnWork
@@ -58,6 +98,8 @@ export class Listeners {
 
   constructor(options: ListenerOptions) {
     this.#options = options
+    this.#handshakes = new Handshakes(options.clock)
+    this.#quiet = new QuietPeriods(options.clock)
     this.#turnWork = new TurnWork(options.clock, TAKEN_BYTES)
     this.#sendWork = new TurnWork(options.clock, SENT_BYTES)
   }
@@ -68,16 +110,10 @@ export class Listeners {
 
   /** Listens, and returns the port. Throws ERR_LISTEN with a message of one line. */
   async listen(endpoint: Endpoint): Promise<number> {
-    if (endpoint.protocol !== 'PLAINTEXT') {
-      throw new MoldauError(
-        'ERR_CONFIG',
-        `listener ${endpoint.name} uses ${endpoint.protocol}; only PLAINTEXT is supported so far`
-      )
-    }
     let port = endpoint.port
     for (const host of addressesOf(endpoint.host)) {
       try {
-        port = await this.#listenOn(host, port, endpoint.name)
+        port = await this.#listenOn(host, port, endpoint)
       } catch (error) {
         // Machines without IPv6 still have the IPv4 loopback address.
         if (host === '::1' && isUnavailable(error)) continue
@@ -88,10 +124,10 @@ export class Listeners {
     return port
   }
 
-  async #listenOn(host: string, port: number, name: string): Promise<number> {
+  async #listenOn(host: string, port: number, endpoint: Endpoint): Promise<number> {
     const listening = await this.#options.network.listen(
       { host, port, backlog: BACKLOG, ...(host === '::' ? { ipv6Only: false } : {}) },
-      stream => this.#accept(stream, name),
+      stream => this.#accept(stream, endpoint),
       // A connection could not be accepted, for example because no file descriptor is free. The listener stays open.
       error => this.#options.logger.error({ err: error }, 'accept-failed')
     )
@@ -99,29 +135,96 @@ export class Listeners {
     return listening.port
   }
 
-  #accept(stream: ByteStream, listenerName: string): void {
+  #accept(stream: ByteStream, endpoint: Endpoint): void {
     const address = plainAddress(stream.remoteAddress)
-    const refusal = this.#refusal(address)
+    const refusal = this.#refusal(address, endpoint.name)
     if (refusal !== null || this.#closing) {
       stream.destroy()
       if (refusal) this.#tellRefused(address, refusal)
       return
     }
+    const accepted: Accepted = { stream, endpoint, address, endHandshake: () => {} }
+    this.#count(accepted, 1)
+    // An error is followed by 'close'.
+    stream.on('error', () => {}).once('close', () => this.#count(accepted, -1))
+    const isAdmitted = this.#options.admit?.(address, endpoint.name) ?? true
+    if (isAdmitted === true && endpoint.protocol === 'PLAINTEXT') this.#open(accepted)
+    else this.#admit(accepted, isAdmitted).catch(error => this.#refuse(accepted, error))
+  }
+
+  async #admit(accepted: Accepted, isAdmitted: boolean | Promise<boolean>): Promise<void> {
+    const { stream, endpoint, address } = accepted
+    stream.pause()
+    if (!(await isAdmitted)) stream.destroy()
+    if (stream.destroyed) return
+    accepted.endHandshake = this.#handshakes.begin(address, reason =>
+      this.#refuse(accepted, new MoldauError('ERR_AUTHENTICATION', reason))
+    )
+    const { tls, sasl } = endpoint
+    if (tls === undefined) this.#open(accepted)
+    else {
+      const hello = await readClientHello(stream)
+      if (hello !== null) await this.#handshakes.turn()
+      const encrypted = hello === null || stream.destroyed ? null : await acceptTls(stream, hello, tls.current())
+      if (encrypted === null || encrypted.stream.destroyed) return
+      accepted.stream = encrypted.stream
+      this.#open(accepted, sasl === undefined ? tls.identify(encrypted.certificate) : undefined)
+    }
+    accepted.stream.resume()
+  }
+
+  #open(accepted: Accepted, principal?: string): void {
+    const { stream, endpoint, address } = accepted
+    const { limits, budget, clock, onFrame } = this.#options
+    const loggedIn = (): void => {
+      accepted.endHandshake()
+      connection.limitFrames(limits.maxFrameBytes())
+    }
     const connection = new Connection(stream, {
       id: this.#nextId++,
-      listenerName,
-      maxFrameBytes: this.#options.limits.maxFrameBytes(),
-      budget: this.#options.budget,
+      listenerName: endpoint.name,
+      maxFrameBytes: endpoint.sasl?.maxFrameBytes ?? limits.maxFrameBytes(),
+      budget,
       turnWork: this.#turnWork,
       sendWork: this.#sendWork,
-      onFrame: this.#options.onFrame,
+      onFrame: endpoint.sasl?.guard(onFrame, loggedIn, error => this.#tellUnauthenticated(accepted, error)) ?? onFrame,
       scheduleFlush: each => this.#scheduleFlush(each),
-      onClosed: (each, error) => this.#onClosed(each, address, error),
-      nowMs: () => this.#options.clock.monotonicMs(),
-      after: (ms, fn) => this.#options.clock.after(ms, fn)
+      onClosed: (each, error) => this.#onClosed(each, accepted, error),
+      nowMs: () => clock.monotonicMs(),
+      after: (ms, fn) => clock.after(ms, fn)
     })
+    if (principal !== undefined) connection.caller = { principal, clientHost: address }
+    if (endpoint.sasl === undefined) accepted.endHandshake()
     this.#connections.add(connection)
-    this.#perAddress.set(address, (this.#perAddress.get(address) ?? 0) + 1)
+    if (this.#closing) connection.destroy(null)
+  }
+
+  #count(accepted: Accepted, change: 1 | -1): void {
+    if (change === 1) this.#accepted.add(accepted)
+    else {
+      this.#accepted.delete(accepted)
+      accepted.endHandshake()
+    }
+    addTo(this.#perAddress, accepted.address, change)
+    addTo(this.#perListener, accepted.endpoint.name, change)
+  }
+
+  #refuse(accepted: Accepted, error: Error): void {
+    accepted.stream.destroy()
+    this.#tellUnauthenticated(accepted, error)
+  }
+
+  /** A client with wrong settings reconnects many times a second, so each address gets one line a minute. */
+  #tellUnauthenticated({ endpoint, address }: Accepted, error: Error): void {
+    const { logger } = this.#options
+    const { name, protocol } = endpoint
+    const isWrongProtocol = isFailure(error, 'ERR_WRONG_PROTOCOL')
+    endpoint.onRefused?.()
+    if (!this.#quiet.mayLog(`${name} ${address} ${isWrongProtocol}`)) return
+    const fields = { listener: name, address, reason: error.message, ...(isBug(error) ? { err: error } : {}) }
+    const advice = `set security.protocol=${protocol} in the client, or change listener.security.protocol.map`
+    if (isWrongProtocol) logger.warn({ ...fields, advice }, 'wrong-security-protocol')
+    else logger.warn(fields, 'authentication-failed')
   }
 
   /** Logs refused connections. Clients reconnect repeatedly, so one log line covers all connections that were refused
@@ -135,20 +238,21 @@ export class Listeners {
     this.#refusalsQuietUntilMs = nowMs + REFUSALS_QUIET_MS
   }
 
-  #refusal(address: string): string | null {
+  #refusal(address: string, name: string): string | null {
     const { limits } = this.#options
-    if (this.#connections.size >= limits.maxConnections()) return 'max.connections'
-    if (this.#connections.size >= limits.maxSockets) return 'open files (ulimit -n)'
+    if (this.#accepted.size >= limits.maxConnections()) return 'max.connections'
+    if ((this.#perListener.get(name) ?? 0) >= limits.maxConnections(name)) return `max.connections of ${name}`
+    if (this.#accepted.size >= limits.maxSockets) return 'open files (ulimit -n)'
     if ((this.#perAddress.get(address) ?? 0) >= limits.maxConnectionsPerIp(address)) return 'max.connections.per.ip'
     return null
   }
 
-  #onClosed(connection: Connection, address: string, error: Error | null): void {
+  #onClosed(connection: Connection, accepted: Accepted, error: Error | null): void {
     this.#connections.delete(connection)
-    const count = (this.#perAddress.get(address) ?? 1) - 1
-    if (count === 0) this.#perAddress.delete(address)
-    else this.#perAddress.set(address, count)
-    if (error && !isOrdinaryEnd(error)) {
+    if (error === null || isOrdinaryEnd(error)) return
+    const code = systemCode(error)
+    if (code === 'ERR_WRONG_PROTOCOL' || code === 'ERR_AUTHENTICATION') this.#tellUnauthenticated(accepted, error)
+    else {
       this.#options.logger.warn(
         {
           client: `${connection.remoteAddress}:${connection.remotePort}`,
@@ -193,8 +297,14 @@ export class Listeners {
     const { promise, resolve } = timeLimit(this.#options.clock, DRAIN_MS)
     await Promise.race([Promise.all([...this.#connections].map(each => each.drain())), promise])
     resolve()
-    for (const each of this.#connections) each.destroy(null)
+    for (const { stream } of this.#accepted) stream.destroy()
   }
+}
+
+function addTo(counts: Map<string, number>, key: string, change: number): void {
+  const count = (counts.get(key) ?? 0) + change
+  if (count === 0) counts.delete(key)
+  else counts.set(key, count)
 }
 
 function timeLimit(clock: Clock, ms: number): { promise: Promise<void>; resolve: () => void } {

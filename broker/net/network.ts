@@ -1,6 +1,8 @@
 // The interface to the network: all TCP operations that the broker uses. nodeNetwork is the real implementation, whose
 // streams are net.Socket objects without a wrapper. The simulator has an implementation of its own.
 import net from 'node:net'
+import type { MoldauError } from '../../protocol/failure.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 
 /** An address to connect to. */
 export interface Address {
@@ -39,6 +41,7 @@ export interface ByteStream {
   once(event: 'connect' | 'drain' | 'end' | 'close', listener: () => void): this
   once(event: 'error', listener: (error: Error) => void): this
   off(event: 'connect' | 'drain' | 'end' | 'close', listener: () => void): this
+  off(event: 'data', listener: (chunk: Buffer) => void): this
   off(event: 'error', listener: (error: Error) => void): this
 }
 
@@ -56,6 +59,18 @@ export interface Listening {
   close(): void
 }
 
+export type Send = <A extends Api>(api: A, version: number, request: RequestDraft<A>) => Promise<ResponseOf<A>>
+
+/** The client side of the authentication of one connection. */
+export interface Login {
+  /** All other requests of the connection wait until this has resolved. */
+  run(send: Send): Promise<void>
+  /** True if the session ends soon, so that `run` must be repeated before the next request (KIP-368). */
+  isDue(): boolean
+  /** Converts a failure during `run` into the failure that the waiting requests get. */
+  explain(failure: MoldauError): MoldauError
+}
+
 export interface Network {
   /** Rejects with the system's error (`code`: EADDRINUSE, EACCES, ...). `onError` is called if one connection could not
    *  be accepted; the listener stays. */
@@ -67,6 +82,8 @@ export interface Network {
   /** The stream emits 'connect', or 'error' (`code`: ECONNREFUSED, ETIMEDOUT, ...) and 'close'. Data written before is
    *  sent after the connection is made. */
   connect(host: string, port: number): ByteStream
+  /** Present if the connections use TLS or SASL. */
+  loginAt?(address: Address): Login
 }
 
 /** All sockets receive into this one buffer. They can share it, because each chunk is handled before the next read.

@@ -13,7 +13,7 @@ import { type Address, type Network, systemCode } from './network.ts'
 export type LinkEnd = 'refused' | 'lost' | 'silent'
 
 export interface PeerLinkOptions {
-  readonly network: Network
+  readonly network: Pick<Network, 'connect' | 'loginAt'>
   readonly clock: Clock
   readonly clientId: string
   /** Returns the peer's current address, or null if it is unknown. Called for each new connection. */
@@ -86,6 +86,7 @@ export class PeerLink {
     const exchange = new Exchange(stream, {
       clientId: this.#o.clientId,
       maxResponseBytes: MAX_RESPONSE_BYTES,
+      login: this.#o.network.loginAt?.(address),
       onEnd: failure => this.#ended(exchange, failure)
     })
     stream.once('connect', () => {
@@ -148,7 +149,9 @@ export async function probeProcess(
   limitMs: number
 ): Promise<'answered' | 'refused' | 'silent'> {
   const timeoutMs = (): number => limitMs
-  const link = new PeerLink({ network, clock, clientId: 'probe', address: () => address, timeoutMs })
+  // ApiVersions needs no login, whose round trips would count against the time limit.
+  const withoutLogin = { connect: (host: string, port: number) => network.connect(host, port) }
+  const link = new PeerLink({ network: withoutLogin, clock, clientId: 'probe', address: () => address, timeoutMs })
   try {
     await link.send(apiVersions, 0, {})
     return 'answered'

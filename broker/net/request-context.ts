@@ -40,3 +40,9 @@ export interface RequestContext extends Caller {
   /** Reserves memory for a large response, before its records are read. */
   responseMemory?: ResponseMemory | undefined
 }
+
+/** `User:alice` has the type `User` and the name `alice`. The name may contain further colons. */
+export function splitPrincipal(principal: string): { principalType: string; principalName: string } {
+  const at = principal.indexOf(':')
+  return { principalType: principal.slice(0, at), principalName: principal.slice(at + 1) }
+}

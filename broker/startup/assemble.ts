@@ -7,6 +7,7 @@ import type { BrokerConfig } from '../config/config.ts'
 import { followDynamicConfig } from '../config/dynamic-config.ts'
 import type { Channel } from '../controller/channel.ts'
 import type { Controller } from '../controller/controller.ts'
+import { keepUpCredentials } from '../controller/credential-upkeep.ts'
 import { isWithoutQuorum, linkTo, openChannel } from '../controller/links.ts'
 import { openController } from '../controller/open.ts'
 import { ProducerIds } from '../controller/producer-ids.ts'
@@ -27,6 +28,8 @@ import type { Logger } from '../runtime/logger.ts'
 import { Measures } from '../runtime/measures.ts'
 import { Stalls } from '../runtime/stalls.ts'
 import { Authorizer } from '../security/acls/authorizer.ts'
+import type { FirstUser } from '../security/first-users.ts'
+import type { Security } from '../security/security.ts'
 import { setUpTransactions, type Transactions } from '../transaction-writes/setup.ts'
 
 export interface AssemblyOptions {
@@ -38,6 +41,8 @@ export interface AssemblyOptions {
   readonly logger: Logger
   readonly files: Files
   readonly network: Network
+  readonly security: Security
+  readonly firstUsers: readonly FirstUser[]
   readonly hostGateway: string | null
   readonly onFatal: (reason: MoldauError) => void
 }
@@ -60,7 +65,9 @@ export async function assemble(
   catalog: Catalog,
   bound: readonly BoundListener[]
 ): Promise<Running> {
-  const { config, clock, dataClock, random, logger, files, network, onFatal } = o
+  const { config, clock, dataClock, random, logger, files, security, onFatal } = o
+  const toBrokers = security.networkFor(config.interBrokerListener)
+  const toControllers = security.networkFor(config.controllerListener)
   const { nodeId } = config
   const incarnationId = random.uuid()
   await forgetIfSuspect(files, catalog)
@@ -71,7 +78,8 @@ export async function assemble(
   const controller = await openController({
     catalog,
     files,
-    network,
+    network: toControllers,
+    toBrokers,
     nodeId,
     config,
     clock,
@@ -85,7 +93,9 @@ export async function assemble(
   })
   const { metadata } = controller
   followDynamicConfig(config, metadata, logger)
-  const channel = openChannel({ controller, network, clock, config, settled })
+  security.follow(metadata)
+  keepUpCredentials(controller, o)
+  const channel = openChannel({ controller, network: toControllers, clock, config, settled })
   const measures = new Measures()
   const partitions: Partitions = new Partitions({
     nodeId,
@@ -96,7 +106,7 @@ export async function assemble(
     logger,
     replication: countedReplication(measures, metadata, {
       brokerEpoch: () => registration.brokerEpoch,
-      openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }),
+      openLink: brokerId => linkTo(brokerId, { metadata, network: toBrokers, clock, config }),
       alterPartition: request => channel.alterPartition(request),
       lagMs: () => clock.monotonicMs() - stalls.totalMs
     })
@@ -105,7 +115,7 @@ export async function assemble(
     channel.allocateProducerIds({ brokerId: nodeId, brokerEpoch: registration.brokerEpoch })
   )
   const awakeMs = (): number => dataClock.monotonicMs() - stalls.totalMs
-  const coordination = { ...o, metadata, partitions, awakeMs, snapshots: catalog.snapshots }
+  const coordination = { ...o, network: toBrokers, metadata, partitions, awakeMs, snapshots: catalog.snapshots }
   const groups = coordinateGroups({ ...coordination, clock: dataClock })
   const transactions = setUpTransactions({ ...coordination, groups, producerIds })
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
@@ -144,7 +154,7 @@ function registrationOf(
 
 /** What the request handlers use. */
 function servicesOf(
-  { config, clock, random, logger, hostGateway }: AssemblyOptions,
+  { config, clock, random, logger, hostGateway, security }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> & Pick<Services, 'measures' | 'producerIds'>
 ): Services {
   const { catalog, controller, channel, partitions, groups, transactions, measures, producerIds } = parts
@@ -157,6 +167,7 @@ function servicesOf(
     random,
     logger,
     metadata,
+    security,
     authorizer: new Authorizer({ config, metadata, logger, clock }),
     quotas: new Quotas({ config, metadata, clock, logger }),
     controller,

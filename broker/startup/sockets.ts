@@ -3,15 +3,16 @@
 import type { Files } from '../../storage/files/files.ts'
 import { type BoundListener, connectionsPerIp, connectionsWithin } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { Dispatch } from '../handlers/dispatch.ts'
 import { MemoryBudget } from '../memory/budget.ts'
 import { WITHOUT_ACCOUNT } from '../memory/responses.ts'
 import type { OnFrame } from '../net/connection.ts'
 import { Listeners } from '../net/listener.ts'
 import type { Network } from '../net/network.ts'
 import { DeferredRequest } from '../net/slot.ts'
+import type { Quotas } from '../quotas/quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { Security } from '../security/security.ts'
 
 interface SocketParts {
   readonly config: BrokerConfig
@@ -24,28 +25,31 @@ interface SocketParts {
 /** Holds requests back until the broker can handle them. Requests of other controllers have a gate of their own, which
  *  opens earlier because the quorum needs them. */
 export class Gate {
-  #dispatch: Dispatch | null = null
-  #opened = (_: Dispatch): void => {}
-  readonly #opening = new Promise<Dispatch>(resolve => {
+  #next: OnFrame | null = null
+  #opened = (_: OnFrame): void => {}
+  readonly opening = new Promise<OnFrame>(resolve => {
     this.#opened = resolve
   })
 
-  get isOpen(): boolean {
-    return this.#dispatch !== null
+  open(next: OnFrame): void {
+    this.#next = next
+    this.#opened(next)
   }
 
-  open(dispatch: Dispatch): void {
-    this.#dispatch = dispatch
-    this.#opened(dispatch)
+  readonly onFrame: OnFrame = (frame, connection) => {
+    if (this.#next !== null) return this.#next(frame, connection)
+    // The frame may be in pooled memory, which is valid only during this call.
+    const kept = Buffer.from(frame)
+    return this.opening.then(async next => {
+      const response = next(kept, connection)
+      return await (response instanceof DeferredRequest ? response.begin(WITHOUT_ACCOUNT) : response)
+    })
   }
+}
 
-  readonly onFrame: OnFrame = (frame, connection) =>
-    this.#dispatch
-      ? this.#dispatch.handle(frame, connection)
-      : this.#opening.then(async dispatch => {
-          const response = dispatch.handle(frame, connection)
-          return await (response instanceof DeferredRequest ? response.begin(WITHOUT_ACCOUNT) : response)
-        })
+export interface Gates {
+  readonly broker: Gate
+  readonly controller: Gate
 }
 
 export function memoryBudget({ config, clock }: Pick<SocketParts, 'config' | 'clock'>): MemoryBudget {
@@ -59,8 +63,9 @@ export function memoryBudget({ config, clock }: Pick<SocketParts, 'config' | 'cl
 
 export function openListeners(
   { config, clock, logger, network, files }: SocketParts,
-  gates: { broker: Gate; controller: Gate },
-  budget: MemoryBudget
+  gates: Gates,
+  budget: MemoryBudget,
+  quotas: () => Quotas | undefined
 ): Listeners {
   const controllers = new Set(config.listeners.filter(each => each.controller).map(({ name }) => name))
   return new Listeners({
@@ -70,9 +75,11 @@ export function openListeners(
     budget,
     onFrame: (frame, connection) =>
       (controllers.has(connection.listenerName) ? gates.controller : gates.broker).onFrame(frame, connection),
+    admit: (address, listenerName) => quotas()?.admit(address, listenerName) ?? true,
     limits: {
       maxFrameBytes: () => config.get('socket.request.max.bytes'),
-      maxConnections: () => config.get('max.connections'),
+      maxConnections: name =>
+        name === undefined ? config.get('max.connections') : config.ofListener(name, 'max.connections'),
       maxSockets: connectionsWithin(files, logger),
       maxConnectionsPerIp: address => connectionsPerIp(config, address),
       maxIdleMs: () => config.get('connections.max.idle.ms')
@@ -80,10 +87,16 @@ export function openListeners(
   })
 }
 
-export async function listenOn(listeners: Listeners, config: BrokerConfig): Promise<BoundListener[]> {
+export async function listenOn(
+  listeners: Listeners,
+  { config, security }: { config: BrokerConfig; security: Security },
+  gates: Gates
+): Promise<BoundListener[]> {
   const bound: BoundListener[] = []
   for (const each of config.listeners) {
-    bound.push({ name: each.name, host: each.host, port: await listeners.listen(each), isController: each.controller })
+    const gate = each.controller ? gates.controller : gates.broker
+    const port = await listeners.listen(security.endpointOf(each, gate.opening))
+    bound.push({ name: each.name, host: each.host, port, isController: each.controller })
   }
   return bound
 }

@@ -3,6 +3,9 @@ import { type Command, Option } from 'commander'
 import { editDistance } from '../../broker/config/edit-distance.ts'
 import { readSettingsFile } from '../../broker/config/file-text.ts'
 import { readProperties } from '../../broker/config/properties.ts'
+import { withProvidedValues } from '../../broker/config/providers.ts'
+import type { Network } from '../../broker/net/network.ts'
+import { clientNetwork } from '../../broker/security/client-network.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { readInputFile } from '../input-file.ts'
 import { parseAddresses } from '../remote/addresses.ts'
@@ -29,7 +32,7 @@ const SERVERS = 'bootstrap.servers'
 export function withConnection(command: Command): Command {
   return command
     .option('-b, --bootstrap <HOST:PORT>', `a broker of the cluster (default: $${VARIABLE}, or ${DEFAULT_BOOTSTRAP})`)
-    .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers")
+    .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers and security.protocol")
 }
 
 export function withOutput(command: Command): Command {
@@ -47,6 +50,7 @@ export async function withRemote<T>(
   const properties = flags.config === undefined ? new Map<string, string>() : readClientProperties(flags.config)
   const remote = await Remote.connect({
     addresses: bootstrapOf(flags, properties),
+    network: await networkOf(properties, flags.config),
     clientId: properties.get('client.id') ?? 'moldau',
     onWait: reason => note(`moldau: still trying: ${reason} ('moldau doctor' looks for the cause)`),
     ...limits,
@@ -85,13 +89,15 @@ function bootstrapOf({ bootstrap, config }: ConnectionFlags, properties: ClientP
 
 function readClientProperties(path: string): ClientProperties {
   const listed = readProperties(readSettingsFile(path, readInputFile(path, '--config')).text, path)
-  const properties = new Map(listed.map(({ key, value }) => [key, value.trim()]))
-  const protocol = properties.get('security.protocol') ?? 'PLAINTEXT'
-  if (protocol.toUpperCase() !== 'PLAINTEXT') {
-    const message = `${path}: security.protocol=${protocol} is not supported yet; use a PLAINTEXT listener`
-    throw new MoldauError('ERR_CONFIG', message)
+  return withProvidedValues(new Map(listed.map(({ key, value }) => [key, value.trim()])), process.env)
+}
+
+async function networkOf(properties: ClientProperties, path: string | undefined): Promise<Network> {
+  try {
+    return await clientNetwork(properties)
+  } catch (error) {
+    throw isFailure(error, 'ERR_CONFIG') ? new MoldauError('ERR_CONFIG', `${path}: ${error.message}`) : error
   }
-  return properties
 }
 
 function timeLimits(properties: ClientProperties, path: string | undefined) {

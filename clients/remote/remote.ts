@@ -216,7 +216,7 @@ export class Remote {
         return
       } catch (error) {
         node.link.close()
-        if (!isFailure(error)) throw error
+        if (!isFailure(error) || error.code === 'ERR_AUTHENTICATION') throw error
         problems.push(`${addressText(address)}: ${listenerProblem(await whatAnswers(address))}`)
       }
     }

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Broker, startBroker } from '../../broker/broker.ts'
 import { loadConfig } from '../../broker/config/config.ts'
+import { type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { systemRandom } from '../../broker/runtime/clock.ts'
 import { createLogger } from '../../broker/runtime/logger.ts'
 import { type Connection, connect } from '../../clients/connection.ts'
@@ -51,10 +52,13 @@ export class World {
     this.holdSyncs = parts.holdSyncs
   }
 
+  portOf(listenerName: string): number {
+    return this.broker.listeners.find(each => each.name === listenerName)?.port ?? 0
+  }
+
   /** Opens a connection to the listener with this name. */
-  async connect(listenerName = 'PLAINTEXT'): Promise<Connection> {
-    const listener = this.broker.listeners.find(each => each.name === listenerName)
-    const connection = await connect('127.0.0.1', listener?.port ?? 0)
+  async connect(listenerName = 'PLAINTEXT', network: Network = nodeNetwork): Promise<Connection> {
+    const connection = await connect('127.0.0.1', this.portOf(listenerName), { network })
     this.#opened.push(connection)
     return connection
   }

@@ -8,7 +8,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { encodeBody } from '../../protocol/frame.ts'
 import type { envelope } from '../../protocol/messages/envelope.ts'
 import { bool, message, type RequestDraft, type RequestOf, type ResponseOf, text } from '../../protocol/schema.ts'
-import type { RequestContext } from '../net/request-context.ts'
+import { type Caller, splitPrincipal } from './request-context.ts'
 
 /** The fields of DefaultPrincipalData.json. In the envelope, the version of this schema comes before them. */
 const principalData = message({
@@ -21,10 +21,10 @@ const PRINCIPAL_VERSION = 0
 
 export function envelopeOf(
   frame: Buffer,
-  { principal, clientHost }: Pick<RequestContext, 'principal' | 'clientHost'>
+  { principal, clientHost, isDelegated = false }: Caller
 ): RequestDraft<typeof envelope> {
-  const at = principal.indexOf(':')
-  const data = { type: principal.slice(0, at), name: principal.slice(at + 1), tokenAuthenticated: false }
+  const { principalType, principalName } = splitPrincipal(principal)
+  const data = { type: principalType, name: principalName, tokenAuthenticated: isDelegated }
   const codec = codecOf(principalData, PRINCIPAL_VERSION)
   const requestPrincipal = encodeBody(codec, data, sink => sink.i16(PRINCIPAL_VERSION))
   return { requestData: frame, requestPrincipal, clientHostAddress: addressBytes(clientHost) }
@@ -44,13 +44,13 @@ export function answerIn({ errorCode, responseData }: ResponseOf<typeof envelope
 }
 
 /** Returns the principal, for example `User:ANONYMOUS`, or null if its bytes are invalid. */
-export function principalIn({ requestPrincipal }: RequestOf<typeof envelope>): string | null {
+export function principalIn({ requestPrincipal }: RequestOf<typeof envelope>): Omit<Caller, 'clientHost'> | null {
   if (requestPrincipal === null) return null
   const cursor = new Cursor(requestPrincipal)
   try {
     if (cursor.i16() !== PRINCIPAL_VERSION) return null
-    const { type, name } = codecOf(principalData, PRINCIPAL_VERSION).read(cursor)
-    return `${type}:${name}`
+    const { type, name, tokenAuthenticated } = codecOf(principalData, PRINCIPAL_VERSION).read(cursor)
+    return { principal: `${type}:${name}`, isDelegated: tokenAuthenticated }
   } catch {
     return null
   }

@@ -1,0 +1,34 @@
+// What the active controller does for credentials without a request: it creates the first users, and removes expired
+// delegation tokens.
+import { isFailure } from '../../protocol/failure.ts'
+import { decideRemoveExpiredTokens } from '../../replication/controller/delegation-tokens.ts'
+import { decideFirstUsers } from '../../replication/controller/scram-users.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
+import type { Logger } from '../runtime/logger.ts'
+import type { FirstUser } from '../security/first-users.ts'
+import type { Controller } from './controller.ts'
+
+interface UpkeepParts {
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly firstUsers: readonly FirstUser[]
+}
+
+export function keepUpCredentials(controller: Controller, { config, clock, logger, firstUsers }: UpkeepParts): void {
+  let timer: Timer | null = null
+  const failed = (error: unknown): void => {
+    if (!isFailure(error, 'ERR_NOT_CONTROLLER')) logger.error({ err: error }, 'credential-upkeep-failed')
+  }
+  const removeExpired = (): void => {
+    timer?.cancel()
+    if (!controller.isActive) return
+    controller.decide(image => decideRemoveExpiredTokens(image, clock.nowMs())).catch(failed)
+    timer = clock.after(config.get('delegation.token.expiry.check.interval.ms'), removeExpired)
+  }
+  controller.onActivation(() => {
+    if (firstUsers.length > 0) controller.decide(image => decideFirstUsers(image, firstUsers)).catch(failed)
+    if (config.get('delegation.token.secret.key')) removeExpired()
+  })
+}

@@ -1,0 +1,32 @@
+// An Envelope without a request, on a listener for clients: all later requests of the connection get the rights and
+// quotas of the caller in the envelope. The console uses this to act for its user. It needs ClusterAction, which already
+// lets a broker forward requests as any user. Apache Kafka has no such request.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { decodeRequest, encodeResponse, parseRequestHeader } from '../../protocol/frame.ts'
+import { envelope } from '../../protocol/messages/envelope.ts'
+import type { Connection } from '../net/connection.ts'
+import { clientHostIn, principalIn } from '../net/envelopes.ts'
+import type { Services } from './services.ts'
+
+export function isEnvelope(frame: Buffer): boolean {
+  return frame[1] === envelope.key && frame[0] === 0
+}
+
+export function actFor(
+  frame: Buffer,
+  connection: Connection,
+  { authorizer }: Pick<Services, 'authorizer'>
+): readonly Buffer[] {
+  const { apiVersion, correlationId, position } = parseRequestHeader(frame)
+  const request = apiVersion === 0 ? decodeRequest(envelope, 0, frame, position) : null
+  const [principal, clientHost] = request?.requestData.length === 0 ? [principalIn(request), clientHostIn(request)] : []
+  if (!principal || !clientHost) {
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `API key ${envelope.key} is not supported on this listener`)
+  }
+  const isAllowed = authorizer.allows(connection.caller, 'CLUSTER_ACTION', 'CLUSTER', 'kafka-cluster')
+  // Marked as delegated, so that the connection cannot create or read the user's delegation tokens.
+  if (isAllowed) connection.caller = { principal: principal.principal, clientHost, isDelegated: true }
+  const errorCode = isAllowed ? ErrorCode.NONE : ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+  return encodeResponse(envelope, 0, correlationId, { errorCode })
+}

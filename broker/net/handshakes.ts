@@ -1,0 +1,68 @@
+// Limits what clients can take from a broker before they are authenticated: time, memory and the event loop.
+import type { Clock, Timer } from '../runtime/clock.ts'
+
+/** Time limit for the TLS handshake and the SASL login of a connection together. */
+export const HANDSHAKE_MS = 30_000
+/** Each unfinished handshake may hold about 100 KiB. */
+export const HANDSHAKES_MAX = 2048
+/** The signature of a TLS handshake blocks the event loop for up to a few milliseconds. */
+const SIGNATURES_IN_TURN = 2
+
+interface Handshake {
+  readonly timer: Timer
+  readonly abort: (reason: string) => void
+}
+
+export class Handshakes {
+  readonly #clock: Clock
+  /** By the address of the client, oldest first. */
+  readonly #byAddress = new Map<string, Set<Handshake>>()
+  readonly #waiting: (() => void)[] = []
+  #count = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Returns the function to call when the client is authenticated or its connection has ended. */
+  begin(address: string, close: (reason: string) => void): () => void {
+    if (this.#count >= HANDSHAKES_MAX) this.#makeRoom()
+    const ofAddress = this.#byAddress.get(address) ?? new Set()
+    const end = (): void => {
+      if (!ofAddress.delete(handshake)) return
+      handshake.timer.cancel()
+      this.#count--
+      if (ofAddress.size === 0) this.#byAddress.delete(address)
+    }
+    const abort = (reason: string): void => {
+      end()
+      close(reason)
+    }
+    const timer = this.#clock.after(HANDSHAKE_MS, () => abort(`no complete handshake within ${HANDSHAKE_MS} ms`))
+    const handshake: Handshake = { timer, abort }
+    this.#byAddress.set(address, ofAddress.add(handshake))
+    this.#count++
+    return end
+  }
+
+  /** Resolves when the next TLS handshake may be computed. */
+  turn(): Promise<void> {
+    return new Promise(resolve => {
+      if (this.#waiting.push(resolve) === 1) this.#nextTurn()
+    })
+  }
+
+  /** Clock.endOfTurn is not used, because it runs several rounds without reading the sockets in between. */
+  #nextTurn(): void {
+    setImmediate(() => {
+      for (const resolve of this.#waiting.splice(0, SIGNATURES_IN_TURN)) resolve()
+      if (this.#waiting.length > 0) this.#nextTurn()
+    })
+  }
+
+  /** Closes the oldest handshake of the address that has most, so that one machine cannot keep the others out. */
+  #makeRoom(): void {
+    const [oldest] = [...this.#byAddress.values()].reduce((most, each) => (each.size > most.size ? each : most))
+    oldest?.abort(`more than ${HANDSHAKES_MAX} handshakes are unfinished`)
+  }
+}

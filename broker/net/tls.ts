@@ -1,0 +1,130 @@
+// Runs TLS over a stream of network.ts, as server or as client.
+import type { X509Certificate } from 'node:crypto'
+import { isIP, Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+import type { SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
+import { MoldauError } from '../../protocol/failure.ts'
+import { type ByteStream, systemCode } from './network.ts'
+
+export type { SecureContext, SecureContextOptions }
+
+/** The methods of a TLS socket from which the peer is identified. */
+export interface TlsPeer {
+  getPeerX509Certificate(): X509Certificate | undefined
+  /** Whether the trust store vouches for the peer's certificate. */
+  readonly authorized: boolean
+}
+
+export interface ServerTls {
+  readonly context: SecureContext
+  /** ssl.client.auth */
+  readonly clientAuth: 'none' | 'requested' | 'required'
+}
+
+export interface ClientTls {
+  readonly context: SecureContext
+  /** Whether the certificate of the server must contain its host name. */
+  readonly checksHost: boolean
+}
+
+export interface Encrypted {
+  readonly stream: ByteStream
+  /** The verified certificate of the client, if the client has sent one. */
+  readonly certificate: X509Certificate | undefined
+}
+
+/** Loaded at the first use, so that a broker without TLS starts sooner. */
+export function nodeTls() {
+  return process.getBuiltinModule('node:tls')
+}
+
+/** Completes the handshake that began with `hello`. `plain` must be paused. Resolves with null if the client has
+ *  closed the connection. Rejects with ERR_AUTHENTICATION. */
+export function acceptTls(
+  plain: ByteStream,
+  hello: Buffer,
+  { context, clientAuth }: ServerTls
+): Promise<Encrypted | null> {
+  const transport = transportOf(plain)
+  transport.unshift(hello)
+  const socket = new (nodeTls().TLSSocket)(transport, {
+    isServer: true,
+    secureContext: context,
+    requestCert: clientAuth !== 'none',
+    rejectUnauthorized: clientAuth === 'required'
+  })
+  // Without a tls.Server, Node reports an invalid TLS record only through this event, and leaves the socket open.
+  socket.on('_tlsError', error => socket.destroy(error))
+  const stream = streamOf(socket, plain)
+  return new Promise((resolve, reject) => {
+    const refuse = (reason: string): void => {
+      reject(new MoldauError('ERR_AUTHENTICATION', reason))
+      socket.destroy()
+    }
+    const close = (): void => void socket.destroy()
+    socket.once('end', close)
+    socket.once('close', () => resolve(null))
+    socket.on('error', error => (systemCode(error)?.startsWith('ERR_SSL') ? refuse(tlsReason(error)) : resolve(null)))
+    socket.once('secure', () => {
+      socket.off('end', close)
+      // rejectUnauthorized only demands that a certificate is sent. The result of its verification is read here.
+      const fault = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
+      const certificate = clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
+      if (certificate === undefined && clientAuth === 'required') refuse('the client has sent no certificate')
+      else if (certificate !== undefined && fault) refuse(`the client's certificate is not trusted: ${fault.message}`)
+      else resolve({ stream, certificate })
+    })
+  })
+}
+
+/** Data that is written to the returned stream is sent only after the server's certificate has been verified. */
+export function connectTls(plain: ByteStream, host: string, { context, checksHost }: ClientTls): ByteStream {
+  const transport = transportOf(plain)
+  const socket = nodeTls().connect({
+    socket: transport,
+    host,
+    secureContext: context,
+    rejectUnauthorized: true,
+    ...(isIP(host) === 0 && { servername: host }),
+    ...(!checksHost && { checkServerIdentity: () => undefined })
+  })
+  if (!(plain instanceof Socket)) plain.once('connect', () => socket.emit('connect'))
+  return streamOf(socket, plain)
+}
+
+/** OpenSSL's messages also contain addresses and source files. `reason` is the part for people. */
+export function tlsReason(error: Error): string {
+  return (error as { reason?: string }).reason ?? /SSL routines:[^:]*:([^:]+)/.exec(error.message)?.[1] ?? error.message
+}
+
+/** Node's TLS reads a socket directly. The streams of an in-process cluster are not sockets, and need an adapter. */
+function transportOf(plain: ByteStream): Duplex {
+  if (plain instanceof Socket) return plain
+  const transport = new Duplex({
+    read: () => void plain.resume(),
+    write: (chunk, _, done) => void plain.write(chunk, done),
+    final(done) {
+      plain.end()
+      done()
+    },
+    destroy(error, done) {
+      plain.destroy()
+      done(error)
+    }
+  })
+  plain.on('data', chunk => transport.push(Buffer.from(chunk)) || plain.pause())
+  plain.on('end', () => transport.push(null))
+  plain.on('error', error => transport.destroy(error))
+  plain.on('close', () => transport.destroy())
+  return transport
+}
+
+/** A TLS socket cannot be reset, and over an adapter it does not know its addresses. */
+function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
+  socket.resetAndDestroy = () => socket.destroy()
+  if (plain instanceof Socket) return socket
+  for (const name of ['remoteAddress', 'remotePort', 'localAddress', 'localPort'] as const) {
+    Object.defineProperty(socket, name, { value: plain[name] })
+  }
+  return socket
+}

@@ -1,0 +1,161 @@
+// The client side of TLS and SASL, for commands, the console, and connections between nodes. The settings are those of
+// Kafka's Java client.
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { envelope } from '../../protocol/messages/envelope.ts'
+import { saslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
+import { saslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+import { isScram } from '../../protocol/scram.ts'
+import { NodeFiles } from '../../storage/files/files-node.ts'
+import { PROTOCOLS, usesSasl, usesTls } from '../config/endpoints.ts'
+import { envelopeOf } from '../net/envelopes.ts'
+import { type Address, type Login, type Network, nodeNetwork, type Send, systemCode } from '../net/network.ts'
+import type { Caller } from '../net/request-context.ts'
+import { type ClientTls, connectTls, tlsReason } from '../net/tls.ts'
+import { type Clock, systemClock } from '../runtime/clock.ts'
+import { tokenSource } from './oauth/token-source.ts'
+import { checkBuiltIn, type FileReader, failSetting, type Properties } from './properties.ts'
+import { optionsAfter, parseJaasModules } from './sasl/jaas.ts'
+import { LoginFailure, MECHANISMS, type SaslClient, unsupportedMechanism } from './sasl/mechanism.ts'
+import { oauthClient } from './sasl/oauthbearer.ts'
+import { plainClient } from './sasl/plain.ts'
+import { scramClient } from './sasl/scram.ts'
+import { loadTlsMaterial, readTlsSources } from './tls/material.ts'
+
+export interface Credentials {
+  readonly mechanism: string
+  readonly client: SaslClient
+}
+
+/** The functions are called for each connection, because a broker's certificates and passwords can change. */
+export interface ClientSecurity {
+  readonly tls: (() => ClientTls) | null
+  readonly credentials: (() => Credentials) | null
+  /** Replaces a failure with the code ERR_AUTHENTICATION. */
+  readonly onRefused?: (failure: MoldauError) => MoldauError
+}
+
+/** The client logs in again after this part of its session. It must be above sasl.login.refresh.window.factor, so that
+ *  a new token is used. */
+const SESSION_PART = 0.85
+
+/** Throws ERR_CONFIG. */
+export async function clientNetwork(properties: Properties, clock: Clock = systemClock): Promise<Network> {
+  const protocol = (properties.get('security.protocol') ?? 'PLAINTEXT').toUpperCase()
+  if (!PROTOCOLS.includes(protocol))
+    failSetting(`security.protocol=${protocol}: expected one of ${PROTOCOLS.join(', ')}`)
+  if (protocol === 'PLAINTEXT') return nodeNetwork
+  const files = new NodeFiles()
+  const tls = usesTls(protocol) ? await loadTlsMaterial(await readTlsSources(properties, files)) : null
+  const credentials = usesSasl(protocol) ? credentialsOf(properties, files, clock) : null
+  return securedNetwork(
+    nodeNetwork,
+    { tls: tls && (() => tls), credentials: credentials && (() => credentials) },
+    clock
+  )
+}
+
+/** Throws ERR_CONFIG. */
+export function credentialsOf(properties: Properties, files: FileReader, clock: Clock): Credentials {
+  const mechanism = properties.get('sasl.mechanism') ?? 'GSSAPI'
+  if (!MECHANISMS.includes(mechanism)) throw unsupportedMechanism('sasl.mechanism', mechanism)
+  checkBuiltIn(properties, 'sasl.login.callback.handler.class')
+  const text = properties.get('sasl.jaas.config')
+  const jaas = (text ? parseJaasModules(text, 'sasl.jaas.config')[0]?.options : null) ?? new Map<string, string>()
+  if (mechanism === 'OAUTHBEARER') {
+    return {
+      mechanism,
+      client: oauthClient(tokenSource(properties, jaas, files, clock), optionsAfter(jaas, 'extension_'))
+    }
+  }
+  // sasl.username and sasl.password are librdkafka's names.
+  const name = jaas.get('username') ?? properties.get('sasl.username')
+  const password = jaas.get('password') ?? properties.get('sasl.password')
+  if (!name || !password) failSetting(`a login with ${mechanism} needs username and password in sasl.jaas.config`)
+  const isToken = jaas.get('tokenauth')?.toLowerCase() === 'true'
+  return {
+    mechanism,
+    client: isScram(mechanism) ? scramClient(mechanism, { name, password, isToken }) : plainClient(name, password)
+  }
+}
+
+export function securedNetwork(plain: Network, { tls, credentials, onRefused }: ClientSecurity, clock: Clock): Network {
+  return {
+    listen: (...all) => plain.listen(...all),
+    connect(host, port) {
+      const stream = plain.connect(host, port)
+      return tls === null ? stream : connectTls(stream, host, tls())
+    },
+    loginAt(address) {
+      let dueMs = Number.POSITIVE_INFINITY
+      return {
+        async run(send) {
+          // In TLS 1.3, a client learns that its certificate was refused only when it waits for a response.
+          if (credentials === null) return void (await send(apiVersions, 0, {}))
+          const startMs = clock.monotonicMs()
+          dueMs = startMs + ((await logIn(credentials(), send)) || Number.POSITIVE_INFINITY) * SESSION_PART
+        },
+        isDue: () => clock.monotonicMs() >= dueMs,
+        explain(failure) {
+          const refusal = refusalIn(failure, address)
+          return refusal === null ? failure : (onRefused?.(refusal) ?? refusal)
+        }
+      }
+    }
+  }
+}
+
+/** After its own login, each connection gets the rights of `caller` (handlers/act-for.ts). */
+export function actingFor(network: Network, caller: Caller): Network {
+  const loginAt = (address: Address): Login => {
+    const own = network.loginAt?.(address)
+    let isActing = false
+    return {
+      async run(send) {
+        await own?.run(send)
+        if (isActing) return
+        const { errorCode } = await send(envelope, 0, envelopeOf(Buffer.alloc(0), caller))
+        if (errorCode !== ErrorCode.NONE) {
+          const advice = "add the broker's own principal to super.users"
+          throw new LoginFailure(`the broker may not act for other users (${errorName(errorCode)}); ${advice}`)
+        }
+        isActing = true
+      },
+      isDue: () => own?.isDue() ?? false,
+      explain: failure => own?.explain(failure) ?? failure
+    }
+  }
+  return { listen: (...all) => network.listen(...all), connect: (host, port) => network.connect(host, port), loginAt }
+}
+
+/** Returns the lifetime of the session. 0 means that it does not end. */
+async function logIn({ mechanism, client }: Credentials, send: Send): Promise<number> {
+  const { errorCode, mechanisms } = await send(saslHandshake, 1, { mechanism })
+  if (errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM) {
+    throw new LoginFailure(`sasl.mechanism is ${mechanism}, but the listener offers only ${mechanisms.join(', ')}`)
+  }
+  if (errorCode !== ErrorCode.NONE) throw new LoginFailure('the listener does not use SASL; check security.protocol')
+  let lifetimeMs = 0
+  await client(async authBytes => {
+    const response = await send(saslAuthenticate, 1, { authBytes })
+    if (response.errorCode !== ErrorCode.NONE)
+      throw new LoginFailure(response.errorMessage ?? errorName(response.errorCode))
+    lifetimeMs = response.sessionLifetimeMs
+    return response.authBytes
+  })
+  return lifetimeMs
+}
+
+/** Returns null for a failure of the network, after which another attempt may succeed. */
+function refusalIn({ code, message, cause }: MoldauError, { host, port }: Address): MoldauError | null {
+  const refusal = (what: string, why: string) =>
+    new MoldauError('ERR_AUTHENTICATION', `${what} ${host}:${port} failed: ${why}`)
+  if (code === 'ERR_AUTHENTICATION' || code === 'ERR_CONFIG') return refusal('the login at', message)
+  const tlsCode = systemCode(cause) ?? ''
+  if (!/^(ERR_SSL_|ERR_TLS_|EPROTO$|UNABLE_TO_|INVALID_(CA|PURPOSE))|CERT/.test(tlsCode)) return null
+  const advice = /SELF_SIGNED|^UNABLE_TO_/.test(tlsCode)
+    ? "; ssl.truststore.location must contain the broker's authority"
+    : ''
+  return refusal('the TLS handshake with', tlsReason(cause as Error) + advice)
+}

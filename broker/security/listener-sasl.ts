@@ -1,0 +1,100 @@
+// The SASL mechanisms of one listener, with the users and token validators that its settings name.
+import { randomBytes } from 'node:crypto'
+import { credentialOfPassword, isScram, type ScramMechanism } from '../../protocol/scram.ts'
+import type { BrokerConfig, Listener } from '../config/config.ts'
+import { namesFor } from '../config/of-listener.ts'
+import type { KeySetParts } from './oauth/key-set.ts'
+import { openValidator, type TokenValidator } from './oauth/validation.ts'
+import { checkBuiltIn, failSetting, readNamedFile } from './properties.ts'
+import { type LoginModule, optionsAfter, parseJaasFile, parseJaasModules } from './sasl/jaas.ts'
+import { MECHANISMS, type SaslServer, unsupportedMechanism } from './sasl/mechanism.ts'
+import { oauthServer } from './sasl/oauthbearer.ts'
+import { type PlainUsers, plainServer } from './sasl/plain.ts'
+import { type FindAccount, scramServer } from './sasl/scram.ts'
+import type { ScramAccounts } from './sasl/scram-accounts.ts'
+import type { OfferedMechanism } from './sasl/server-session.ts'
+
+export interface SaslParts extends KeySetParts {
+  readonly config: BrokerConfig
+  readonly accounts: ScramAccounts
+}
+
+export interface ListenerSasl {
+  readonly mechanisms: ReadonlyMap<string, OfferedMechanism & { readonly module: LoginModule }>
+  readonly plainUsers: PlainUsers
+  readonly validator: TokenValidator | null
+}
+
+const JAAS = 'sasl.jaas.config'
+const JAAS_FILE = 'moldau.jaas.file'
+
+/** Throws ERR_CONFIG. */
+export async function openListenerSasl(listener: Listener, parts: SaslParts): Promise<ListenerSasl> {
+  const { config } = parts
+  const enabled = config.ofListener(listener.name, 'sasl.enabled.mechanisms')
+  const unsupported = enabled.length === 0 ? '' : enabled.find(each => !MECHANISMS.includes(each))
+  if (unsupported !== undefined) throw unsupportedMechanism('sasl.enabled.mechanisms', unsupported)
+  const mechanisms = new Map<string, OfferedMechanism & { readonly module: LoginModule }>()
+  let plainUsers: PlainUsers = new Map()
+  let validator: TokenValidator | null = null
+  // OAUTHBEARER is the last of MECHANISMS, so no error can follow after its validator has been opened.
+  for (const mechanism of MECHANISMS.filter(each => enabled.includes(each))) {
+    const properties = config.propertiesOf(listener.name, mechanism)
+    checkBuiltIn(properties, 'sasl.server.callback.handler.class')
+    const module = await moduleOf(listener.name, mechanism, parts)
+    let server: () => SaslServer
+    if (isScram(mechanism)) {
+      const find = await accountsOf(mechanism, listener.controller ? module : null, parts.accounts)
+      server = () => scramServer(mechanism, find)
+    } else if (mechanism === 'PLAIN') {
+      plainUsers = optionsAfter(module.options, 'user_')
+      if (plainUsers.size === 0) {
+        failSetting(`PLAIN needs options user_NAME="PASSWORD" in ${namesFor(listener.name, JAAS, mechanism)[0]}`)
+      }
+      server = () => plainServer(plainUsers)
+    } else {
+      validator = await openValidator(properties, module.options, parts)
+      const { validate } = validator
+      server = () => oauthServer(validate)
+    }
+    const maxSessionMs = config.ofListener(listener.name, 'connections.max.reauth.ms', mechanism)
+    mechanisms.set(mechanism, { server, maxSessionMs, module })
+  }
+  return { mechanisms, plainUsers, validator }
+}
+
+/** Controllers must log in to each other before they can read the users from the metadata. So their listener also
+ *  knows the account with which this node logs in: the one in `own`. */
+async function accountsOf(
+  mechanism: ScramMechanism,
+  own: LoginModule | null,
+  accounts: ScramAccounts
+): Promise<FindAccount> {
+  const password = own?.options.get('password')
+  const credential = password ? await credentialOfPassword(mechanism, password, randomBytes(32)) : null
+  return async (name, isToken) => {
+    if (isToken) return await accounts.ofToken(mechanism, name)
+    const isOwn = credential !== null && name === own?.options.get('username')
+    return isOwn ? { credential, identity: { principal: `User:${name}` } } : accounts.ofUser(mechanism, name)
+  }
+}
+
+/** The setting comes first, then the section `listener.KafkaServer` of the file, then `KafkaServer` (JaasContext.java). */
+async function moduleOf(listenerName: string, mechanism: string, { config, files }: SaslParts): Promise<LoginModule> {
+  const className = loginModuleClass(mechanism)
+  const names = namesFor(listenerName, JAAS, mechanism)
+  for (const name of names.filter(each => config.textOf(each))) {
+    const found = parseJaasModules(config.textOf(name) as string, name).find(each => each.className === className)
+    if (found !== undefined) return found
+    if (name === names[0]) failSetting(`${name}: the login module must be ${className}`)
+  }
+  const path = config.get(JAAS_FILE)
+  const sections = path ? parseJaasFile((await readNamedFile(files, JAAS_FILE, path)).toString(), path) : null
+  const section = sections?.get(`${listenerName.toLowerCase()}.KafkaServer`) ?? sections?.get('KafkaServer')
+  return section?.find(each => each.className === className) ?? { className, options: new Map() }
+}
+
+function loginModuleClass(mechanism: string): string {
+  const name = isScram(mechanism) ? 'Scram' : mechanism === 'PLAIN' ? 'Plain' : 'OAuthBearer'
+  return `org.apache.kafka.common.security.${name.toLowerCase()}.${name}LoginModule`
+}

@@ -1,0 +1,77 @@
+// Gets the token with which a broker or a command logs in: from an identity provider with the grant
+// `client_credentials` (RFC 6749, section 4.4), from a file, or an unsigned one for tests.
+import type { Clock } from '../../runtime/clock.ts'
+import { type FileReader, failSetting, type Properties, valueIn } from '../properties.ts'
+import { type LoginModule, optionsAfter } from '../sasl/jaas.ts'
+import { ProviderEndpoint } from './provider.ts'
+
+const ENDPOINT = 'sasl.oauthbearer.token.endpoint.url'
+const DEFAULT_LIFETIME_S = 3600
+/** The time for which a failure, or a token without a stated lifetime, is reused. */
+const SHORT_MS = 1000
+
+/** Throws ERR_CONFIG. */
+export function tokenSource(
+  properties: Properties,
+  jaas: LoginModule['options'],
+  files: FileReader,
+  clock: Clock
+): () => Promise<string> {
+  if (!properties.get(ENDPOINT)) return unsignedTokens(jaas, clock)
+  const endpoint = new ProviderEndpoint(properties, ENDPOINT, files)
+  if (endpoint.isFile) return async () => (await endpoint.read()).trim()
+  const request = tokenRequest(properties, jaas)
+  const usedPart = valueIn(properties, 'sasl.login.refresh.window.factor')
+  let token: Promise<string>
+  let renewMs = Number.NEGATIVE_INFINITY
+  let last: { readonly text: string; readonly expiresMs: number } | null = null
+  const renew = async (): Promise<string> => {
+    renewMs = Number.POSITIVE_INFINITY
+    try {
+      const { access_token: text, expires_in: seconds } = endpoint.parse(await endpoint.read(request))
+      if (typeof text !== 'string') throw endpoint.failure('the response contains no access_token')
+      const lifetimeMs = Number(seconds) * 1000 || SHORT_MS
+      last = { text, expiresMs: clock.monotonicMs() + lifetimeMs }
+      renewMs = clock.monotonicMs() + lifetimeMs * usedPart
+    } catch (error) {
+      renewMs = clock.monotonicMs() + SHORT_MS
+      if (last === null || last.expiresMs <= renewMs) throw error
+    }
+    return last.text
+  }
+  return () => {
+    if (clock.monotonicMs() >= renewMs) token = renew()
+    return token
+  }
+}
+
+function tokenRequest(properties: Properties, jaas: LoginModule['options']): RequestInit {
+  const id = properties.get('sasl.oauthbearer.client.credentials.client.id') ?? jaas.get('clientId')
+  const secret = properties.get('sasl.oauthbearer.client.credentials.client.secret') ?? jaas.get('clientSecret')
+  const scope = properties.get('sasl.oauthbearer.scope') ?? jaas.get('scope')
+  if (!id || !secret) failSetting(`${ENDPOINT} needs clientId and clientSecret in sasl.jaas.config`)
+  return {
+    method: 'POST',
+    headers: {
+      accept: 'application/json',
+      authorization: `Basic ${Buffer.from(`${id}:${secret}`).toString('base64')}`
+    },
+    body: new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) })
+  }
+}
+
+/** The options are those of Kafka's OAuthBearerUnsecuredLoginCallbackHandler. */
+function unsignedTokens(jaas: LoginModule['options'], clock: Clock): () => Promise<string> {
+  const claims: Record<string, unknown> = Object.fromEntries(optionsAfter(jaas, 'unsecuredLoginStringClaim_'))
+  if (Object.keys(claims).length === 0) failSetting(`a login with OAUTHBEARER needs ${ENDPOINT}`)
+  for (const [name, text] of optionsAfter(jaas, 'unsecuredLoginNumberClaim_')) claims[name] = Number(text)
+  // The first character of a list is its separator.
+  for (const [name, text] of optionsAfter(jaas, 'unsecuredLoginListClaim_'))
+    claims[name] = text.slice(1).split(text.charAt(0))
+  const lifetimeS = Number(jaas.get('unsecuredLoginLifetimeSeconds')) || DEFAULT_LIFETIME_S
+  return async () => {
+    const { UnsecuredJWT } = await import('jose')
+    const iat = Math.floor(clock.nowMs() / 1000)
+    return new UnsecuredJWT({ ...claims, iat, exp: iat + lifetimeS }).encode()
+  }
+}

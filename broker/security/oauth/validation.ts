@@ -1,0 +1,94 @@
+// Checks the JSON Web Tokens of OAUTHBEARER logins (KIP-768): signature, times, issuer and audience.
+import type { JWTPayload } from 'jose'
+import { isFailure } from '../../../protocol/failure.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { checkBuiltIn, failSetting, type Properties, valueIn } from '../properties.ts'
+import type { LoginModule } from '../sasl/jaas.ts'
+import { LoginFailure } from '../sasl/mechanism.ts'
+import type { ValidateToken } from '../sasl/oauthbearer.ts'
+import { KeySet, type KeySetParts } from './key-set.ts'
+
+export interface TokenValidator {
+  readonly validate: ValidateToken
+  close(): void
+}
+
+/** Kafka uses this class if none is set. It lets every client be any user, so here it must be named. */
+export const UNSECURED_VALIDATOR =
+  'org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler'
+
+const HANDLER = 'sasl.server.callback.handler.class'
+const JWKS = 'sasl.oauthbearer.jwks.endpoint.url'
+
+/** Throws ERR_CONFIG. */
+export async function openValidator(
+  properties: Properties,
+  jaas: LoginModule['options'],
+  parts: KeySetParts
+): Promise<TokenValidator> {
+  checkBuiltIn(properties, 'sasl.oauthbearer.jwt.validator.class')
+  if (properties.get(HANDLER) === UNSECURED_VALIDATOR) {
+    parts.logger.warn({ warning: `${HANDLER}: tokens need no signature, so every client can be any user` }, 'settings')
+    return { validate: refusing(unsigned(jaas, parts.clock)), close: () => {} }
+  }
+  if (!properties.get(JWKS)) {
+    failSetting(`OAUTHBEARER needs ${JWKS}; to accept unsigned tokens in tests, set ${HANDLER}=${UNSECURED_VALIDATOR}`)
+  }
+  for (const claim of ['audience', 'issuer'] as const) {
+    const [expected, waiver] = [
+      `sasl.oauthbearer.expected.${claim}`,
+      `sasl.oauthbearer.allow.unverified.${claim}`
+    ] as const
+    if (!properties.get(expected) && !valueIn(properties, waiver))
+      failSetting(`OAUTHBEARER needs ${expected}, or ${waiver}=true`)
+  }
+  const keys = new KeySet(properties, parts)
+  await keys.open()
+  return { validate: refusing(signed(properties, keys, parts.clock)), close: () => keys.close() }
+}
+
+/** jose's key sets contain only public keys, so the algorithms `none` and HMAC are refused. */
+function signed(properties: Properties, keys: KeySet, clock: Clock): ValidateToken {
+  const audience = [...valueIn(properties, 'sasl.oauthbearer.expected.audience')]
+  const issuer = valueIn(properties, 'sasl.oauthbearer.expected.issuer')
+  const rules = {
+    clockTolerance: valueIn(properties, 'sasl.oauthbearer.clock.skew.seconds'),
+    ...(audience.length > 0 && { audience }),
+    ...(issuer && { issuer })
+  }
+  return async token => {
+    const { jwtVerify } = await import('jose')
+    const { payload } = await jwtVerify(token, keys.keyOf, { ...rules, currentDate: new Date(clock.nowMs()) })
+    return identityIn(payload, valueIn(properties, 'sasl.oauthbearer.sub.claim.name'))
+  }
+}
+
+function unsigned(jaas: LoginModule['options'], clock: Clock): ValidateToken {
+  const option = (name: string): string | undefined => jaas.get(`unsecuredValidator${name}`) || undefined
+  const clockTolerance = (Number(option('AllowableClockSkewMs')) || 0) / 1000
+  return async token => {
+    const { UnsecuredJWT } = await import('jose')
+    const { payload } = UnsecuredJWT.decode(token, { clockTolerance, currentDate: new Date(clock.nowMs()) })
+    const scopes = [payload[option('ScopeClaimName') ?? 'scope']].flat().join(' ').split(' ')
+    const missing = option('RequiredScope')
+      ?.split(' ')
+      .find(each => !scopes.includes(each))
+    if (missing) throw new LoginFailure(`the scope ${missing} is missing`)
+    return identityIn(payload, option('PrincipalClaimName') ?? 'sub')
+  }
+}
+
+function identityIn(payload: JWTPayload, claim: string): Awaited<ReturnType<ValidateToken>> {
+  const subject = payload[claim]
+  if (typeof subject !== 'string' || subject.trim() === '') throw new LoginFailure(`the claim ${claim} is missing`)
+  if (payload.exp === undefined) throw new LoginFailure('the claim exp is missing')
+  return { principal: `User:${subject}`, expiresMs: payload.exp * 1000 }
+}
+
+/** Keeps only the message of jose's errors, because their other properties contain the token's claims. */
+function refusing(validate: ValidateToken): ValidateToken {
+  return token =>
+    validate(token).catch((error: Error) => {
+      throw isFailure(error) ? error : new LoginFailure(error.message.slice(0, 200))
+    })
+}

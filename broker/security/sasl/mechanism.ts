@@ -1,0 +1,56 @@
+// What the SASL mechanisms have in common (RFC 4422): client and server exchange messages until the server knows the
+// user or refuses the login.
+import { createHash, timingSafeEqual } from 'node:crypto'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { SCRAM_MECHANISMS } from '../../../protocol/scram.ts'
+
+export const MECHANISMS: readonly string[] = ['PLAIN', ...SCRAM_MECHANISMS, 'OAUTHBEARER']
+
+export interface Identity {
+  readonly principal: string
+  /** The wall-clock time at which the token of the login expires. Passwords do not expire. */
+  readonly expiresMs?: number
+  readonly isDelegated?: boolean
+}
+
+export interface ServerStep {
+  readonly response: Buffer
+  /** Set when the login is complete. */
+  readonly identity?: Identity
+  /** Set if `response` announces a failure, which the next step throws. Some clients disconnect before that step. */
+  readonly refusal?: LoginFailure
+}
+
+/** The server side of one login. Takes the next message of the client. Throws LoginFailure. */
+export type SaslServer = (message: Buffer) => ServerStep | Promise<ServerStep>
+
+/** The client side of a login. `exchange` sends a message and returns the response of the server. */
+export type SaslClient = (exchange: (message: Buffer) => Promise<Buffer>) => Promise<void>
+
+/** A refused login. Neither text may contain a password or a token. */
+export class LoginFailure extends MoldauError {
+  /** Never tells whether the user exists. */
+  readonly forClient: string
+
+  constructor(forClient: string, forLog = forClient) {
+    super('ERR_AUTHENTICATION', forLog)
+    this.forClient = forClient
+  }
+}
+
+/** The time taken does not depend on where the secrets differ. */
+export function isSameSecret(one: Buffer | string, other: Buffer | string): boolean {
+  const digest = (secret: Buffer | string): Buffer => createHash('sha256').update(secret).digest()
+  return timingSafeEqual(digest(one), digest(other))
+}
+
+/** The reason for the log. An unknown name is left out, because it may be a password that was typed into the wrong
+ *  field. */
+export function wrongCredentials(knownUser: string | null): string {
+  return knownUser === null ? 'unknown user' : `wrong password for ${knownUser}`
+}
+
+export function unsupportedMechanism(setting: string, mechanism: string): MoldauError {
+  const what = mechanism === 'GSSAPI' ? "Kerberos (GSSAPI, Kafka's default)" : `'${mechanism}'`
+  return new MoldauError('ERR_CONFIG', `${setting}: ${what} is not supported; use one of ${MECHANISMS.join(', ')}`)
+}

@@ -1,0 +1,82 @@
+// Finds the SCRAM credentials of users and delegation tokens in the metadata.
+import { createHash, createHmac, randomBytes } from 'node:crypto'
+import {
+  credentialOfPassword,
+  MIN_ITERATIONS,
+  SCRAM,
+  SCRAM_MECHANISMS,
+  type ScramCredential,
+  type ScramMechanism
+} from '../../../protocol/scram.ts'
+import { type DelegationToken, hmacOfToken } from '../../../replication/controller/delegation-tokens.ts'
+import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import { isSameSecret } from './mechanism.ts'
+import type { ScramAccount } from './scram.ts'
+
+export interface AccountSources {
+  /** Null until the log directory is open. */
+  readonly image: () => Pick<MetadataImage, 'scramCredentials' | 'delegationTokens'> | null
+  /** delegation.token.secret.key */
+  readonly tokenSecret: string | null
+  readonly nowMs: () => number
+}
+
+const SALT_BYTES = 32
+
+export class ScramAccounts {
+  readonly #o: AccountSources
+  readonly #ofTokens = new WeakMap<DelegationToken, Partial<Record<ScramMechanism, Promise<ScramCredential>>>>()
+  /** Invented credentials are derived from this one while the cluster has no user. */
+  readonly #defaultModel = { salt: randomBytes(SALT_BYTES), iterations: MIN_ITERATIONS, serverKey: randomBytes(32) }
+
+  constructor(sources: AccountSources) {
+    this.#o = sources
+  }
+
+  ofUser(mechanism: ScramMechanism, name: string): ScramAccount {
+    // Computed for existing users too, so that both cases take the same time.
+    const invented = this.#invented(mechanism, name)
+    const credential = this.#o.image()?.scramCredentials.get(`${SCRAM[mechanism].id} ${name}`)
+    return credential === undefined ? invented : { credential, identity: { principal: `User:${name}` } }
+  }
+
+  /** The password of a token is its HMAC in base64. */
+  async ofToken(mechanism: ScramMechanism, tokenId: string): Promise<ScramAccount> {
+    const { image, tokenSecret, nowMs } = this.#o
+    const token = image()?.delegationTokens.get(tokenId)
+    if (!tokenSecret || token === undefined || token.expirationTimestamp <= nowMs()) {
+      // The prefix keeps this salt different from the invented salt of a user with the same name.
+      return this.#invented(mechanism, `\0token ${tokenId}`)
+    }
+    const known = this.#ofTokens.get(token) ?? {}
+    this.#ofTokens.set(token, known)
+    const password = hmacOfToken(tokenSecret, tokenId).toString('base64')
+    known[mechanism] ??= credentialOfPassword(mechanism, password, createHash('sha256').update(tokenId).digest())
+    const identity = { principal: token.owner, expiresMs: token.expirationTimestamp, isDelegated: true }
+    return { credential: await known[mechanism], identity }
+  }
+
+  /** Checks a password that was sent in the clear. Every mechanism is tried, whether the user has it or not. */
+  async hasPassword(name: string, password: string, mechanisms = SCRAM_MECHANISMS): Promise<boolean> {
+    let isRight = false
+    for (const mechanism of mechanisms) {
+      const { credential, identity } = this.ofUser(mechanism, name)
+      const given = await credentialOfPassword(mechanism, password, credential.salt, credential.iterations)
+      if (isSameSecret(given.storedKey, credential.storedKey) && identity !== null) isRight = true
+    }
+    return isRight
+  }
+
+  /** A client sees salt and iterations before it proves anything. So an unknown user gets values that look like those
+   *  of the oldest user, and that are the same on every broker and after a restart. */
+  #invented(mechanism: ScramMechanism, name: string): ScramAccount {
+    const [model = this.#defaultModel] = this.#o.image()?.scramCredentials.values() ?? []
+    const bytes = createHmac('sha512', model.serverKey).update(`\0${mechanism} ${name}`).digest()
+    // Kafka's tools make salts of digits and small letters.
+    const isText = /^[\da-z]+$/.test(model.salt.toString('latin1'))
+    const pattern = isText ? [...bytes].map(byte => (byte % 36).toString(36)).join('') : bytes
+    const salt = Buffer.alloc(model.salt.length, pattern)
+    const key = randomBytes(SCRAM[mechanism].keyBytes)
+    return { credential: { salt, iterations: model.iterations, storedKey: key, serverKey: key }, identity: null }
+  }
+}

@@ -1,0 +1,186 @@
+// The authentication of one broker: its secure listeners, its own logins at other nodes, and the users that its HTTP
+// server accepts. It follows changes of settings and of certificate files.
+import { isFailure } from '../../protocol/failure.ts'
+import { SCRAM_MECHANISMS } from '../../protocol/scram.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import type { Listener } from '../config/config.ts'
+import type { Endpoint } from '../net/listener.ts'
+import type { Network } from '../net/network.ts'
+import type { Timer } from '../runtime/clock.ts'
+import { subjectOf } from './certificates/distinguished-name.ts'
+import type { ListenerSasl, SaslParts } from './listener-sasl.ts'
+import type { ValidateToken } from './sasl/oauthbearer.ts'
+import { hasPlainPassword } from './sasl/plain.ts'
+import { ScramAccounts } from './sasl/scram-accounts.ts'
+import type { LoginCounts } from './sasl/server-session.ts'
+import { SecureListener } from './secure-listener.ts'
+import type { ListenerTls } from './tls/listener-tls.ts'
+
+export type SecurityParts = Omit<SaslParts, 'accounts'> & { readonly network: Network }
+
+export interface CertificateInUse {
+  readonly listener: string
+  readonly store: 'key' | 'trust'
+  readonly subject: string
+  readonly notAfterMs: number
+}
+
+/** Certificate files are read at this interval. File watchers miss the symbolic links that Kubernetes swaps. */
+export const POLL_MS = 5000
+const DAY_MS = 86_400_000
+export const EXPIRY_WARNING_MS = 30 * DAY_MS
+
+export class Security {
+  readonly #o: SecurityParts
+  readonly #accounts: ScramAccounts
+  readonly #listeners = new Map<string, SecureListener>()
+  #metadata: Pick<MetadataCache, 'image'> | null = null
+  #refreshed: Promise<void> = Promise.resolve()
+  #timer: Timer | null = null
+  #state: 'starting' | 'serving' | 'closed' = 'starting'
+  #nextWarningMs = 0
+
+  constructor(parts: SecurityParts) {
+    const { config, clock } = parts
+    this.#o = parts
+    this.#accounts = new ScramAccounts({
+      image: () => this.#metadata?.image ?? null,
+      tokenSecret: config.get('delegation.token.secret.key'),
+      nowMs: () => clock.nowMs()
+    })
+    for (const each of config.listeners.filter(({ protocol }) => protocol !== 'PLAINTEXT')) {
+      this.#listeners.set(each.name, new SecureListener(each, { ...parts, accounts: this.#accounts }))
+    }
+  }
+
+  /** Loads certificates and SASL settings. Throws ERR_CONFIG. */
+  async open(): Promise<void> {
+    if (this.#listeners.size === 0) return
+    for (const each of this.#listeners.values()) {
+      await each.open()
+      each.tls?.onChange(() => {
+        this.#nextWarningMs = 0
+      })
+    }
+    this.#o.config.onChange(() => void this.refresh())
+    this.#afterRefresh()
+  }
+
+  follow(metadata: Pick<MetadataCache, 'image'>): void {
+    this.#metadata = metadata
+  }
+
+  /** Applies the dynamic settings, once the metadata is read. Later certificates are compared with those in use. */
+  async loaded(): Promise<void> {
+    await this.refresh()
+    this.#state = 'serving'
+  }
+
+  close(): void {
+    this.#state = 'closed'
+    this.#timer?.cancel()
+    void this.#refreshed.then(() => {
+      for (const each of this.#listeners.values()) each.close()
+    })
+  }
+
+  /** Resolves when the present settings and files are in use, or have been refused. */
+  refresh(): Promise<void> {
+    if (this.#listeners.size === 0 || this.#state === 'closed') return this.#refreshed
+    this.#refreshed = this.#refreshed.then(async () => {
+      for (const each of this.#listeners.values()) await each.refresh(this.#state === 'serving')
+      this.#afterRefresh()
+    })
+    return this.#refreshed
+  }
+
+  /** Returns why the listeners could not work with these dynamic settings of this broker, or null. */
+  async faultWith(brokerOverrides: ReadonlyMap<string, string>): Promise<string | null> {
+    const config = this.#o.config.withOverrides(brokerOverrides)
+    const faults = await Promise.all([...this.#listeners.values()].map(each => each.faultWith(config)))
+    return faults.find(each => each !== null) ?? null
+  }
+
+  endpointOf(listener: Listener, ready: Promise<unknown>): Endpoint {
+    return this.#listeners.get(listener.name)?.endpoint(ready) ?? listener
+  }
+
+  /** The network for connections to the listener with this name on other nodes. */
+  networkFor(listenerName: string): Network {
+    return this.#listeners.get(listenerName)?.outgoing(this.#o.network) ?? this.#o.network
+  }
+
+  /** The settings of a client that logs in as this broker. Throws ERR_CONFIG. */
+  interBrokerProperties(): Map<string, string> {
+    return this.#listeners.get(this.#o.config.interBrokerListener)?.clientProperties() ?? new Map()
+  }
+
+  tlsOf(listenerName: string): ListenerTls | null {
+    return this.#listeners.get(listenerName.toUpperCase())?.tls ?? null
+  }
+
+  /** Whether a listener for clients needs neither a login nor a certificate. An open inter-broker listener beside
+   *  secure ones does not count: such a listener relies on a private network, and its anonymous user is a super user. */
+  get admitsAnonymous(): boolean {
+    const { listeners, interBrokerListener } = this.#o.config
+    const all = listeners.filter(each => !each.controller)
+    return all
+      .filter(({ name }) => all.length === 1 || name !== interBrokerListener)
+      .map(({ name }) => this.#listeners.get(name))
+      .some(each => each === undefined || (each.sasl === null && each.tls?.current.clientAuth !== 'required'))
+  }
+
+  get logins(): ReadonlyMap<string, Readonly<LoginCounts>> {
+    return new Map([...this.#listeners].map(([name, { counts }]) => [name, counts]))
+  }
+
+  /** Returns the principal if a listener for clients would accept the password, otherwise null. */
+  async userOfPassword(name: string, password: string): Promise<string | null> {
+    const all = this.#saslOfClients()
+    const offered = SCRAM_MECHANISMS.filter(mechanism => all.some(each => each.mechanisms.has(mechanism)))
+    const isScramUser = await this.#accounts.hasPassword(name, password, offered)
+    return all.some(each => hasPlainPassword(each.plainUsers, name, password)) || isScramUser ? `User:${name}` : null
+  }
+
+  /** Returns the identity if a listener for clients would accept the OAuth token, otherwise null. */
+  async userOfToken(token: string): Promise<Awaited<ReturnType<ValidateToken>> | null> {
+    for (const { validator } of this.#saslOfClients()) {
+      try {
+        if (validator !== null) return await validator.validate(token)
+      } catch (error) {
+        if (!isFailure(error)) throw error
+      }
+    }
+    return null
+  }
+
+  certificates(): CertificateInUse[] {
+    return [...this.#listeners].flatMap(([listener, { tls }]) =>
+      (['key', 'trust'] as const).flatMap(store =>
+        (tls?.current[store === 'key' ? 'chain' : 'trusted'] ?? []).map(each => {
+          return { listener, store, subject: subjectOf(each), notAfterMs: Date.parse(each.validTo) }
+        })
+      )
+    )
+  }
+
+  #saslOfClients(): ListenerSasl[] {
+    return [...this.#listeners.values()].flatMap(({ listener, sasl }) => (listener.controller ? [] : (sasl ?? [])))
+  }
+
+  /** Schedules the next poll, and warns once a day of certificates that expire soon. */
+  #afterRefresh(): void {
+    const { clock, logger } = this.#o
+    this.#timer?.cancel()
+    if (this.#state === 'closed') return
+    this.#timer = clock.after(POLL_MS, () => void this.refresh())
+    const nowMs = clock.nowMs()
+    if (nowMs < this.#nextWarningMs) return
+    this.#nextWarningMs = nowMs + DAY_MS
+    for (const { notAfterMs, ...certificate } of this.certificates()) {
+      if (notAfterMs - nowMs > EXPIRY_WARNING_MS) continue
+      const daysLeft = Math.floor((notAfterMs - nowMs) / DAY_MS)
+      logger.warn({ ...certificate, expires: new Date(notAfterMs).toISOString(), daysLeft }, 'certificate-expires')
+    }
+  }
+}

@@ -1,0 +1,49 @@
+// Decides whether a running listener may switch to other certificates (SslFactory.java). A wrong certificate would fail
+// only new connections, so the mistake could stay unnoticed for hours.
+import type { X509Certificate } from 'node:crypto'
+import { subjectOf } from '../certificates/distinguished-name.ts'
+import { type Properties, valueIn } from '../properties.ts'
+import type { TlsMaterial } from './material.ts'
+
+type Stores = Pick<TlsMaterial, 'chain' | 'trusted'>
+
+export interface ReplacementFacts {
+  readonly properties: Properties
+  /** Whether nodes connect to each other through this listener. */
+  readonly isBetweenNodes: boolean
+  readonly nowMs: number
+}
+
+/** Returns why `after` must not replace `before`, or null. */
+export function replacementFault(
+  before: Stores,
+  after: Stores,
+  { properties, isBetweenNodes, nowMs }: ReplacementFacts
+): string | null {
+  const [old, next] = [before.chain[0], after.chain[0]] as [X509Certificate, X509Certificate]
+  const isValid = Date.parse(next.validFrom) <= nowMs && nowMs <= Date.parse(next.validTo)
+  if (!isValid && !next.raw.equals(old.raw))
+    return `the new certificate is valid only from ${next.validFrom} to ${next.validTo}`
+  if (subjectOf(next) !== subjectOf(old) && !valueIn(properties, 'ssl.allow.dn.changes')) {
+    return `the new certificate is for ${subjectOf(next)}, not for ${subjectOf(old)}; ssl.allow.dn.changes=true allows that`
+  }
+  const lost = namesIn(old).find(name => !namesIn(next).includes(name))
+  if (lost !== undefined && !valueIn(properties, 'ssl.allow.san.changes')) {
+    return `the new certificate lacks the name ${lost}; ssl.allow.san.changes=true allows that`
+  }
+  // The stores of the other nodes are unknown here. The check assumes that they are like this node's old or new ones.
+  if (!isBetweenNodes || !trusts(before, before)) return null
+  if (!trusts(after, before)) return "the new trust store does not trust this node's present certificate"
+  if (trusts(before, after) && trusts(after, after)) return null
+  return 'the other nodes would not trust the new certificate; add its authority to all trust stores first'
+}
+
+function namesIn({ subjectAltName }: X509Certificate): string[] {
+  return subjectAltName?.split(', ') ?? []
+}
+
+function trusts({ trusted }: Stores, { chain }: Stores): boolean {
+  return chain.some(each =>
+    trusted.some(anchor => anchor.raw.equals(each.raw) || (each.checkIssued(anchor) && each.verify(anchor.publicKey)))
+  )
+}
