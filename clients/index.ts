@@ -8,7 +8,7 @@ import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
 import { durationOf, MovingClock } from './in-process/moving-clock.ts'
-import { type Inspection, inspectionOf } from './in-process/records.ts'
+import { accessTo, type Inspection, inspectionOf } from './in-process/records.ts'
 import { RequestFaults } from './in-process/request-faults.ts'
 
 export { type RunningCluster, type StartClusterOptions, startCluster } from './in-process/cluster.ts'
@@ -61,7 +61,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
   const bootstrap = `${host === '' ? 'localhost' : host}:${port}`
   return {
     bootstrap,
-    ...inspectionOf(bootstrap),
+    ...inspectionOf(accessTo([broker])),
     faults,
     async advance(time) {
       clock.advance(durationOf(time))

@@ -94,7 +94,7 @@ function replacePlaceholders(values: Map<string, Given>, env: NonNullable<Source
 }
 
 /** Unknown settings count as secret, because they may be misspelled passwords. */
-function mayBeSecret(key: string): boolean {
+export function mayBeSecret(key: string): boolean {
   return (settingOf('broker', keyOfListener(key) ?? key)?.type ?? 'password') === 'password'
 }
 

@@ -99,7 +99,8 @@ export class Connection {
       budget: options.budget,
       bufferedBytes: () => this.#reader.bufferedBytes,
       unsentBytes: () => this.#outlet.unsentBytes,
-      isRead: () => !this.#isFull(),
+      // A throttled client must not keep the memory of a partly received request for as long as it is held.
+      isRead: () => this.#holdCount > 0 || !this.#isFull(),
       resume: () => this.#work(),
       abandon: reason => this.destroy(new MoldauError('ERR_CLOSED', reason))
     })

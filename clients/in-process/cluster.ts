@@ -9,7 +9,7 @@ import { freePorts } from '../free-ports.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
 import { InProcessNode } from './node.ts'
-import { createTopicsIn, type Inspection, inspectionOf } from './records.ts'
+import { type Access, accessTo, createTopicsIn, type Inspection, inspectionOf } from './records.ts'
 import { RequestFaults } from './request-faults.ts'
 
 export interface StartClusterOptions {
@@ -94,7 +94,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
   }
   try {
     await Promise.all(nodes.map(each => each.start()))
-    await createTopicsIn(bootstrapOf(nodes), options.topics ?? [])
+    await createTopicsIn(accessOf(nodes), options.topics ?? [])
   } catch (error) {
     await Promise.all(nodes.map(each => each.kill()))
     if (options.dataDirectory === undefined) rmSync(directory, { recursive: true, force: true })
@@ -103,8 +103,8 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
   return runningCluster({ nodes, links, faults, dataClock, stop })
 }
 
-function bootstrapOf(nodes: readonly InProcessNode[]): string {
-  return nodes.map(each => each.bootstrap).join(',')
+function accessOf(nodes: readonly InProcessNode[]): Access {
+  return accessTo(nodes.flatMap(each => each.broker ?? []))
 }
 
 interface Parts {
@@ -123,8 +123,8 @@ function runningCluster({ nodes, links, faults, dataClock, stop }: Parts): Runni
   }
   let isOver = false
   return {
-    bootstrap: bootstrapOf(nodes),
-    ...inspectionOf(bootstrapOf(nodes)),
+    bootstrap: nodes.map(each => each.bootstrap).join(','),
+    ...inspectionOf(accessOf(nodes)),
     faults,
     async advance(time) {
       dataClock.advance(durationOf(time))

@@ -1,10 +1,14 @@
 // Functions with which a test examines a cluster. They return the records of a topic, or wait until a group has read
 // them.
+
+import type { Broker } from '../../broker/broker.ts'
 import { parseFirstTopics } from '../../broker/config/first-topics.ts'
+import type { Address } from '../../broker/net/network.ts'
+import { clientNetwork } from '../../broker/security/client-network.ts'
+import type { Properties } from '../../broker/security/properties.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { parseAddresses } from '../remote/addresses.ts'
 import { committedOffsets, groupInfo } from '../remote/groups.ts'
 import { boundsOf } from '../remote/places.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
@@ -30,19 +34,35 @@ export interface Inspection {
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>
 }
 
-const PAUSE_MS = 20
-const LIMIT_MS = 10_000
+/** How the functions of this file reach a cluster. */
+export interface Access {
+  readonly addresses: readonly Address[]
+  readonly properties: () => Properties
+}
 
-export function inspectionOf(bootstrap: string): Inspection {
+/** Uses the listener and the login that the brokers use among each other, so that TLS and ACLs need no further options. */
+export function accessTo(brokers: readonly Broker[]): Access {
+  const { config, security } = (brokers[0] as Broker).services
+  const inner = brokers.flatMap(each => each.listeners.filter(({ name }) => name === config.interBrokerListener))
   return {
-    records: topic => withRemote(bootstrap, remote => recordsOf(remote, topic)),
-    caughtUp: (group, { timeoutMs = LIMIT_MS } = {}) =>
-      withRemote(bootstrap, remote => waitFor(remote, group, timeoutMs))
+    addresses: inner.map(({ host, port }) => ({ host: host || 'localhost', port })),
+    properties: () => security.interBrokerProperties()
   }
 }
 
-async function withRemote<T>(bootstrap: string, work: (remote: Remote) => Promise<T>): Promise<T> {
-  const remote = await Remote.connect({ addresses: parseAddresses(bootstrap, 'bootstrap'), clientId: 'moldau-test' })
+const PAUSE_MS = 20
+const LIMIT_MS = 10_000
+
+export function inspectionOf(access: Access): Inspection {
+  return {
+    records: topic => withRemote(access, remote => recordsOf(remote, topic)),
+    caughtUp: (group, { timeoutMs = LIMIT_MS } = {}) => withRemote(access, remote => waitFor(remote, group, timeoutMs))
+  }
+}
+
+async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T>): Promise<T> {
+  const network = await clientNetwork(access.properties())
+  const remote = await Remote.connect({ addresses: access.addresses, network, clientId: 'moldau-test' })
   try {
     return await work(remote)
   } finally {
@@ -51,7 +71,7 @@ async function withRemote<T>(bootstrap: string, work: (remote: Remote) => Promis
 }
 
 /** Creates the topics that do not exist. */
-export async function createTopicsIn(bootstrap: string, list: readonly string[]): Promise<void> {
+export async function createTopicsIn(access: Access, list: readonly string[]): Promise<void> {
   const topics = parseFirstTopics(list.join(','), 'topics').map(({ name, partitions, replicas, settings }) => ({
     name,
     numPartitions: partitions,
@@ -59,7 +79,7 @@ export async function createTopicsIn(bootstrap: string, list: readonly string[])
     configs: [...settings].map(([key, value]) => ({ name: key, value }))
   }))
   if (topics.length === 0) return
-  await withRemote(bootstrap, async remote => {
+  await withRemote(access, async remote => {
     const response = await remote.any(createTopics, { topics, timeoutMs: LIMIT_MS })
     for (const { name, errorCode, errorMessage } of response.topics) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue

@@ -78,7 +78,7 @@ export class BrokerProcess {
   }
 
   async ready(): Promise<void> {
-    await this.#said(/ is ready on \S*:(\d+)/).then(match => {
+    await this.prints(/ is ready on \S*:(\d+)/).then(match => {
       this.#port = Number(match[1])
     })
   }
@@ -122,7 +122,8 @@ export class BrokerProcess {
     return await this.ended
   }
 
-  #said(pattern: RegExp): Promise<RegExpExecArray> {
+  /** Waits until the standard output matches. */
+  prints(pattern: RegExp): Promise<RegExpExecArray> {
     return new Promise((resolve, reject) => {
       const look = () => {
         const match = pattern.exec(this.#stdout)

@@ -1,0 +1,23 @@
+// Node's diagnostic reports (--report-uncaught-exception and others) contain the command line and the environment. They
+// are switched off if either contains a secret setting.
+import type { BrokerConfig } from '../config/config.ts'
+import { mayBeSecret } from '../config/sources.ts'
+import { brokerSettings } from '../config/table.ts'
+import type { Logger } from '../runtime/logger.ts'
+
+export function keepSecretsOutOfReports(config: BrokerConfig, logger: Logger): void {
+  const { report } = process
+  if (!report.reportOnFatalError && !report.reportOnSignal && !report.reportOnUncaughtException) return
+  const isInFile = (key: string): boolean => /:\d+$/.test(config.givenBy(key) ?? '')
+  const secrets = [...Object.keys(brokerSettings), ...config.prefixedKeys].filter(
+    key => mayBeSecret(key) && config.isGiven(key)
+  )
+  // A provider may have taken the value of a file's setting from the environment.
+  const exposed = secrets.find(key => !isInFile(key) || config.get('config.providers').length > 0)
+  if (exposed === undefined) return
+  report.reportOnFatalError = report.reportOnSignal = report.reportOnUncaughtException = false
+  logger.warn(
+    { warning: `Node's diagnostic reports are switched off, because they could contain ${exposed}` },
+    'settings'
+  )
+}

@@ -1,0 +1,119 @@
+// Security settings as Kafka's users have them, and the errors for those that cannot work.
+import { test } from 'tap'
+import { loadConfig } from '../../../broker/config/config.ts'
+import { format } from '../../../broker/startup/format.ts'
+import {
+  connectWith,
+  keyStoreOf,
+  ofBroker,
+  PLAIN_MODULE,
+  passwordLogin,
+  SCRAM_MODULE,
+  type Settings,
+  secureWorld,
+  userOf
+} from './login-fixture.ts'
+
+const SCRAM = { 'sasl.enabled.mechanisms': 'SCRAM-SHA-256' }
+const OAUTH = { 'sasl.enabled.mechanisms': 'OAUTHBEARER' }
+const KEYS = keyStoreOf(ofBroker)
+const PROVIDER = 'org.apache.kafka.common.config.provider'
+const placeholder = (inner: string): string => `$\{${inner}}`
+
+test('a broker does not start with security settings that it cannot honour', async t => {
+  const cases: [protocol: string, Settings, RegExp][] = [
+    ['SSL', {}, /listener SECURE: TLS needs ssl.keystore.location/],
+    [
+      'SSL',
+      { 'ssl.keystore.location': '/absent/a.jks' },
+      /ssl.keystore.location=\/absent\/a.jks: the file does not exist/
+    ],
+    ['SSL', { 'ssl.keystore.key': ofBroker.key }, /needs ssl.keystore.certificate.chain/],
+    ['SSL', { ...KEYS, 'ssl.enabled.protocols': 'TLSv1' }, /expected TLSv1.2, TLSv1.3/],
+    ['SSL', { ...KEYS, 'ssl.cipher.suites': 'TLS_NONE' }, /TLS_NONE is not available/],
+    ['SSL', { ...KEYS, 'listener.name.secure.ssl.client.auth': 'yes' }, /listener.name.secure.ssl.client.auth=yes/],
+    ['SSL', { ...KEYS, 'principal.builder.class': 'com.example.Builder' }, /Java classes cannot be loaded/],
+    ['SSL', { ...KEYS, 'security.inter.broker.protocol': 'SASL_SSL' }, /no advertised listener has this protocol/],
+    ['SASL_PLAINTEXT', {}, /Kerberos .* is not supported; use one of PLAIN/],
+    [
+      'SASL_PLAINTEXT',
+      { 'sasl.enabled.mechanisms': 'PLAIN' },
+      /PLAIN needs .* listener.name.secure.plain.sasl.jaas.config/
+    ],
+    ['SASL_PLAINTEXT', { ...SCRAM, 'sasl.server.callback.handler.class': 'com.example.Ldap' }, /Java classes/],
+    [
+      'SASL_PLAINTEXT',
+      { ...SCRAM, 'moldau.first.users': 'SCRAM-SHA-256=[name=a]' },
+      /moldau.first.users, user 1: expected/
+    ],
+    ['SASL_PLAINTEXT', OAUTH, /OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url/],
+    [
+      'SASL_PLAINTEXT',
+      { ...OAUTH, 'sasl.oauthbearer.jwks.endpoint.url': 'file:/k' },
+      /needs sasl.oauthbearer.expected.audience/
+    ]
+  ]
+  for (const [protocol, settings, message] of cases) {
+    await t.rejects(secureWorld(t, protocol, settings), { code: 'ERR_CONFIG', message }, message.source)
+  }
+})
+
+test('a setting for a listener that does not exist, or in capital letters, causes a warning', async t => {
+  const { warnings } = loadConfig({
+    set: ['plaintext', 'PLAINTEXT', 'other'].map(name => `listener.name.${name}.ssl.client.auth=required`)
+  })
+  t.match(warnings, {
+    length: 2,
+    0: /without effect: listener.name.PLAINTEXT/,
+    1: /without effect: listener.name.other/
+  })
+})
+
+test("users come from the listener's section of the JAAS file that KAFKA_OPTS names", async t => {
+  const text = `KafkaServer { ${PLAIN_MODULE} user_a="1"; };\nsecure.KafkaServer { ${SCRAM_MODULE}; ${PLAIN_MODULE} user_b="2"; };`
+  const path = `${t.testdir({ 'jaas.conf': text })}/jaas.conf`
+  const { config } = loadConfig({ env: { KAFKA_OPTS: `-Xss1m -Djava.security.auth.login.config=${path} -Dx=y` } })
+  t.equal(config.get('moldau.jaas.file'), path)
+  const world = await secureWorld(t, 'SASL_PLAINTEXT', { 'sasl.enabled.mechanisms': 'PLAIN', 'moldau.jaas.file': path })
+  t.equal(await userOf(connectWith(world, passwordLogin('PLAIN', 'b', '2'))), 'b')
+  await t.rejects(connectWith(world, passwordLogin('PLAIN', 'a', '1')))
+})
+
+test('config.providers take values from a file, a directory and the environment', async t => {
+  const directory = t.testdir({ 'all.properties': 'store=one\n', store: 'two\n' })
+  const providers = ['File', 'Directory', 'EnvVar'].map(
+    name => `config.providers.${name}.class=${PROVIDER}.${name}ConfigProvider`
+  )
+  const load = (...inner: string[]) =>
+    loadConfig({
+      env: { STORE: 'three' },
+      set: ['config.providers=File,Directory,EnvVar', ...providers, `ssl.key.password=${inner.map(placeholder)}`]
+    })
+  const { config, warnings } = load(
+    `File:${directory}/all.properties:store`,
+    `Directory:${directory}:store`,
+    'EnvVar:STORE'
+  )
+  t.same([config.get('ssl.key.password'), warnings], ['one,two,three', []])
+  t.throws(() => load('EnvVar:ABSENT'), /ssl.key.password: .* has no value/)
+})
+
+test('format --add-scram creates the first users, and moldau.first.users does not replace them', async t => {
+  const directory = t.testdir()
+  const file = { path: 'server.properties', text: `node.id=1\nlog.dirs=${directory}` }
+  await format({
+    file,
+    clusterId: 'c',
+    ignoreFormatted: false,
+    standalone: true,
+    addScram: ['SCRAM-SHA-256=[name="a",password="1,];2"]']
+  })
+  await t.test('the broker', async t => {
+    const world = await secureWorld(t, 'SASL_PLAINTEXT', {
+      ...SCRAM,
+      'log.dirs': directory,
+      'moldau.first.users': 'SCRAM-SHA-256=[name=a,password=3]'
+    })
+    t.equal(await userOf(connectWith(world, passwordLogin('SCRAM-SHA-256', 'a', '1,];2'))), 'a')
+  })
+})
