@@ -50,6 +50,14 @@ interface StartOptions {
   readonly readyLine: readonly string[]
 }
 
+interface FormatOptions {
+  readonly clusterId: string
+  readonly config: string
+  readonly ignoreFormatted?: boolean
+  readonly standalone?: boolean
+  readonly addScram: string[]
+}
+
 const program = new CommandWithUsage('moldau')
   .description('A Kafka-compatible partitioned log broker.')
   .version(VERSION)
@@ -109,7 +117,8 @@ program
     assignment,
     []
   )
-  .action(async (options: { brokers: number; data: string; port?: number; set: readonly string[] }) => {
+  .option('--secure', 'with TLS, logins and ACLs, as after moldau secure')
+  .action(async (options: { brokers: number; data: string; port?: number; set: readonly string[]; secure?: true }) => {
     const { dev } = await import('./dev/dev.ts')
     const command = [process.execPath, ...process.execArgv, process.argv[1] as string]
     await dev({ ...options, port: options.port ?? null, command })
@@ -122,10 +131,22 @@ program
   .requiredOption('-c, --config <FILE>', "the node's settings")
   .option('-g, --ignore-formatted', 'succeed if the directory is already formatted')
   .option('-s, --standalone', 'for a single node')
-  .action(async (o: { clusterId: string; config: string; ignoreFormatted?: boolean; standalone?: boolean }) => {
+  .option(
+    '-S, --add-scram <USER>',
+    "a first user: 'SCRAM-SHA-512=[name=admin,password=...]'; may be repeated",
+    eachText,
+    []
+  )
+  .action(async (o: FormatOptions) => {
     const { format } = await import('../broker/startup/format.ts')
     const [ignoreFormatted, standalone] = [o.ignoreFormatted === true, o.standalone === true]
-    const done = await format({ file: settingsFile(o.config), clusterId: o.clusterId, ignoreFormatted, standalone })
+    const done = await format({
+      file: settingsFile(o.config),
+      clusterId: o.clusterId,
+      ignoreFormatted,
+      standalone,
+      addScram: o.addScram
+    })
     process.stdout.write(`${done}\n`)
   })
 

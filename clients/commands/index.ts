@@ -20,6 +20,12 @@ export const COMMANDS: readonly Definition[] = [
     description: 'List open transactions, or abort one.',
     load: () => import('./transaction.ts')
   },
+  {
+    name: 'secure',
+    description: 'Switch on TLS, logins and ACLs: make certificates and an administrator, and change the settings.',
+    load: () => import('./secure.ts')
+  },
+  { name: 'user', description: 'List, add or delete users.', load: () => import('./user.ts') },
   { name: 'acl', description: 'List, add, remove or check the rights of users.', load: () => import('./acl.ts') },
   { name: 'quota', description: 'List, set or remove the limits of clients.', load: () => import('./quota.ts') },
   {

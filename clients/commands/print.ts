@@ -1,4 +1,5 @@
 // Results of commands: tables for people, JSON for programs. All other messages go to standard error.
+import { relative, resolve } from 'node:path'
 
 /** Ends the process quietly when the reader of the output, such as `head`, has closed the pipe. */
 export function endWithReader(): void {
@@ -42,4 +43,11 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
 /** For progress and hints. */
 export function note(text: string): void {
   process.stderr.write(`${text}\n`)
+}
+
+/** A path that can be copied into a shell. It is relative if it is below the working directory. */
+export function pathText(path: string): string {
+  const below = relative('.', path) || '.'
+  const shown = below.startsWith('..') ? resolve(path) : below
+  return /^[\w./\\:@-]+$/.test(shown) ? shown : `'${shown.replaceAll("'", "'\\''")}'`
 }

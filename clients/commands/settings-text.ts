@@ -18,3 +18,11 @@ export function collectSettings(text: string, earlier: readonly TypedSetting[] =
 export function collectWords(text: string, earlier: readonly string[] = []): readonly string[] {
   return [...earlier, text]
 }
+
+/** For commander: returns a parser for a whole number within these bounds. */
+export function numberBetween(min: number, max: number): (text: string) => number {
+  return text => {
+    if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
+    throw new InvalidArgumentError(`It must be a number from ${min} to ${max}.`)
+  }
+}

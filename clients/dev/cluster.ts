@@ -1,6 +1,7 @@
 // The broker processes of a local cluster. `moldau dev`, tests, the soak and the benchmark start, stop and kill brokers
 // through this file. The code here prints nothing.
 
+import type { Network } from '../../broker/net/network.ts'
 import type { NodeLayout } from './layout.ts'
 import { NodeProcess } from './node-process.ts'
 import { type ClusterView, type Place, Watch } from './watch.ts'
@@ -9,6 +10,8 @@ export interface LocalClusterOptions {
   readonly nodes: readonly NodeLayout[]
   /** The command line that starts a broker: the Node.js executable, its options, and the program. */
   readonly command: readonly string[]
+  /** For the connections that ask the nodes of a secured cluster for their state. */
+  readonly network?: Network | undefined
   readonly env?: (nodeId: number) => Readonly<Record<string, string>>
   readonly onLine?: (nodeId: number, line: string) => void
   readonly onFailed?: (nodeId: number, reason: string) => void
@@ -18,11 +21,12 @@ const POLL_MS = 20
 
 export class LocalCluster {
   readonly layout: readonly NodeLayout[]
-  readonly watch = new Watch()
+  readonly watch: Watch
   readonly #processes: ReadonlyMap<number, NodeProcess>
 
-  constructor({ nodes, command, env, onLine, onFailed }: LocalClusterOptions) {
+  constructor({ nodes, command, env, onLine, onFailed, network }: LocalClusterOptions) {
     this.layout = nodes
+    this.watch = new Watch(network)
     this.#processes = new Map(
       nodes.map(({ nodeId, file, set = [] }) => [
         nodeId,

@@ -1,35 +1,47 @@
 // `moldau dev`: a cluster of real brokers on this machine, to try out failures. Ctrl-C stops all brokers cleanly, and a
 // second Ctrl-C ends them at once. If a broker cannot start, the command ends with that broker's error.
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { onEndSignals } from '../../broker/runtime/signals.ts'
 import { firstSteps } from '../../broker/startup/greeting.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import { pathText } from '../commands/print.ts'
+import { kafkajsCode } from '../secure/client-settings.ts'
 import { LocalCluster } from './cluster.ts'
 import { parseCommand } from './commands.ts'
 import { nodeName, say, sayPlainly, showLine } from './console.ts'
 import { layOut, type NodeLayout } from './layout.ts'
 import { holdDirectory } from './lock.ts'
 import { Orders } from './orders.ts'
+import { type SecuredCluster, secureCluster } from './secure.ts'
 
 export interface DevOptions {
   readonly brokers: number
   readonly data: string
   readonly port: number | null
   readonly set: readonly string[]
+  readonly secure?: boolean
   /** The command line of a broker. */
   readonly command: readonly string[]
 }
 
 /** Runs the cluster. Resolves when it has stopped. */
 export async function dev(options: DevOptions): Promise<void> {
-  const { brokers, data, port, set } = options
+  const { brokers, data, port, set, secure = false } = options
+  const secrets = join(data, 'secrets')
+  if (!secure && existsSync(secrets)) {
+    const advice = 'start it with --secure, or use another --data directory'
+    throw new MoldauError('ERR_WRONG_DIRECTORY', `directory ${resolve(data)}: it contains a secured cluster; ${advice}`)
+  }
   let release = async (): Promise<void> => {}
   const hold = async (directory: string) => {
     release = (await holdDirectory(directory)).release
   }
   try {
-    await run(await layOut({ directory: data, brokers, port, set, withConsole: true, hold }), options)
+    const nodes = await layOut({ directory: data, brokers, port, set, secure, withConsole: true, hold })
+    const secured = secure ? await secureCluster(nodes, secrets) : null
+    await run(secured?.nodes ?? nodes, secured, options)
   } finally {
     await release()
   }
@@ -37,7 +49,11 @@ export async function dev(options: DevOptions): Promise<void> {
   process.exit(0)
 }
 
-async function run(nodes: readonly NodeLayout[], { data, command }: DevOptions): Promise<void> {
+async function run(
+  nodes: readonly NodeLayout[],
+  secured: SecuredCluster | null,
+  { data, command }: DevOptions
+): Promise<void> {
   let isReady = false
   let fail: (reason: string) => void = () => {}
   const failed = new Promise<never>((_, reject) => {
@@ -46,6 +62,7 @@ async function run(nodes: readonly NodeLayout[], { data, command }: DevOptions):
   const cluster = new LocalCluster({
     nodes,
     command,
+    network: secured?.network,
     onLine: showLine,
     onFailed: (nodeId, reason) => {
       if (!isReady) return fail(`node ${nodeId}: ${reason}`)
@@ -59,7 +76,7 @@ async function run(nodes: readonly NodeLayout[], { data, command }: DevOptions):
     const started = cluster.start()
     if ((await Promise.race([started.then(() => 'ready'), failed, ended.asked])) === 'ready') {
       isReady = true
-      greet(cluster, data, performance.now() - startedAt)
+      greet(cluster, secured, data, performance.now() - startedAt)
       listen(orders, ended.ask)
     }
     await ended.asked
@@ -72,7 +89,7 @@ async function run(nodes: readonly NodeLayout[], { data, command }: DevOptions):
   }
 }
 
-function greet(cluster: LocalCluster, data: string, tookMs: number): void {
+function greet(cluster: LocalCluster, secured: SecuredCluster | null, data: string, tookMs: number): void {
   const count = cluster.processes.length
   say(
     `is ready: ${count} ${count === 1 ? 'broker' : 'brokers'} on ${cluster.bootstrap} after ${(tookMs / 1000).toFixed(1)} s`
@@ -80,11 +97,24 @@ function greet(cluster: LocalCluster, data: string, tookMs: number): void {
   const servers = cluster.layout.map(each => `'${each.host}:${each.port}'`).join(', ')
   sayPlainly(`  data    ${resolve(data)}`)
   const [first] = cluster.layout
-  sayPlainly(firstSteps(`localhost:${first?.port}`, process.env).trimEnd())
-  sayPlainly(`          new Kafka({ brokers: [${servers}] }) with kafkajs`)
+  if (secured === null) {
+    sayPlainly(firstSteps(`localhost:${first?.port}`, process.env).trimEnd())
+    sayPlainly(`          new Kafka({ brokers: [${servers}] }) with kafkajs`)
+  } else {
+    showLogin(secured)
+  }
   if (first?.consolePort) sayPlainly(`  console http://localhost:${first.consolePort}`)
   sayPlainly('  type    kill 2, start 2, pause 2, resume 2, status, help')
   sayPlainly('  stop    Ctrl-C')
+}
+
+function showLogin({ administrator, login }: SecuredCluster): void {
+  const { name, passwordFile, javaFile, librdkafkaFile } = administrator
+  sayPlainly(firstSteps({ config: pathText(javaFile) }, process.env).trimEnd())
+  sayPlainly(`  Java    ${pathText(javaFile)}`)
+  sayPlainly(`  kcat    -F ${pathText(librdkafkaFile)}`)
+  sayPlainly(`  kafkajs ${kafkajsCode(login, passwordFile).trimEnd().replaceAll('\n', '\n          ')}`)
+  sayPlainly(`  login   ${name}, with the password in ${pathText(passwordFile)}`)
 }
 
 interface Ending {

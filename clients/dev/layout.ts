@@ -7,12 +7,16 @@ import { loadConfig } from '../../broker/config/config.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { META_PROPERTIES } from '../../storage/catalog/checkpoints.ts'
 import { isFree } from '../free-ports.ts'
+import { BROKER_STEP } from '../secure/node-settings.ts'
+import { propertiesText } from '../secure/properties-edit.ts'
 
 export interface NodeLayout {
   readonly nodeId: number
   readonly host: string
   readonly port: number
   readonly controllerPort: number
+  /** The port for other brokers in a secured cluster. */
+  readonly brokerPort?: number
   readonly directory: string
   /** Path and content of the node's properties file. */
   readonly file: string
@@ -33,6 +37,8 @@ export interface LayoutOptions {
   readonly set?: readonly string[]
   /** If true, each node serves its console. */
   readonly withConsole?: boolean
+  /** If true, the ports that a secured cluster needs between its brokers must be free too. */
+  readonly secure?: boolean
   /** Called before ports are checked and files are written, to lock the directory. Rejects if another cluster runs in
    *  it. */
   readonly hold?: (directory: string) => Promise<void>
@@ -45,6 +51,8 @@ const USUAL_PORT = 9092
 export const CONTROLLER_STEP = 100
 /** Distance from a broker's port to the port of its console. */
 const CONSOLE_STEP = 200
+/** Distances from a broker's port to all ports of its node. */
+const STEPS: readonly number[] = [0, CONTROLLER_STEP, CONSOLE_STEP]
 const HTTP_LISTENER = 'moldau.http.listener'
 const NEXT_RANGE = 1000
 const ATTEMPTS = 20
@@ -53,12 +61,13 @@ const ATTEMPTS = 20
 export async function layOut(options: LayoutOptions): Promise<NodeLayout[]> {
   const directory = resolve(options.directory)
   const { brokers, set = [], withConsole = false } = options
+  const steps = options.secure ? [...STEPS, BROKER_STEP] : STEPS
   checkBrokers('--brokers', brokers)
   checkSize(directory, brokers)
-  if (options.port !== null) checkPort(options.port, brokers)
+  if (options.port !== null) checkPort(options.port, brokers, steps)
   checkSettings(nodesOf(directory, brokers, options.port ?? USUAL_PORT, set, withConsole))
   await options.hold?.(directory)
-  const port = options.port === null ? await freeRange(brokers) : await given(options.port, brokers)
+  const port = options.port === null ? await freeRange(brokers, steps) : await given(options.port, brokers, steps)
   const nodes = nodesOf(directory, brokers, port, set, withConsole)
   try {
     mkdirSync(directory, { recursive: true })
@@ -159,17 +168,11 @@ function propertiesOf(
   }
   const settings = new Map(Object.entries(lines).map(([key, value]) => [key, String(value)]))
   for (const each of set) settings.set(keyOf(each), each.slice(each.indexOf('=') + 1))
-  const text = [...settings].map(([key, value]) => `${key}=${escaped(value)}`).join('\n')
-  return `# Node ${nodeId} of a local cluster; written at each start of \`moldau dev\`.\n${text}\n`
+  return `# Node ${nodeId} of a local cluster; written at each start of \`moldau dev\`.\n${propertiesText(settings)}`
 }
 
-function keyOf(assignment: string): string {
+export function keyOf(assignment: string): string {
   return assignment.slice(0, assignment.indexOf('=')).trim()
-}
-
-/** Escapes a value for a properties file. */
-function escaped(value: string): string {
-  return value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r')
 }
 
 function fileName(nodeId: number): string {
@@ -224,31 +227,30 @@ function votersIn(file: string): number {
   }
 }
 
-function checkPort(port: number, brokers: number): void {
-  const highest = 65535 - CONSOLE_STEP - brokers
+function checkPort(port: number, brokers: number, steps: readonly number[]): void {
+  const highest = 65535 - Math.max(...steps) - brokers
   if (Number.isInteger(port) && port >= 1 && port <= highest) return
   throw new MoldauError('ERR_CONFIG', `--port ${port}: must be a number from 1 to ${highest}`)
 }
 
-async function given(port: number, brokers: number): Promise<number> {
-  const taken = await firstTaken(port, brokers)
+async function given(port: number, brokers: number, steps: readonly number[]): Promise<number> {
+  const taken = await firstTaken(port, brokers, steps)
   if (taken === null) return port
   throw new MoldauError('ERR_CONFIG', `--port ${port}: another process listens on port ${taken}`)
 }
 
-async function freeRange(brokers: number): Promise<number> {
+async function freeRange(brokers: number, steps: readonly number[]): Promise<number> {
   for (let port = USUAL_PORT; port < 65000; port += NEXT_RANGE) {
-    if ((await firstTaken(port, brokers)) === null) return port
+    if ((await firstTaken(port, brokers, steps)) === null) return port
   }
   throw new MoldauError('ERR_CONFIG', 'no free ports were found; give --port')
 }
 
 /** Checks the ports that this number of brokers, controllers and consoles needs. `port` is that of the first broker.
  *  Returns the first port that is in use, or null. */
-export async function firstTaken(port: number, brokers: number): Promise<number | null> {
+export async function firstTaken(port: number, brokers: number, steps = STEPS): Promise<number | null> {
   for (let index = 0; index < brokers; index++) {
-    for (const each of [port + index, port + CONTROLLER_STEP + index, port + CONSOLE_STEP + index])
-      if (!(await isFree(each))) return each
+    for (const each of steps.map(step => port + step + index)) if (!(await isFree(each))) return each
   }
   return null
 }

@@ -1,5 +1,6 @@
 // Asks any node that responds for the live brokers, the controller and the leaders. Every request has a time limit,
 // because a node may be paused.
+import { type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { describeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { type Connection, connect } from '../connection.ts'
@@ -25,6 +26,8 @@ export interface Place {
   readonly nodeId: number
   readonly host: string
   readonly port: number
+  /** In a secured cluster, this port is asked instead. */
+  readonly brokerPort?: number
 }
 
 const LIMIT_MS = 1000
@@ -32,7 +35,12 @@ const METADATA_TOPIC = '__cluster_metadata'
 
 export class Watch {
   readonly #connections = new Map<number, Connection>()
+  readonly #network: Network
   #isClosed = false
+
+  constructor(network: Network = nodeNetwork) {
+    this.#network = network
+  }
 
   /** Returns the state of the cluster as this node knows it. Returns null if the node does not respond in time. */
   view(place: Place, limitMs = LIMIT_MS): Promise<ClusterView | null> {
@@ -95,7 +103,8 @@ export class Watch {
   async #open(place: Place): Promise<Connection> {
     const known = this.#connections.get(place.nodeId)
     if (known !== undefined) return known
-    const connection = await connect(place.host, place.port, { clientId: 'moldau-watch' })
+    const options = { clientId: 'moldau-watch', network: this.#network }
+    const connection = await connect(place.host, place.brokerPort ?? place.port, options)
     if (this.#isClosed) {
       connection.destroy()
       return connection

@@ -27,11 +27,14 @@ function parseAddress(text: string, origin: string): Address {
   // The system's resolver would interpret a number as an IPv4 address: 9092 is 0.0.35.132.
   if (/^\d+$/.test(host)) return refuse(`has no host; write localhost:${host}`)
   if (/^https?$/i.test(scheme)) return refuse('is a web address; write HOST:PORT of a Kafka listener')
-  if (/^(ssl|sasl)/i.test(scheme)) return refuse('needs TLS or SASL, which moldau does not support yet')
   const number = Number(port)
   return number >= 1 && number <= 65_535 ? { host, port: number } : refuse('has an invalid port')
 }
 
 export function addressText({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+export function isLoopback(host: string): boolean {
+  return /^(localhost|127\.[\d.]+|::1)$/.test(host)
 }

@@ -2,13 +2,12 @@
 import { isFailure } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { addressText } from '../../remote/addresses.ts'
+import { addressText, isLoopback } from '../../remote/addresses.ts'
 import { metadataQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { listenerProblem, whatAnswers } from '../../remote/what-answers.ts'
 import type { Finding } from './finding.ts'
 
-const LOOPBACK = /^(localhost|127\.|::1$)/
 const TOLERATED_CLOCK_MS = 2000
 
 /** Checks the address that each broker advertises. Clients use the bootstrap address only once, and these addresses
@@ -32,7 +31,7 @@ export async function checkAddresses(remote: Remote): Promise<readonly Finding[]
         const text = `broker ${nodeId} advertises ${address}, where a broker of another cluster responds`
         return [{ level: 'problem', text, advice: `correct advertised.listeners of broker ${nodeId}` }]
       }
-      if (LOOPBACK.test(host) && !LOOPBACK.test(remote.address.host)) {
+      if (isLoopback(host) && !isLoopback(remote.address.host)) {
         const text = `broker ${nodeId} advertises ${address}: clients on other machines connect to themselves`
         return [
           { level: 'problem', text, advice: `set advertised.listeners of broker ${nodeId} to its name in the network` }

@@ -1,0 +1,126 @@
+// The changes that turn the settings of an open node into those of a secured one. Clients keep their ports and log in
+// with SCRAM over TLS. Nodes use mutual TLS, because they must reach each other before any SCRAM user exists.
+import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { addressText, isLoopback } from '../remote/addresses.ts'
+import { MECHANISM } from './client-settings.ts'
+import type { Changes } from './properties-edit.ts'
+import { type Administrator, NODE_SUBJECT } from './secrets.ts'
+
+export interface NodeSecurity {
+  readonly nodeFile: string
+  readonly authorityFile: string
+  readonly administrator: Pick<Administrator, 'name' | 'firstUser'>
+  /** The port for other brokers, in case the node has no listener of its own for them. */
+  readonly brokerPort: number
+}
+
+/** The distance from the port for clients to a new port for other brokers. */
+export const BROKER_STEP = 300
+export const HEADING = 'TLS, SCRAM and ACLs, added by moldau. This file now contains a secret.'
+
+type Entry = readonly [key: string, value: string | null]
+
+export function securedSettings(config: BrokerConfig, security: NodeSecurity): Changes {
+  const { nodeFile, authorityFile, administrator, brokerPort } = security
+  const extended = (key: string, separator: string, ...added: string[]): Entry => {
+    const given = config.isGiven(key) ? (config.textOf(key) ?? '').split(separator) : []
+    return [key, [...new Set([...given, ...added])].filter(each => each.trim() !== '').join(separator)]
+  }
+  return new Map([
+    ...listenerSettings(config, brokerPort),
+    ...storeSettings(nodeFile, authorityFile),
+    extended('sasl.enabled.mechanisms', ',', MECHANISM),
+    ['authorizer.class.name', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'],
+    extended('super.users', ';', `User:${NODE_SUBJECT}`, `User:${administrator.name}`),
+    extended('moldau.first.users', ';', administrator.firstUser)
+  ])
+}
+
+export function storeSettings(nodeFile: string, authorityFile: string): [string, string][] {
+  return [
+    ['ssl.keystore.type', 'PEM'],
+    ['ssl.keystore.location', nodeFile],
+    ['ssl.truststore.type', 'PEM'],
+    ['ssl.truststore.location', authorityFile]
+  ]
+}
+
+/** Returns a port for other brokers that is not in `taken`. */
+export function brokerPortOf(config: BrokerConfig, taken: ReadonlySet<number>): number {
+  const { port } = interBrokerListenerOf(config)
+  if (port === 0) return 0
+  let candidate = port < 65_000 ? port + BROKER_STEP : port - BROKER_STEP
+  while (taken.has(candidate)) candidate++
+  return candidate
+}
+
+function listenerSettings(config: BrokerConfig, brokerPort: number): Entry[] {
+  const shared = interBrokerListenerOf(config)
+  const isDedicated = config.isGiven('inter.broker.listener.name') && config.advertisedListeners.length > 1
+  const isForNodes = (each: Listener): boolean => each.controller || (isDedicated && each === shared)
+  const protocolOf = (each: Listener): string => (isForNodes(each) ? 'SSL' : 'SASL_SSL')
+  const plain = config.listeners.find(each => each.name === 'PLAINTEXT' && !each.controller)
+  const renamed = (name: string): string => (name === plain?.name ? protocolOf(plain) : name)
+  const listeners = config.listeners.map(each => ({ ...each, name: renamed(each.name), protocol: protocolOf(each) }))
+  const advertised = (config.get('advertised.listeners') ?? []).map(text =>
+    text.replace(/^[^:]+/, name => renamed(name.toUpperCase()))
+  )
+  const addedName = listeners.some(each => each.name === 'BROKER') ? 'REPLICATION' : 'BROKER'
+  if (!isDedicated) {
+    // On a single node, only its own console and health check use this listener.
+    const isAlone = config.voters.length <= 1
+    const added = {
+      ...shared,
+      name: addedName,
+      protocol: 'SSL',
+      host: isAlone ? 'localhost' : shared.host,
+      port: brokerPort
+    }
+    const host = isAlone ? added.host : (config.advertisedListeners.find(each => each.name === shared.name)?.host ?? '')
+    listeners.push(added)
+    if (advertised.length > 0) advertised.push(endpointText({ ...added, host }))
+  }
+  const forNodes = listeners.filter(each => each.protocol === 'SSL')
+  const forClients = listeners.find(each => each.protocol === 'SASL_SSL')
+  if (forClients === undefined) throw new MoldauError('ERR_CONFIG', 'listeners: none of them is for clients')
+  return [
+    ['listeners', listeners.map(endpointText).join(',')],
+    ['advertised.listeners', advertised.length === 0 ? null : advertised.join(',')],
+    ['listener.security.protocol.map', listeners.map(each => `${each.name}:${each.protocol}`).join(',')],
+    ['inter.broker.listener.name', isDedicated ? renamed(shared.name) : addedName],
+    ['security.inter.broker.protocol', null],
+    ...movedSettings(config, renamed('PLAINTEXT')),
+    ...forNodes.map(({ name }): Entry => [`${prefixOf(name)}ssl.client.auth`, 'required']),
+    ...(servesHttpToOthers(config) ? [['moldau.http.tls.listener', forClients.name] as const] : [])
+  ]
+}
+
+/** The settings for the listener PLAINTEXT follow it to its new name. */
+function movedSettings(config: BrokerConfig, name: string): Entry[] {
+  const old = prefixOf('PLAINTEXT')
+  return config.prefixedKeys
+    .filter(key => key.startsWith(old))
+    .flatMap((key): Entry[] => [
+      [key, null],
+      [key.replace(old, prefixOf(name)), config.textOf(key)]
+    ])
+}
+
+/** Such a listener needs HTTPS, because passwords are sent to it. */
+function servesHttpToOthers(config: BrokerConfig): boolean {
+  const address = config.get('moldau.http.listener')
+  return address !== 'off' && !isLoopback(address.replace(/^\[|\]?:\d+$/g, ''))
+}
+
+function interBrokerListenerOf(config: BrokerConfig): Listener {
+  return config.listeners.find(each => each.name === config.interBrokerListener) as Listener
+}
+
+function prefixOf(listener: string): string {
+  return `listener.name.${listener.toLowerCase()}.`
+}
+
+export function endpointText(listener: Pick<Listener, 'name' | 'host' | 'port'>): string {
+  return `${listener.name}://${addressText(listener)}`
+}
