@@ -31,9 +31,17 @@ export function readPem(bytes: Buffer): StoreContent {
   return { keys: keys.map(block => password => keyOf(block, password)), certificates, trusted: certificates }
 }
 
+export function hasPemBlock(bytes: Buffer): boolean {
+  return textOf(bytes).includes('-----BEGIN ')
+}
+
+/** Without its zero bytes, ASCII in UTF-16 is plain ASCII. PowerShell writes such files. */
+function textOf(bytes: Buffer): string {
+  return bytes.toString('latin1').replaceAll('\0', '')
+}
+
 function blocksOf(bytes: Buffer): Block[] {
-  // Without its zero bytes, ASCII in UTF-16 is plain ASCII. PowerShell writes such files.
-  const text = bytes.toString('latin1').replaceAll('\0', '')
+  const text = textOf(bytes)
   const markers = [...text.matchAll(MARKER)]
   const blocks: Block[] = []
   for (let index = 0; index < markers.length; index += 2) {

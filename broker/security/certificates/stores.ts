@@ -3,7 +3,7 @@ import type { KeyObject, X509Certificate } from 'node:crypto'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { Asn1, TAG } from './asn1.ts'
 import { readJks } from './jks.ts'
-import { readPem } from './pem.ts'
+import { hasPemBlock, readPem } from './pem.ts'
 import { isPkcs12, readPkcs12 } from './pkcs12.ts'
 import { type StoreContent, unusable } from './store-content.ts'
 
@@ -72,7 +72,7 @@ async function contentOf({ type, bytes, password }: Store): Promise<StoreContent
   if (magic === JCEKS_MAGIC)
     throw unusable('it is in JCEKS; convert it with keytool -importkeystore -deststoretype PKCS12')
   // The tag of a sequence is also the digit 0, with which the text before a PEM block may begin.
-  if (bytes[0] !== TAG.sequence || bytes.includes('-----BEGIN ')) return readPem(bytes)
+  if (bytes[0] !== TAG.sequence || hasPemBlock(bytes)) return readPem(bytes)
   const file = new Asn1(bytes)
   if (isPkcs12(file)) return await readPkcs12(file, password)
   throw unusable('it seems to be a single certificate or key in DER; convert it to PEM with openssl')
