@@ -36,5 +36,5 @@ export function addressText({ host, port }: Address): string {
 }
 
 export function isLoopback(host: string): boolean {
-  return /^(localhost|127\.[\d.]+|::1)$/.test(host)
+  return /^((.+\.)?localhost|127(\.\d{1,3}){3}|::1)$/i.test(host)
 }
