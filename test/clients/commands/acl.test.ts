@@ -1,0 +1,49 @@
+// The meaning of the flags of `moldau acl`, and the answers of `moldau acl check`.
+import { test } from 'tap'
+import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/acl-flags.ts'
+import { type AccessRules, answerFrom } from '../../../clients/operations/access-check.ts'
+import type { NamedAcl } from '../../../clients/remote/acls.ts'
+
+const QUESTION = {
+  principal: 'User:alice',
+  operation: 'WRITE',
+  resourceType: 'TOPIC',
+  resourceName: 'orders',
+  host: null
+} as const
+const ALLOW: NamedAcl = { ...QUESTION, permission: 'ALLOW', patternType: 'LITERAL', host: '*' }
+const NONE: AccessRules = { acls: [], superUsers: '', allowsIfNoAcl: false }
+
+test('a role stands for all operations of kafka-acls, or only for the essential one', async t => {
+  const flags = { producer: true, topic: ['orders'], transactionalId: ['tx'] }
+  const texts = (extent: 'all' | 'essential') =>
+    rightsOf(flags, extent).map(each => `${each.operation} ${each.resourceName}`)
+  t.same(texts('all'), ['WRITE orders', 'DESCRIBE orders', 'CREATE orders', 'WRITE tx', 'DESCRIBE tx'])
+  t.same(texts('essential'), ['WRITE orders', 'WRITE tx'])
+})
+
+test('flags for an ACL that would never apply are refused', async t => {
+  t.throws(() => rightsOf({ group: ['g'], operation: ['WRITE'] }, 'all'), /for group g, --operation can be all, read/)
+  t.throws(() => rightsOf({ group: ['g'], producer: true }, 'all'), /for group g/)
+  t.throws(() => checkNoPattern({ ...ALLOW, resourceName: 'orders*' }), /--prefix/)
+  t.throws(() => collectHosts('app.test'), /IP address/)
+  t.throws(() => parsePrincipal(''), /empty/)
+  t.same(['a', 'user:a', 'CN=a:b', 'Group:a'].map(parsePrincipal), ['User:a', 'User:a', 'User:CN=a:b', 'Group:a'])
+})
+
+test('a check names the deciding rule, and what it could not take into account', async t => {
+  const deny: NamedAcl = { ...ALLOW, permission: 'DENY', host: '10.0.0.0/8' }
+  const rules = { ...NONE, acls: [ALLOW, deny] }
+  t.match(answerFrom(rules, { ...QUESTION, host: '10.1.2.3' }), { isAllowed: false, acl: deny, caveats: { length: 0 } })
+  t.match(answerFrom(rules, QUESTION), { isAllowed: true, acl: ALLOW, caveats: [/certain addresses/] })
+  t.match(answerFrom({ ...NONE, superUsers: 'User:alice' }, QUESTION).text, /may WRITE .* super.users/)
+  t.match(answerFrom({ ...NONE, allowsIfNoAcl: true }, QUESTION).text, /may WRITE .* allow.everyone/)
+  const hidden = answerFrom({ acls: [], superUsers: null, allowsIfNoAcl: null }, QUESTION)
+  t.match(hidden, { isAllowed: false, caveats: [/super.users/, /allow.everyone/] })
+})
+
+test('CREATE on the cluster allows the creation of every topic, and nothing else', async t => {
+  const acl: NamedAcl = { ...ALLOW, operation: 'CREATE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }
+  t.match(answerFrom({ ...NONE, acls: [acl] }, { ...QUESTION, operation: 'CREATE' }), { isAllowed: true, acl })
+  t.equal(answerFrom({ ...NONE, acls: [acl] }, QUESTION).isAllowed, false)
+})
