@@ -26,14 +26,20 @@ export function greetingOf(broker: Ready, env: Environment, container: string | 
   )
 }
 
-/** Commands that write a record, read it, and replay it from a time. */
-export function firstSteps(address: string, env: Environment, container: string | null = null): string {
+/** Commands that write a record, read it, and replay it from a time. `target` is the address of a broker, or the file
+ *  with a client's properties. */
+export function firstSteps(
+  target: string | { readonly config: string },
+  env: Environment,
+  container: string | null = null
+): string {
   // `npm start` runs in a clone, where the command is not installed.
   const isClone = env.npm_lifecycle_event !== undefined
   // By default, the host name of a container is the container's id.
   const isContainer = /^[\da-f]{12}$/.test(container ?? '')
   const moldau = isContainer ? `docker exec -i ${container} moldau` : isClone ? 'npx moldau' : 'moldau'
-  const at = address === DEFAULT_ADDRESS ? '' : ` -b ${address}`
+  const flag = typeof target === 'string' ? ` -b ${target}` : ` --config ${target.config}`
+  const at = target === DEFAULT_ADDRESS ? '' : flag
   return (
     `  try it  in another terminal${isClone ? ', in this folder' : ''}:\n` +
     `          ${moldau} topic create orders${at}\n` +
