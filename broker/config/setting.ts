@@ -47,7 +47,7 @@ export const LATER = {
   consumer: 'the consumer group protocol (KIP-848) is not supported yet',
   streams: 'streams groups (KIP-1071) are not supported yet',
   share: 'share groups (KIP-932) are not supported yet',
-  quotas: 'quotas are not supported yet',
+  quotas: 'replication is not throttled',
   tiered: 'tiered storage is not supported',
   metrics: 'metrics are not sampled; /metrics has the current values',
   threads: 'a single event loop does the work of these threads',

@@ -2,7 +2,7 @@
 // Above the rate of the broker or the listener, connections wait and are accepted one after the other. As in Kafka, each
 // delay lasts at most one sample.
 import { ADDRESS_QUOTA } from '../../replication/controller/client-quotas.ts'
-import type { Clock, Timer } from '../runtime/clock.ts'
+import type { Clock } from '../runtime/clock.ts'
 import { Meters } from './meters.ts'
 import { SampledRate, type Window } from './rates.ts'
 import { CREATION_RATE, type ThrottleCounts } from './throttle-counts.ts'
@@ -26,9 +26,8 @@ type Decide = (isAdmitted: boolean) => void
 interface Queue {
   readonly listener: string
   readonly rate: SampledRate
-  /** Only the first connection has been added to the rates. `timer` ends its delay. */
+  /** Only the first connection has been added to the rates. */
   readonly waiting: Decide[]
-  timer: Timer | null
 }
 
 export class ConnectionRates {
@@ -36,7 +35,8 @@ export class ConnectionRates {
   readonly #ofBroker: SampledRate
   readonly #ofAddresses: Meters<SampledRate>
   readonly #queues = new Map<string, Queue>()
-  readonly #refusals = new Map<Decide, Timer>()
+  /** The number of connections that wait to be closed. */
+  #refusals = 0
 
   constructor(o: ConnectionRateOptions) {
     this.#o = o
@@ -45,7 +45,7 @@ export class ConnectionRates {
   }
 
   get waiting(): number {
-    return [...this.#queues.values()].reduce((sum, { waiting }) => sum + waiting.length, this.#refusals.size)
+    return [...this.#queues.values()].reduce((sum, { waiting }) => sum + waiting.length, this.#refusals)
   }
 
   admit(address: string, listener: string): boolean | Promise<boolean> {
@@ -57,19 +57,6 @@ export class ConnectionRates {
     if (queue.waiting.length < WAITING_MAX) return new Promise(decide => queue.waiting.push(decide))
     this.#o.counts.add(CREATION_RATE, 0, { listener })
     return false
-  }
-
-  /** Refuses all waiting connections. */
-  close(): void {
-    for (const { timer, waiting } of this.#queues.values()) {
-      timer?.cancel()
-      for (const decide of waiting.splice(0)) decide(false)
-    }
-    for (const [decide, timer] of this.#refusals) {
-      timer.cancel()
-      decide(false)
-    }
-    this.#refusals.clear()
   }
 
   /** Returns 0 if the address may connect, otherwise the delay before the connection is closed. */
@@ -87,20 +74,20 @@ export class ConnectionRates {
 
   /** The delay slows down a client that reconnects as soon as its connection is closed. */
   #refuseAfter(delayMs: number): boolean | Promise<boolean> {
-    if (this.#refusals.size >= WAITING_MAX) return false
+    if (this.#refusals >= WAITING_MAX) return false
+    this.#refusals++
     return new Promise(decide => {
-      const refuse = (): void => {
-        this.#refusals.delete(decide)
+      this.#o.clock.after(delayMs, () => {
+        this.#refusals--
         decide(false)
-      }
-      this.#refusals.set(decide, this.#o.clock.after(delayMs, refuse))
+      })
     })
   }
 
   #queueOf(listener: string): Queue {
     let queue = this.#queues.get(listener)
     if (queue === undefined) {
-      queue = { listener, rate: new SampledRate(this.#o.window), waiting: [], timer: null }
+      queue = { listener, rate: new SampledRate(this.#o.window), waiting: [] }
       this.#queues.set(listener, queue)
     }
     return queue
@@ -114,7 +101,7 @@ export class ConnectionRates {
     const delayMs = Math.max(ofBroker, this.#charge(rate, listenerLimit(listener)))
     if (delayMs === 0) return false
     counts.add(CREATION_RATE, delayMs, { listener })
-    queue.timer = clock.after(delayMs, () => {
+    clock.after(delayMs, () => {
       do waiting.shift()?.(true)
       while (waiting.length > 0 && !this.#delayNext(queue))
     })

@@ -132,11 +132,6 @@ export class Quotas {
     return admitted
   }
 
-  /** Refuses the connections that wait to be accepted. Mutes end with their connections. */
-  close(): void {
-    this.#connections.close()
-  }
-
   /** Unmutes the clients whose quota was raised or removed, because a quota that was far too low can mute for days. */
   #replaceLimits(limits: Limits): void {
     const before = this.#limits

@@ -53,7 +53,7 @@ async function three(t: Test) {
   return { clock, open, services: brokers.map(each => each.services) }
 }
 
-test('quotas in a cluster', async t => {
+test('quotas apply to the clients of all brokers, and not to the brokers themselves', async t => {
   const { clock, open, services } = await three(t)
   const admin = await open(1)
   const assignments = [{ partitionIndex: 0, brokerIds: NODE_IDS }]

@@ -160,11 +160,9 @@ test('above the rate of the broker, a limited number of connections wait and are
   clock.advance(1000)
   clock.advance(1000)
   t.equal(rates.waiting, WAITING_MAX - 2)
-  rates.close()
-  t.strictSame(
-    await Promise.all(waiting),
-    waiting.map((_, index) => index < 2)
-  )
+  t.strictSame(await Promise.all(waiting.slice(0, 2)), [true, true])
+  for (let second = 2; second < WAITING_MAX; second++) clock.advance(1000)
+  t.equal(rates.waiting, 0)
   t.equal(clock.timerCount, 0)
 })
 

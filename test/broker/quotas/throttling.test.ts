@@ -1,5 +1,6 @@
 // Quotas on one broker whose clock the test advances: throttle times in responses, and muted connections.
 import { type Test, test } from 'tap'
+import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
@@ -49,6 +50,28 @@ for (const version of [3, 9]) {
     t.equal(world.lines.filter(({ msg }) => msg === 'quota-exceeded').length, 1)
   })
 }
+
+test('the connections of a user share the default quota of users, and another user has its own', async t => {
+  const loginModule = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
+  const world = await worldOf(
+    t,
+    'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0',
+    'sasl.enabled.mechanisms=PLAIN',
+    `listener.name.sasl_plaintext.plain.sasl.jaas.config=${loginModule} user_ann="test" user_bob="test";`
+  )
+  await world.create('events')
+  await setQuotas(await world.client(), { user: null }, { producer_byte_rate: 1000 })
+  const isThrottled = async (user: string): Promise<boolean> => {
+    const properties = new Map([
+      ['security.protocol', 'SASL_PLAINTEXT'],
+      ['sasl.mechanism', 'PLAIN'],
+      ['sasl.jaas.config', `${loginModule} username="${user}" password="test";`]
+    ])
+    const client = await world.connect('SASL_PLAINTEXT', await clientNetwork(properties))
+    return (await client.send(produce, 9, producing(6000))).throttleTimeMs > 0
+  }
+  t.same([await isThrottled('ann'), await isThrottled('bob'), await isThrottled('ann')], [false, false, true])
+})
 
 test('a producer with acks=0 is muted, and loses no records if it closes its connection meanwhile', async t => {
   const { world, greedy, quotas } = await limited(t, { producer_byte_rate: 1000 })
