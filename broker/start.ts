@@ -11,6 +11,7 @@ import { systemClock } from './runtime/clock.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
 import { onEndSignals } from './runtime/signals.ts'
+import { keepSecretsOutOfReports } from './security/crash-reports.ts'
 import { addressHelp, greetingOf, shownHost } from './startup/greeting.ts'
 
 /** Time limit for the stop of a broker that has failed. */
@@ -41,6 +42,7 @@ export async function start(
   // The program that reads the output may have ended. The broker continues without it.
   process.stdout.on('error', () => {})
   for (const warning of warnings) logger.warn({ warning }, 'settings')
+  keepSecretsOutOfReports(config, logger)
   const turns = new LoopTurns()
   turns.start()
 
@@ -63,7 +65,7 @@ export async function start(
     for (const line of readyLines) process.stdout.write(`${line}\n`)
     const http = await lookout.entered()
     if (http !== null) {
-      const address = `http://${shownHost(http.host)}:${http.port}`
+      const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
       process.stdout.write(`${http.hasMore ? `  console ${address}\n` : ''}  http    ${address}/readyz\n`)
     }
     const why = await ended

@@ -55,3 +55,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A transaction on {{ $labels.instance }} holds back consumers. Run moldau transaction list.
+      - alert: MoldauCertificateExpires
+        expr: moldau_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate {{ $labels.subject }} of listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left. Replace it.
+      - alert: MoldauLoginsFail
+        expr: rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 1 or rate(moldau_http_logins_total{result="failed"}[5m]) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: More than one login per second fails on {{ $labels.instance }}. Its log names the addresses.

@@ -43,10 +43,14 @@ export const ownSettings = {
   'moldau.http.listener': text('off', 'The address of /livez, /readyz and /metrics: host:port, or off.', {
     pattern: { like: /^(off|\[[\da-fA-F:.]+\]:\d+|[^\s:]*:\d+)$/, says: 'host:port or off' }
   }),
+  'moldau.http.tls.listener': text(
+    null,
+    'The name of an SSL or SASL_SSL listener. If set, moldau.http.listener serves HTTPS with the certificate and the TLS settings of that listener.'
+  ),
   'moldau.console': word(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the browser console and its API (/api) are available at moldau.http.listener. Everyone who can reach that address can then read and change everything without a password. auto: only if it is a loopback address.'
+    'Whether the browser console and its API (/api) are available at moldau.http.listener. Callers log in as on the listeners for clients, and have the same rights. On a broker without security, everyone who can reach that address can read and change everything. auto: only if it is a loopback address.'
   ),
   'moldau.console.hosts': list(
     '',

@@ -42,6 +42,10 @@ export function escaped(value: string): string {
   return value.replace(/[\\"\n]/g, each => (each === '\n' ? '\\n' : `\\${each}`))
 }
 
+export function unescaped(value: string): string {
+  return value.replace(/\\(.)/g, (_, each: string) => (each === 'n' ? '\n' : each))
+}
+
 /** Number of lines in one piece. */
 const LINES_AT_ONCE = 256
 

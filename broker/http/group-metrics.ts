@@ -5,14 +5,16 @@ import { Holds } from '../../protocol/memory-pool.ts'
 import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
 import { linkTo } from '../controller/links.ts'
 import type { Services } from '../handlers/services.ts'
-import { nodeNetwork } from '../net/network.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { distantEnds, type OpenLink } from './distant-ends.ts'
 import { escaped, metricOf } from './exposition.ts'
 
-export type GroupSources = Pick<Services, 'nodeId' | 'config' | 'clock' | 'metadata' | 'partitions' | 'groups'>
+export type GroupSources = Pick<
+  Services,
+  'nodeId' | 'config' | 'clock' | 'metadata' | 'partitions' | 'groups' | 'security'
+>
 
 interface Group {
   readonly id: string
@@ -87,8 +89,8 @@ export class GroupMetrics {
   }
 }
 
-const linkOf = (brokerId: number, { metadata, clock, config }: GroupSources) =>
-  linkTo(brokerId, { metadata, clock, config, network: nodeNetwork })
+const linkOf = (brokerId: number, { metadata, clock, config, security }: GroupSources) =>
+  linkTo(brokerId, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
 
 async function groupOf(id: string, sources: GroupSources): Promise<Group> {
   const { groups, metadata } = sources

@@ -1,12 +1,16 @@
 // Opens the HTTP listener, and logs what the start of the broker is waiting for. Both begin late, so that they do not
 // slow down an ordinary start.
+import assert from 'node:assert/strict'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import type { Listener } from '../config/endpoints.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { LoopTurns } from '../runtime/loop-turns.ts'
 import { tellWhileWaiting } from '../startup/waiting.ts'
+import type { Https } from './https.ts'
 import type { AddRoutes, HttpServer } from './server.ts'
+import { passwordWarning, tlsListenerOf } from './tls-settings.ts'
 
 /** Loading fastify takes half as long as an ordinary start, and blocks the same thread. So fastify is loaded after the
  *  start, or after this time if the start takes longer. */
@@ -22,6 +26,7 @@ export interface LookoutOptions {
 
 export class Lookout {
   readonly #o: LookoutOptions
+  readonly #tlsListener: Listener | null
   #http: Promise<HttpServer | null> = Promise.resolve(null)
   #endTelling = (): void => {}
   #goOn = (): void => {}
@@ -29,6 +34,7 @@ export class Lookout {
 
   constructor(o: LookoutOptions) {
     this.#o = o
+    this.#tlsListener = tlsListenerOf(o.config)
   }
 
   /** Called when the broker's ports are open. */
@@ -56,12 +62,24 @@ export class Lookout {
     await server?.close()
   }
 
+  async #https({ security }: Outside): Promise<Https | null> {
+    if (this.#tlsListener === null) return null
+    const { Https } = await import('./https.ts')
+    const tls = security.tlsOf(this.#tlsListener.name)
+    assert(tls !== null, 'an SSL or SASL_SSL listener has TLS settings')
+    return new Https(tls)
+  }
+
   async #open(outside: Outside): Promise<HttpServer | null> {
-    const { config, turns, addRoutes, logger } = this.#o
+    const { config, clock, turns, addRoutes, logger } = this.#o
     const listener = config.get('moldau.http.listener')
     if (listener === 'off' || this.#isClosed) return null
     const { openHttp } = await import('./server.ts')
+    const { Access, isWithoutSecurity } = await import('./access.ts')
+    const https = await this.#https(outside)
+    const access = isWithoutSecurity(config) ? null : new Access({ config, clock, broker: outside, https, logger })
     const measured = {
+      ...(access && { httpLogins: access.logins.counts }),
       turns,
       memory: outside.memory,
       get connections() {
@@ -72,15 +90,19 @@ export class Lookout {
       }
     }
     const nextFree = !config.isGiven('moldau.http.listener')
-    const { listeners } = outside
+    const { listeners, security } = outside
     const server = await openHttp({
       listener,
       nextFree,
       broker: outside,
       measured,
+      access,
+      https,
       logger,
-      addRoutes: (app, listenerHost) => addRoutes(app, { config, listenerHost, listeners, logger })
+      addRoutes: (app, listenerHost) => addRoutes(app, { config, listenerHost, listeners, security, access, logger })
     })
+    const warning = server && passwordWarning(config, server.host)
+    if (warning !== null) logger.warn({ warning }, 'settings')
     // If the server opens only after the start, its address is printed, and does not have to be logged.
     if (server !== null && outside.readiness === 'starting') {
       logger.info({ host: server.host, port: server.port }, 'http-open')

@@ -8,9 +8,11 @@ import type { Measures } from '../runtime/measures.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './group-metrics.ts'
+import type { Logins } from './logins.ts'
 import { PartitionMetrics } from './partition-metrics.ts'
 import { Recent } from './recent.ts'
 import { type Figured, Replicas } from './replicas.ts'
+import { type SecuritySources, securityPieces } from './security-metrics.ts'
 import { RequestMetrics, topicPieces } from './traffic-metrics.ts'
 import { type TransactionSources, transactionPieces } from './transaction-metrics.ts'
 
@@ -18,8 +20,12 @@ export interface Measured {
   readonly turns: LoopTurns
   readonly memory: MemoryBudget
   readonly connections: number
+  /** Missing on a broker without security. */
+  readonly httpLogins?: Logins['counts']
   /** Null before the log directory is open. */
-  readonly replicas: (Figured & GroupSources & TransactionSources & { readonly measures: Measures }) | null
+  readonly replicas:
+    | (Figured & GroupSources & TransactionSources & SecuritySources & { readonly measures: Measures })
+    | null
 }
 
 /** getrusage counts reads and writes of disks in blocks of this size. */
@@ -71,6 +77,7 @@ export class Metrics {
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)
       yield* transactionPieces(replicas, found)
+      yield* securityPieces(replicas, this.#measured.httpLogins)
       if (replicas.controller.isActive) yield* topicSizePieces(replicas)
     }
     yield textOf([...memoryLines(memory), ...processLines()])

@@ -1,13 +1,18 @@
 // The HTTP server of a broker: /livez, /readyz and /metrics. It is loaded after the Kafka port is open, and its failure
 // never stops the broker.
+import type { RequestListener, Server } from 'node:http'
 import { Readable } from 'node:stream'
-import Fastify, { type FastifyInstance } from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { BoundListener } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { Security } from '../security/security.ts'
 import type { Readiness } from '../startup/progress.ts'
+import { type Access, Refusal } from './access.ts'
 import { METRICS_TYPE } from './exposition.ts'
+import type { Https } from './https.ts'
 import { type Measured, Metrics } from './metrics.ts'
+import { visiblePieces } from './visible-metrics.ts'
 
 export interface Health {
   readonly readiness: Readiness
@@ -20,6 +25,9 @@ export interface HttpContext {
   readonly listenerHost: string
   /** The sockets for clients, brokers and controllers. */
   readonly listeners: readonly BoundListener[]
+  readonly security: Security
+  /** Null on a broker without security. */
+  readonly access: Access | null
   readonly logger: Logger
 }
 
@@ -33,12 +41,16 @@ export interface HttpOptions {
   readonly nextFree: boolean
   readonly broker: Health
   readonly measured: Measured
+  /** Null or missing on a broker without security. */
+  readonly access?: Access | null
+  readonly https?: Https | null
   readonly logger: Logger
   /** Adds the routes of another module. `host` is the host in `listener`. */
   readonly addRoutes?: (app: FastifyInstance, host: string) => boolean
 }
 
 export interface HttpServer {
+  readonly scheme: 'http' | 'https'
   readonly host: string
   readonly port: number
   /** True if `addRoutes` has added its routes. */
@@ -52,18 +64,18 @@ const SENT_BYTES = 512 * 1024
 
 /** Returns null if the server could not be opened; the reason is in the log. */
 export async function openHttp(options: HttpOptions): Promise<HttpServer | null> {
-  const { listener, nextFree, broker, measured, addRoutes = () => false, logger } = options
+  const { listener, nextFree, https = null, addRoutes = () => false, logger } = options
   const at = listener.lastIndexOf(':')
   const host = listener.slice(0, at).replace(/^\[|\]$/g, '') || '::'
   const first = Number(listener.slice(at + 1))
   for (let port = first; ; port++) {
-    const app = routes(broker, measured)
+    const app = routes(options)
     try {
       const hasMore = addRoutes(app, host)
       await app.listen({ host, port })
       const bound = app.server.address()
       const opened = typeof bound === 'object' && bound !== null ? bound.port : port
-      return { host, port: opened, hasMore, close: () => app.close() }
+      return { scheme: https === null ? 'http' : 'https', host, port: opened, hasMore, close: () => app.close() }
     } catch (error) {
       await app.close()
       const { code, message } = error as NodeJS.ErrnoException
@@ -74,8 +86,21 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
   }
 }
 
-function routes(broker: Health, measured: Measured): FastifyInstance {
-  const app = Fastify({ logger: false, forceCloseConnections: true, bodyLimit: 1024 * 1024 })
+function routes({ broker, measured, access = null, https }: HttpOptions): FastifyInstance {
+  const app = Fastify({
+    logger: false,
+    forceCloseConnections: true,
+    bodyLimit: 1024 * 1024,
+    ...(https && { serverFactory: (handler: RequestListener): Server => https.createServer(handler) })
+  })
+  app.addHook('preClose', async () => https?.closeConnections())
+  app.setErrorHandler((error, request, response) => {
+    if (!(error instanceof Refusal)) throw error
+    // The page of the console sends X-Requested-With. For Basic, the browser would cover its login form with a dialog.
+    const scheme = request.headers['x-requested-with'] === undefined ? 'Basic charset="UTF-8",' : 'Bearer'
+    if (error.status === 401) response.header('www-authenticate', `${scheme} realm="moldau"`)
+    return response.code(error.status).send({ error: error.message, code: error.code })
+  })
   app.get('/livez', async () => ({ status: 'live' }))
   app.get('/readyz', async (_, response) => {
     const { readiness } = broker
@@ -83,8 +108,15 @@ function routes(broker: Health, measured: Measured): FastifyInstance {
     return response.code(503).send({ status: 'not ready', why: readiness })
   })
   const metrics = new Metrics(measured)
-  app.get('/metrics', async (_, response) => {
-    return response.type(METRICS_TYPE).send(Readable.from(paced(await metrics.read()), { objectMode: false }))
+  const read = async (request: FastifyRequest, response: FastifyReply): Promise<readonly (string | Buffer)[]> => {
+    if (access === null) return await metrics.read()
+    const caller = await access.callerOf(request, response)
+    access.requireMetricsRight(caller)
+    return await visiblePieces(await metrics.read(), (type, name) => access.mayDescribe(caller, type, name))
+  }
+  app.get('/metrics', async (request, response) => {
+    const pieces = await read(request, response)
+    return response.type(METRICS_TYPE).send(Readable.from(paced(pieces), { objectMode: false }))
   })
   return app
 }

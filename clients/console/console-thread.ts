@@ -4,13 +4,15 @@
 import { Worker } from 'node:worker_threads'
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { ConsoleOptions } from './api/cluster.ts'
+import type { ConsoleOptions, RequestSecurity } from './api/cluster.ts'
 
 export interface ApiRequest {
   readonly method: string
   readonly url: string
   readonly headers: Readonly<Record<string, string>>
   readonly body: Uint8Array | null
+  /** Null on a broker without security. */
+  readonly security: RequestSecurity | null
 }
 
 export interface ApiResponse {
@@ -33,6 +35,7 @@ const PROGRAM = new URL('./console-worker.js', import.meta.url)
 const HEAP_MB = 512
 /** The limit on requests that wait for the thread. One page has only a few requests open at a time. */
 const WAITING_MAX = 256
+const WAITING_OF_USER_MAX = 64
 
 export class ConsoleThread {
   readonly #options: () => ConsoleOptions
@@ -50,7 +53,7 @@ export class ConsoleThread {
 
   request(request: ApiRequest): Promise<ApiResponse> {
     return new Promise((resolve, reject) => {
-      if (this.#isClosed || this.#waiting.size >= WAITING_MAX) {
+      if (this.#isClosed || this.#isFullFor(request)) {
         const why = this.#isClosed ? 'the broker is stopping' : 'too many requests are open; try again'
         reject(new MoldauError(this.#isClosed ? 'ERR_CLOSED' : 'ERR_TOO_LARGE', why))
         return
@@ -68,6 +71,14 @@ export class ConsoleThread {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#worker?.terminate()
+  }
+
+  #isFullFor({ security }: ApiRequest): boolean {
+    if (this.#waiting.size >= WAITING_MAX) return true
+    if (security === null) return false
+    const { principal } = security.caller
+    const own = [...this.#waiting.values()].filter(each => each.request.security?.caller.principal === principal)
+    return own.length >= WAITING_OF_USER_MAX
   }
 
   #send(waiting: Waiting): void {

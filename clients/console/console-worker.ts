@@ -1,6 +1,7 @@
 // The program of the thread in console-thread.ts. Ends when no page has asked for some time and no replay runs.
 import { parentPort, workerData } from 'node:worker_threads'
 import { buildApi } from './api/app.ts'
+import { Callers } from './api/callers.ts'
 import { Cluster, type ConsoleOptions } from './api/cluster.ts'
 import type { FromThread, ToThread } from './console-thread.ts'
 
@@ -11,15 +12,16 @@ const HEADERS = ['content-type', 'content-disposition']
 const port = parentPort
 if (port === null) throw new Error('this program runs only as a thread')
 
-const cluster = new Cluster(workerData as ConsoleOptions)
-const api = await buildApi(cluster)
+const options = workerData as ConsoleOptions
+const callers = new Callers(() => new Cluster(options))
+const api = await buildApi(callers, options.version)
 let open = 0
 let usedMs = performance.now()
 
-port.on('message', async ({ id, method, url, headers, body }: ToThread) => {
+port.on('message', async ({ id, method, url, headers, body, security }: ToThread) => {
   open++
   try {
-    const response = await api.app.inject({
+    const response = await api.respond(security, {
       method: method as 'GET',
       url,
       headers,
@@ -40,5 +42,7 @@ port.on('message', async ({ id, method, url, headers, body }: ToThread) => {
 })
 
 setInterval(() => {
-  if (open === 0 && !api.isBusy && performance.now() - usedMs > IDLE_MS) process.exit(0)
+  const sinceMs = performance.now() - IDLE_MS
+  callers.closeUnusedSince(sinceMs)
+  if (open === 0 && callers.states.length === 0 && usedMs < sinceMs) process.exit(0)
 }, CHECK_MS)

@@ -1,7 +1,10 @@
 // What /api accepts and returns, as schemas. The OpenAPI document is made from them, and the page uses their types.
-import { type Static, type TSchema, Type } from 'typebox'
+import { type Static, type TInteger, type TSchema, type TString, Type } from 'typebox'
 
-const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()])
+export const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()])
+/** For requests. With `nullable`, fastify would convert null to the first type of the union, an empty text or 0. */
+export const orNull = <T extends TString | TInteger>(schema: T) =>
+  Type.Unsafe<Static<T> | null>({ ...schema, type: [schema.type, 'null'] })
 const count = (description?: string) => Type.Integer(description === undefined ? {} : { description })
 const rate = (description: string) => nullable(Type.Number({ description }))
 const timestamp = (description: string) => Type.Integer({ description: `${description}, in milliseconds since 1970` })
@@ -59,6 +62,7 @@ export const Overview = Type.Object({
   partitions: count(),
   findings: Type.Array(Finding, { description: 'What needs attention, the most urgent first' }),
   traffic: Series,
+  mayDescribeCluster: Type.Boolean({ description: 'If false, traffic, sizes and disks are left out' }),
   largest: Type.Array(
     Type.Object({ topic: Type.String(), isInternal: Type.Boolean(), bytes: count('Of all replicas') })
   ),
@@ -72,7 +76,7 @@ export const TopicRow = Type.Object({
   replicas: count('Of each partition'),
   outOfSync: count('Partitions with a replica out of sync'),
   withoutLeader: count(),
-  bytes: count('Of all replicas'),
+  bytes: nullable(count('Of all replicas; null without Describe on the cluster')),
   groups: count('Groups that have committed offsets of this topic'),
   ...Traffic
 })
@@ -104,14 +108,19 @@ export const Topic = Type.Object({
   topic: Type.String(),
   isInternal: Type.Boolean(),
   partitions: Type.Array(Partition),
-  bytes: count('Of all replicas'),
+  bytes: nullable(count('Of all replicas; null without Describe on the cluster')),
   ...Traffic,
   oldest: nullable(timestamp('The time of the oldest record')),
-  deletion: Type.Object({
-    atMs: nullable(timestamp('When the oldest records will be deleted; null if that is not known')),
-    why: Type.String()
-  }),
-  settings: Type.Array(Setting),
+  deletion: nullable(
+    Type.Object(
+      {
+        atMs: nullable(timestamp('When the oldest records will be deleted; null if that is not known')),
+        why: Type.String()
+      },
+      { description: 'Null without DescribeConfigs on the topic and Describe on the cluster' }
+    )
+  ),
+  settings: nullable(Type.Array(Setting, { description: 'Null without DescribeConfigs on the topic' })),
   groups: Type.Array(
     Type.Object({ group: Type.String(), lag: count('Records of this topic'), behindMs: nullable(count()) })
   )
@@ -131,7 +140,7 @@ export const TopicChange = Type.Object(
   {
     partitions: Type.Optional(Type.Integer({ minimum: 1, description: 'The new number, which can only grow' })),
     settings: Type.Optional(
-      Type.Record(Type.String(), nullable(Type.String()), { description: 'Null returns a setting to its default' })
+      Type.Record(Type.String(), orNull(Type.String()), { description: 'Null returns a setting to its default' })
     )
   },
   { additionalProperties: false }
@@ -163,12 +172,12 @@ export const RecordPage = Type.Object({
 
 export const RecordDraft = Type.Object(
   {
-    partition: Type.Optional(nullable(Type.Integer({ minimum: 0 }))),
-    key: Type.Optional(nullable(Type.String())),
-    value: nullable(Type.String()),
+    partition: Type.Optional(orNull(Type.Integer({ minimum: 0 }))),
+    key: Type.Optional(orNull(Type.String())),
+    value: orNull(Type.String()),
     /** The key and the value as base64 instead of text. */
     isBase64: Type.Optional(Type.Boolean()),
-    headers: Type.Optional(Type.Array(Type.Object({ key: Type.String(), value: nullable(Type.String()) })))
+    headers: Type.Optional(Type.Array(Type.Object({ key: Type.String(), value: orNull(Type.String()) })))
   },
   { additionalProperties: false }
 )

@@ -1,8 +1,9 @@
 // Which HTTP requests may use the console. A web page from elsewhere can make a browser send requests to this address:
 // by a link, a form, an image, or a host name that resolves to this machine (DNS rebinding). The headers Host, Origin
 // and Sec-Fetch-Site show that.
+import { isLoopback } from '../../broker/http/tls-settings.ts'
 
-export interface Caller {
+export interface RequestSource {
   readonly method: string
   readonly host: string | undefined
   readonly origin: string | undefined
@@ -24,7 +25,7 @@ const SETTING = 'moldau.console.hosts'
 const READS = ['GET', 'HEAD']
 
 /** Returns why the request is refused, or null. Applies to the page and to /api. */
-export function hostProblem({ host, localAddress }: Caller, { listenerHost, hosts }: Allowed): string | null {
+export function hostProblem({ host, localAddress }: RequestSource, { listenerHost, hosts }: Allowed): string | null {
   const name = hostName(host ?? '')
   const isOwn =
     isLoopback(name) ||
@@ -35,8 +36,8 @@ export function hostProblem({ host, localAddress }: Caller, { listenerHost, host
 }
 
 /** Returns why a request to /api is refused, or null. */
-export function originProblem(caller: Caller, allowed: Allowed): string | null {
-  const { method, host = '', origin, site, contentType } = caller
+export function originProblem(source: RequestSource, allowed: Allowed): string | null {
+  const { method, host = '', origin, site, contentType } = source
   if (origin !== undefined) {
     const from = /^https?:\/\/(.+)$/i.exec(origin)?.[1] ?? ''
     const isSame = from !== '' && from.toLowerCase() === host.toLowerCase()
@@ -50,10 +51,6 @@ export function originProblem(caller: Caller, allowed: Allowed): string | null {
   const hasBody = !READS.includes(method) && contentType !== undefined
   if (hasBody && !/^application\/json\b/i.test(contentType)) return 'the body must be application/json'
   return null
-}
-
-export function isLoopback(host: string): boolean {
-  return /^(localhost|(.+\.)?localhost|127(\.\d{1,3}){3}|::1)$/i.test(host)
 }
 
 /** An entry without a port allows every port. */

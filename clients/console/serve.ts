@@ -1,13 +1,19 @@
 // Adds the console to the broker's HTTP server: the files of the page, and /api, which a thread of its own answers.
 import { readFileSync } from 'node:fs'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { advertised } from '../../broker/config/broker-settings.ts'
+import { PROTOCOLS } from '../../broker/config/endpoints.ts'
 import type { HttpContext } from '../../broker/http/server.ts'
+import { isLoopback } from '../../broker/http/tls-settings.ts'
 import { VERSION } from '../../broker/version.ts'
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { addressText } from '../remote/addresses.ts'
-import type { ConsoleOptions } from './api/cluster.ts'
+import { MECHANISM } from '../secure/client-settings.ts'
+import type { ConsoleOptions, RequestSecurity } from './api/cluster.ts'
 import { ConsoleThread } from './console-thread.ts'
-import { type Allowed, type Caller, hostProblem, isLoopback, originProblem } from './guard.ts'
+import { type Allowed, hostProblem, originProblem, type RequestSource } from './guard.ts'
+import { addSessionRoutes } from './session-routes.ts'
 
 /** The files of the page by path. scripts/build.mjs puts them beside this program. */
 const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
@@ -39,7 +45,7 @@ function isConsoleOn({ config, listenerHost }: Pick<HttpContext, 'config' | 'lis
 /** Returns false if the settings do not allow the console. */
 export function serveConsole(app: FastifyInstance, context: HttpContext): boolean {
   if (!isConsoleOn(context)) return false
-  const { config, listenerHost, logger } = context
+  const { config, listenerHost, access, logger } = context
   const allowed: Allowed = { listenerHost, hosts: config.get('moldau.console.hosts') }
   const thread = new ConsoleThread(() => optionsFor(context), logger)
   app.addHook('onClose', () => thread.close())
@@ -47,41 +53,73 @@ export function serveConsole(app: FastifyInstance, context: HttpContext): boolea
     // Read once: a build replaces the files while an older program still runs.
     const content = readFileSync(new URL(file, import.meta.url))
     app.get(path, async (request, response) => {
-      const problem = hostProblem(callerOf(request), allowed)
+      const problem = hostProblem(sourceOf(request), allowed)
       if (problem !== null) return refuse(response, problem)
       // The page asks for data at once, so the thread starts while the browser loads the other files.
-      if (path === '/') thread.start()
+      if (path === '/' && access === null) thread.start()
       return response.headers(PAGE_HEADERS).type(type).send(content)
     })
   }
-  app.register(async scope => {
-    // The thread parses bodies.
-    scope.removeAllContentTypeParsers()
-    scope.addContentTypeParser('*', { parseAs: 'buffer', bodyLimit: BODY_BYTES }, (_, body, done) => done(null, body))
-    scope.all('/api/*', { bodyLimit: BODY_BYTES }, (request, response) => passOn(request, response, thread, allowed))
-  })
+  app.register(async scope => addApi(scope, context, thread, allowed))
   return true
 }
 
-async function passOn(request: FastifyRequest, response: FastifyReply, thread: ConsoleThread, allowed: Allowed) {
-  const caller = callerOf(request)
-  const problem = hostProblem(caller, allowed) ?? originProblem(caller, allowed)
-  if (problem !== null) return refuse(response, problem)
+function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThread, allowed: Allowed): void {
+  // The thread parses bodies.
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body))
+  app.addHook('onRequest', async (request, response) => {
+    response.headers({ ...PAGE_HEADERS, 'cache-control': 'no-store' })
+    const source = sourceOf(request)
+    const problem = hostProblem(source, allowed) ?? originProblem(source, allowed)
+    return problem === null ? undefined : refuse(response, problem)
+  })
+  addSessionRoutes(app, context)
+  // The login is checked before the body is read, so that a caller without one cannot fill the memory. It is checked
+  // again afterwards, because the user may have been deleted while the body arrived.
+  const onRequest = async (request: FastifyRequest, response: FastifyReply): Promise<void> => {
+    await context.access?.callerOf(request, response)
+  }
+  app.all('/api/*', { bodyLimit: BODY_BYTES, onRequest }, async (request, response) => {
+    return await passOn(request, response, thread, context)
+  })
+}
+
+async function securityOf(
+  request: FastifyRequest,
+  response: FastifyReply,
+  { access, security }: HttpContext
+): Promise<RequestSecurity | null> {
+  if (access === null) return null
+  const { principal, clientHost } = await access.callerOf(request, response)
+  const caller = { principal, clientHost }
+  return {
+    caller,
+    mayDescribeCluster: access.mayDescribe(caller, 'CLUSTER', CLUSTER_NAME),
+    properties: [...security.interBrokerProperties()],
+    certificates: security.certificates()
+  }
+}
+
+async function passOn(request: FastifyRequest, response: FastifyReply, thread: ConsoleThread, context: HttpContext) {
+  const contentType = request.headers['content-type']
   const { method, url, body } = request
   try {
     const result = await thread.request({
       method,
       url,
-      headers: caller.contentType === undefined ? {} : { 'content-type': caller.contentType },
+      security: await securityOf(request, response, context),
+      headers: contentType === undefined ? {} : { 'content-type': contentType },
       body: Buffer.isBuffer(body) ? body : null
     })
     return response
       .code(result.status)
-      .headers({ ...PAGE_HEADERS, 'cache-control': 'no-store', ...result.headers })
+      .headers(result.headers)
       .send(Buffer.from(result.body.buffer, result.body.byteOffset, result.body.byteLength))
   } catch (error) {
     if (!isFailure(error)) throw error
-    return response.code(503).send({ error: error.message, code: error.code })
+    const prefix = error.code === 'ERR_CONFIG' ? 'the console cannot log in to the inter-broker listener: ' : ''
+    return response.code(503).send({ error: prefix + error.message, code: error.code })
   }
 }
 
@@ -89,7 +127,7 @@ function refuse(response: FastifyReply, problem: string): FastifyReply {
   return response.code(403).send({ error: problem, code: 'ERR_FORBIDDEN' })
 }
 
-function callerOf({ method, headers, socket }: FastifyRequest): Caller {
+function sourceOf({ method, headers, socket }: FastifyRequest): RequestSource {
   const one = (value: string | string[] | undefined): string | undefined => (Array.isArray(value) ? value[0] : value)
   return {
     method,
@@ -102,14 +140,23 @@ function callerOf({ method, headers, socket }: FastifyRequest): Caller {
 }
 
 /** The console connects to the listener that brokers use among each other, since every broker can reach it. */
-function optionsFor({ config, listeners }: HttpContext): ConsoleOptions {
+function optionsFor({ config, listeners, security }: HttpContext): ConsoleOptions {
   const clients = listeners.filter(each => !each.isController)
   const inner = clients.find(each => each.name === config.interBrokerListener) ?? clients[0]
   const shown = clients[0]
   const local = (host: string): string => (['', '0.0.0.0', '::'].includes(host) ? 'localhost' : host)
   const port = inner?.port ?? 0
+  // A certificate is valid for the advertised name, which may differ from the address of the socket.
+  const encrypted = advertised(config, listeners).filter(each => security.tlsOf(each.name) !== null)
+  const withScram = encrypted.filter(
+    ({ name, securityProtocol }) =>
+      PROTOCOLS[securityProtocol] === 'SASL_SSL' &&
+      config.ofListener(name, 'sasl.enabled.mechanisms').includes(MECHANISM)
+  )
+  const scram = withScram.find(each => each.name !== inner?.name) ?? withScram[0]
   return {
-    address: { host: local(inner?.host ?? ''), port },
+    address: encrypted.find(each => each.name === inner?.name) ?? { host: local(inner?.host ?? ''), port },
+    scramAddress: scram === undefined ? null : addressText(scram),
     bootstrap: addressText({ host: local(shown?.host ?? ''), port: shown?.port ?? port }),
     version: VERSION
   }

@@ -1,4 +1,5 @@
 // The brokers of a cluster as a client sees them, with their addresses, leaderships and disks.
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { describeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
@@ -15,7 +16,7 @@ export interface BrokerState {
   readonly isController: boolean
   readonly leaders: number
   readonly replicas: number
-  /** Null if the broker does not respond. */
+  /** Null if the broker does not respond, or the user may not describe the cluster. */
   readonly bytes: number | null
   readonly freeBytes: number | null
 }
@@ -78,9 +79,15 @@ export async function controllerOf(remote: Remote, otherwise: BrokerId): Promise
   return quorum === undefined || quorum.leaderId < 0 ? otherwise : quorum.leaderId
 }
 
-async function diskOf(remote: Remote, nodeId: BrokerId): Promise<{ bytes: number; freeBytes: number } | null> {
+async function diskOf(remote: Remote, nodeId: BrokerId): Promise<Pick<BrokerState, 'bytes' | 'freeBytes'> | null> {
   try {
-    const { results } = await remote.to(nodeId, describeLogDirs, { topics: null }, { timeoutMs: BROKER_TIMEOUT_MS })
+    const { errorCode, results } = await remote.to(
+      nodeId,
+      describeLogDirs,
+      { topics: null },
+      { timeoutMs: BROKER_TIMEOUT_MS }
+    )
+    if (errorCode !== ErrorCode.NONE) return { bytes: null, freeBytes: null }
     const sizes = results.flatMap(({ topics }) => topics.flatMap(({ partitions }) => partitions))
     return {
       bytes: sizes.reduce((sum, each) => sum + each.partitionSize, 0),

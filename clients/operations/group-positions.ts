@@ -5,6 +5,7 @@ import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.t
 import { prepareCompression } from '../../protocol/records/compression.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import { unlessDenied } from '../remote/denied.ts'
 import { type CommittedOffset, committedOffsets, type GroupInfo } from '../remote/groups.ts'
 import { type Bounds, boundsOf } from '../remote/places.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
@@ -95,7 +96,7 @@ export async function describedPartitions(remote: Remote, info: GroupInfo): Prom
 }
 
 /** Returns, for each partition, the time of the first record at or after the given offset, or null if there is no such
- *  record. */
+ *  record or the user may not read the topic. */
 export async function timesAt(
   remote: Remote,
   positions: readonly (TopicPartition & { readonly offset: Offset })[]
@@ -111,7 +112,7 @@ export async function timesAt(
   const readNext = async (): Promise<void> => {
     for (let next = left.shift(); next !== undefined; next = left.shift()) {
       const [index, position] = next
-      times[index] = await timeAt(remote, bounds.get(keyOf(position)) as Bounds, position.offset)
+      times[index] = await unlessDenied(timeAt(remote, bounds.get(keyOf(position)) as Bounds, position.offset), null)
     }
   }
   await Promise.all(Array.from({ length: READS_AT_ONCE }, readNext))

@@ -5,6 +5,7 @@ import { Metrics } from '../../broker/http/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
 import { worldOf } from '../broker/broker-fixture.ts'
 import { commit } from '../broker/http/commit.ts'
+import { securedSettings } from '../clients/console/secured-console.ts'
 
 interface Panel {
   readonly id: number
@@ -19,13 +20,25 @@ const alerts = readFileSync('docs/alerts.yml', 'utf8')
 const namesIn = (expression: string): string[] => expression.match(/\b(kafka|moldau|nodejs|process)_[a-z_]+/g) ?? []
 
 test('the dashboard and the alert rules use only metrics that exist', async t => {
-  const world = await worldOf(t)
+  const { settings } = await securedSettings(t)
+  const world = await worldOf(
+    t,
+    'listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
+    ...settings.filter(each => each.startsWith('ssl.'))
+  )
   await world.create('orders')
   await world.produce('orders', [{ value: 'one' }])
   await world.fetch('orders', 0)
   await commit(world, 'billing', 'orders', 0)
   const { services, memory } = world.broker
-  const pieces = await new Metrics({ turns: new LoopTurns(), memory, connections: 1, replicas: services }).read()
+  const httpLogins = { succeeded: 0, failed: 0 }
+  const pieces = await new Metrics({
+    turns: new LoopTurns(),
+    memory,
+    connections: 1,
+    httpLogins,
+    replicas: services
+  }).read()
   const names = new Set(pieces.join('').match(/^[a-z_]+/gm))
 
   const panels = dashboard.panels.filter(each => each.type !== 'row')

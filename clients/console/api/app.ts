@@ -1,30 +1,42 @@
 // The API behind the console, as a fastify application without a socket: the broker's HTTP server passes requests on.
+import assert from 'node:assert/strict'
 import swagger from '@fastify/swagger'
-import Fastify, { type FastifyError, type FastifyInstance } from 'fastify'
+import Fastify, {
+  type FastifyError,
+  type FastifyInstance,
+  type FastifyRequest,
+  type InjectOptions,
+  type LightMyRequestResponse
+} from 'fastify'
+import { Refusal } from '../../../broker/http/access.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
+import { isDenied } from '../../remote/denied.ts'
 import { ResponseError } from '../../remote/remote.ts'
 import { Failure } from '../contract.ts'
-import type { Cluster } from './cluster.ts'
+import type { Callers } from './callers.ts'
+import type { Cluster, RequestSecurity } from './cluster.ts'
 import { clusterRoutes } from './cluster-routes.ts'
 import { Download } from './download.ts'
 import { groupRoutes } from './group-routes.ts'
 import { recordRoutes } from './record-routes.ts'
 import { replayRoutes } from './replay-routes.ts'
-import { Replays } from './replays.ts'
 import type { Route } from './route.ts'
+import { securityRoutes } from './security-routes.ts'
 import { topicRoutes } from './topic-routes.ts'
 
 export interface Api {
-  readonly app: FastifyInstance
-  /** True while a replay runs. */
-  readonly isBusy: boolean
+  respond(security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
 }
 
+const ROUTES = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes, ...securityRoutes]
 const BODY_BYTES = 32 * 1024 * 1024
+/** By this header, a route finds the caller of its request. Only `respond` sets it. */
+const REQUEST_ID = 'request-id'
 
-export async function buildApi(cluster: Cluster): Promise<Api> {
-  const replays = new Replays()
+export async function buildApi(callers: Callers<Cluster>, version: string): Promise<Api> {
+  const open = new Map<unknown, RequestSecurity | null>()
+  let lastId = 0
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES, ajv: { customOptions: { coerceTypes: 'array' } } })
   // Responses are not checked against their schemas while the broker runs. Tests check them.
   app.setSerializerCompiler(() => data => JSON.stringify(data))
@@ -40,42 +52,76 @@ export async function buildApi(cluster: Cluster): Promise<Api> {
       openapi: '3.1.0',
       info: {
         title: 'moldau',
-        version: cluster.options.version,
+        version,
         description: 'The data and the actions of the console.'
-      }
+      },
+      components: {
+        securitySchemes: { basic: { type: 'http', scheme: 'basic' }, bearer: { type: 'http', scheme: 'bearer' } }
+      },
+      security: [{}, { basic: [] }, { bearer: [] }]
     }
   })
-  const routes = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes(replays)]
   // The OpenAPI plugin sees only routes that are added after it has loaded, so a later plugin adds the routes.
   await app.register(async scope => {
-    for (const each of routes) add(scope, each, cluster)
+    for (const each of ROUTES) {
+      add(scope, each, request => {
+        const security = open.get(request.headers[REQUEST_ID])
+        assert(security !== undefined, 'every request passes through respond()')
+        return run(each, request, security, callers)
+      })
+    }
     scope.get('/api/openapi.json', { schema: { hide: true } }, async () => app.swagger())
   })
   await app.ready()
   return {
-    app,
-    get isBusy() {
-      return replays.isRunning
+    async respond(security, request) {
+      const id = String(++lastId)
+      open.set(id, security)
+      try {
+        return await app.inject({ ...request, headers: { ...request.headers, [REQUEST_ID]: id } })
+      } finally {
+        open.delete(id)
+      }
     }
   }
 }
 
-function add(app: FastifyInstance, route: Route, cluster: Cluster): void {
-  const { method, url, summary, params, query, body, response } = route
+async function run(
+  route: Route,
+  request: FastifyRequest,
+  security: RequestSecurity | null,
+  callers: Callers<Cluster>
+): Promise<unknown> {
+  try {
+    const result = await callers.use(security?.caller ?? null, cluster => {
+      cluster.beginRequest(security)
+      return route.handle(request, cluster)
+    })
+    if (route.method !== 'GET') for (const each of callers.states) each.changed()
+    return result
+  } catch (error) {
+    if (!isDenied(error)) throw error
+    const names: Record<string, unknown> = { ...(request.body as object), ...(request.params as object) }
+    const rights = route.needs.replace(/\{(\w+)\}/g, (_, name: string) => String(names[name]))
+    throw new Refusal(403, `${security?.caller.principal ?? 'the caller'} lacks a right: this needs ${rights}`)
+  }
+}
+
+function add(app: FastifyInstance, route: Route, handle: (request: FastifyRequest) => Promise<unknown>): void {
+  const { method, url, summary, needs, params, query, body, response } = route
   app.route({
     method,
     url,
     schema: {
       summary,
+      description: `With ACLs, this needs ${needs}.`,
       ...(params && { params }),
       ...(query && { querystring: query }),
       ...(body && { body }),
       response: { ...(response && { 200: response }), '4xx': Failure, '5xx': Failure }
     },
     handler: async (request, response) => {
-      cluster.watch()
-      const result = await route.handle(request as never, cluster)
-      if (method !== 'GET') cluster.changed()
+      const result = await handle(request)
       if (result instanceof Download) {
         return response
           .header('content-disposition', `attachment; filename="${result.name}"`)
@@ -87,10 +133,15 @@ function add(app: FastifyInstance, route: Route, cluster: Cluster): void {
   })
 }
 
-const CONFLICTS: readonly number[] = [ErrorCode.TOPIC_ALREADY_EXISTS, ErrorCode.NON_EMPTY_GROUP]
+const CONFLICTS: readonly number[] = [
+  ErrorCode.TOPIC_ALREADY_EXISTS,
+  ErrorCode.NON_EMPTY_GROUP,
+  ErrorCode.DUPLICATE_RESOURCE
+]
 const MISSING: readonly number[] = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.GROUP_ID_NOT_FOUND]
 
 function failureOf(error: FastifyError | MoldauError): { status: number; body: Failure } {
+  if (error instanceof Refusal) return { status: error.status, body: { error: error.message, code: error.code } }
   if (error instanceof ResponseError) {
     const { errorCode, message, code } = error
     const status = CONFLICTS.includes(errorCode) ? 409 : MISSING.includes(errorCode) ? 404 : 422

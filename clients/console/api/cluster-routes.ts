@@ -15,6 +15,7 @@ export const clusterRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/overview',
     summary: 'The state of the cluster: brokers, traffic, disks, and what needs attention',
+    needs: 'Describe on the cluster for traffic, disks and certificates',
     response: Overview,
     handle: async (_, cluster) => {
       const [state, topics, findings, sizes, lags, disks] = await Promise.all([
@@ -34,11 +35,15 @@ export const clusterRoutes: readonly Route[] = [
         partitions: state.partitions,
         findings: [...findings],
         traffic: cluster.traffic.series(),
-        largest: [...sizes.topics]
-          .map(([topic, bytes]) => ({ topic, bytes }))
+        mayDescribeCluster: cluster.mayDescribeCluster,
+        // The sizes may name topics that the caller may not describe, so the names are taken from the list of topics.
+        largest: topics
+          .flatMap(({ name, isInternal }) => {
+            const bytes = sizes?.topics.get(name)
+            return bytes === undefined ? [] : [{ topic: name, isInternal, bytes }]
+          })
           .sort((a, b) => b.bytes - a.bytes)
-          .slice(0, LISTED_MAX)
-          .map(each => ({ ...each, isInternal: topics.find(topic => topic.name === each.topic)?.isInternal ?? false })),
+          .slice(0, LISTED_MAX),
         behind: lags.groups
           .filter(each => (each.lag ?? 0) > 0 && (each.behindMs ?? LISTED_MS) >= LISTED_MS)
           .map(({ group, lag, behindMs }) => ({ group, lag: lag ?? 0, behindMs }))

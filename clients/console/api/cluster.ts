@@ -1,18 +1,25 @@
-// What all pages share: the connection to the cluster, and measurements that are repeated while a page is open.
-import type { Address } from '../../../broker/net/network.ts'
-import { isFailure } from '../../../protocol/failure.ts'
+// The cluster as one caller sees it: connections with the rights of that caller, and everything that was read through
+// them. On a broker without security, all pages share one such object.
+import { isDeepStrictEqual } from 'node:util'
+import { type Address, type Network, nodeNetwork } from '../../../broker/net/network.ts'
+import type { Caller } from '../../../broker/net/request-context.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { clusterState } from '../../operations/brokers.ts'
 import { checkAddresses } from '../../operations/checks/addresses.ts'
 import { diskFinding, diskForecasts } from '../../operations/checks/disks.ts'
+import { expiryFindings } from '../../operations/checks/expiry.ts'
 import type { Finding } from '../../operations/checks/finding.ts'
 import { checkPartitions } from '../../operations/checks/partitions.ts'
 import { checkTransactions } from '../../operations/checks/transactions.ts'
-import { addressText } from '../../remote/addresses.ts'
+import { unlessDenied } from '../../remote/denied.ts'
 import { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
+import type { Certificate } from '../security-contract.ts'
 import { Cached } from './cached.ts'
 import { groupFindings } from './group-findings.ts'
 import { Lags } from './lags.ts'
+import { LiveFeeds } from './live.ts'
+import { Replays } from './replays.ts'
 import { topicSizes } from './topic-sizes.ts'
 import { Traffic } from './traffic.ts'
 
@@ -21,7 +28,18 @@ export interface ConsoleOptions {
   readonly address: Address
   /** The address for clients, as commands show it. */
   readonly bootstrap: string
+  /** The address of a listener for clients with SASL_SSL and SCRAM-SHA-512, if there is one. */
+  readonly scramAddress: string | null
   readonly version: string
+}
+
+/** What a broker with security sends to the console's thread with each request. */
+export interface RequestSecurity {
+  readonly caller: Caller
+  readonly mayDescribeCluster: boolean
+  /** The client properties with which this broker logs in to brokers. They contain secrets. */
+  readonly properties: readonly (readonly [string, string])[]
+  readonly certificates: readonly Certificate[]
 }
 
 const MEASURE_MS = 5000
@@ -35,14 +53,23 @@ const CHECKS = [checkPartitions, checkAddresses, checkTransactions]
 
 export class Cluster {
   readonly options: ConsoleOptions
-  readonly traffic = new Traffic()
+  traffic = new Traffic()
+  readonly feeds = new LiveFeeds()
+  readonly replays = new Replays()
   readonly lags = new Lags()
   readonly state = new Cached(5000, async () => await clusterState(await this.remote()))
   readonly topics = new Cached(5000, async () => await topicsOf(await this.remote(), null))
-  readonly sizes = new Cached(10_000, async () => await topicSizes(await this.remote()))
-  readonly disks = new Cached(30_000, async () => await diskForecasts(await this.remote()))
+  /** Null if the caller may not describe the cluster. */
+  readonly sizes = new Cached(10_000, async () =>
+    this.mayDescribeCluster ? await topicSizes(await this.remote()) : null
+  )
+  readonly disks = new Cached(30_000, async () =>
+    this.mayDescribeCluster ? await diskForecasts(await this.remote()) : []
+  )
   readonly #checked = new Cached(15_000, async () => await this.#check())
   readonly #lagging = new Cached(MEASURE_MS, async () => await this.#measureLags())
+  #security: RequestSecurity | null = null
+  #isClosed = false
   #remote: Promise<Remote> | null = null
   #watchedMs = Number.NEGATIVE_INFINITY
   #timer: NodeJS.Timeout | null = null
@@ -57,20 +84,52 @@ export class Cluster {
     return this.options.bootstrap
   }
 
-  /** Returns the shared client of the cluster. If connecting fails, the next call tries again. */
+  /** Null on a broker without security. */
+  get caller(): Caller | null {
+    return this.#security?.caller ?? null
+  }
+
+  get mayDescribeCluster(): boolean {
+    return this.#security?.mayDescribeCluster ?? true
+  }
+
+  /** The certificates of this broker. Empty if the caller may not describe the cluster. */
+  get certificates(): readonly Certificate[] {
+    return this.#security?.mayDescribeCluster ? this.#security.certificates : []
+  }
+
+  get isBusy(): boolean {
+    return this.replays.running > 0
+  }
+
+  /** Returns the caller's client of the cluster. If connecting fails, the next call tries again. */
   remote(): Promise<Remote> {
     if (this.#remote !== null) return this.#remote
-    const connecting = Remote.connect({
+    const connecting = this.#connect()
+    this.#remote = connecting
+    connecting.catch(() => {
+      if (this.#remote === connecting) this.#remote = null
+    })
+    return connecting
+  }
+
+  async #connect(): Promise<Remote> {
+    if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'the console has closed the connections of this caller')
+    return await Remote.connect({
       addresses: [this.options.address],
       clientId: 'moldau-console',
+      network: await networkFor(this.#security),
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       apiTimeoutMs: API_TIMEOUT_MS
     })
-    this.#remote = connecting
-    connecting.catch(() => {
-      this.#remote = null
-    })
-    return connecting
+  }
+
+  #disconnect(): void {
+    this.#remote?.then(
+      remote => remote.close(),
+      () => {}
+    )
+    this.#remote = null
   }
 
   /** A connection of its own, for reading many records: requests of one connection are answered in order. */
@@ -79,7 +138,17 @@ export class Cluster {
   }
 
   /** Called for each request of a page. Measures traffic until no page has asked for some time. */
-  watch(): void {
+  beginRequest(security: RequestSecurity | null): void {
+    const before = this.#security
+    this.#security = security
+    // The broker's own password or certificate may have been replaced, or the caller's right to the cluster changed.
+    if (!isDeepStrictEqual(before, security)) {
+      this.#disconnect()
+      this.changed()
+      this.disks.forget()
+      this.traffic = new Traffic()
+    }
+    if (!this.mayDescribeCluster) return
     this.#watchedMs = performance.now()
     this.#timer ??= setTimeout(() => void this.#measure(), 0)
   }
@@ -96,11 +165,11 @@ export class Cluster {
     for (const each of [this.state, this.topics, this.sizes, this.#checked, this.#lagging]) each.forget()
   }
 
-  async close(): Promise<void> {
+  close(): void {
+    this.#isClosed = true
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#watchedMs = Number.NEGATIVE_INFINITY
-    const remote = await this.#remote?.catch(() => null)
-    remote?.close()
+    this.#disconnect()
   }
 
   async #measure(): Promise<void> {
@@ -136,7 +205,9 @@ export class Cluster {
         ? groupFindings(lags)
         : [{ level: 'problem', text: `the positions of the groups cannot be read: ${this.#lagProblem}` }]
     const rank = { problem: 0, warning: 1, ok: 2 }
-    return [...checked, ...ofGroups].sort((a, b) => rank[a.level] - rank[b.level])
+    return [...checked, ...ofGroups, ...expiryFindings(this.certificates, Date.now())].sort(
+      (a, b) => rank[a.level] - rank[b.level]
+    )
   }
 
   async #check(): Promise<readonly Finding[]> {
@@ -144,7 +215,7 @@ export class Cluster {
     const found = await Promise.all([
       ...CHECKS.map(async check => {
         try {
-          return await check(remote)
+          return await unlessDenied(check(remote), [])
         } catch (error) {
           if (!isFailure(error)) throw error
           return [{ level: 'problem' as const, text: error.message }]
@@ -156,6 +227,9 @@ export class Cluster {
   }
 }
 
-export function bootstrapText(address: Address): string {
-  return addressText(address)
+/** Each connection logs in as this broker and then acts for the caller, so the brokers apply the caller's ACLs. */
+async function networkFor(security: RequestSecurity | null): Promise<Network> {
+  if (security === null) return nodeNetwork
+  const { actingFor, clientNetwork } = await import('../../../broker/security/client-network.ts')
+  return actingFor(await clientNetwork(new Map(security.properties)), security.caller)
 }

@@ -18,7 +18,11 @@ export interface OldestSegment {
 }
 
 /** Segments are deleted whole: by age when their newest record is too old, by size when the others are large enough. */
-export function deletionOf(retention: Retention, segments: readonly OldestSegment[], nowMs: number): Topic['deletion'] {
+export function deletionOf(
+  retention: Retention,
+  segments: readonly OldestSegment[],
+  nowMs: number
+): NonNullable<Topic['deletion']> {
   const { policy, ms, bytes } = retention
   if (!policy.includes('delete')) {
     const why = policy.includes('compact')

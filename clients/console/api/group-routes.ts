@@ -21,6 +21,7 @@ export const groupRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/groups',
     summary: 'Consumer groups with their lag in records and in time',
+    needs: 'Describe on each group that is listed',
     query: Type.Object({
       search: Type.Optional(Type.String({ description: 'A part of the name' })),
       state: Type.Optional(Type.String()),
@@ -50,6 +51,7 @@ export const groupRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/groups/:group',
     summary: 'One group: members, positions, lag over time, and rebalances with their causes',
+    needs: 'Describe on group {group}',
     params: Named,
     response: Group,
     handle: ({ params }, cluster) => groupView(params.group, cluster)
@@ -58,6 +60,7 @@ export const groupRoutes: readonly Route[] = [
     method: 'POST',
     url: '/api/groups/:group/seek',
     summary: 'Move the position of a group, even while its members run',
+    needs: 'Read on group {group} and on its topics',
     params: Named,
     body: SeekRequest,
     response: SeekResult,
@@ -81,6 +84,7 @@ export const groupRoutes: readonly Route[] = [
     method: 'DELETE',
     url: '/api/groups/:group',
     summary: 'Delete a group without members, with its committed offsets',
+    needs: 'Delete on group {group}',
     params: Named,
     response: Done,
     handle: async ({ params: { group } }, cluster) => {

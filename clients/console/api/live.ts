@@ -1,5 +1,6 @@
-// New records of a topic for the live views of the page. All views with the same question share what is read, so that many
-// open pages cost the broker no more than one. At most once a second, the newest records are read. A busy topic grows
+// New records of a topic for the live views of the page. A caller's views with the same question share what is read,
+// so that many open pages cost the broker no more than one.
+// At most once a second, the newest records are read. A busy topic grows
 // faster than a page can show, so the number of the other records is returned instead of the records.
 import type { Offset } from '../../../protocol/types.ts'
 import { allOf, type Filter, parseFilter } from '../../records/filter.ts'

@@ -4,7 +4,6 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { RecordWriter } from '../../remote/writer.ts'
 import { RecordDraft, RecordPage, RecordView } from '../contract.ts'
 import { Download } from './download.ts'
-import { LiveFeeds } from './live.ts'
 import { findRecords, oneRecord } from './records.ts'
 import { Done, type Route, route } from './route.ts'
 
@@ -21,13 +20,12 @@ const Partitions = Type.Array(Type.Integer({ minimum: 0 }))
 const Limit = Type.Integer({ minimum: 1, maximum: 500 })
 const Cursor = Type.String({ description: 'The cursor of the previous response' })
 
-const feeds = new LiveFeeds()
-
 export const recordRoutes: readonly Route[] = [
   route({
     method: 'GET',
     url: '/api/topics/:topic/records',
     summary: 'Find records. A search that takes long returns early, with a cursor to continue',
+    needs: 'Read on topic {topic}',
     params: Named,
     query: Type.Object({
       from: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
@@ -49,6 +47,7 @@ export const recordRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/topics/:topic/records/live',
     summary: 'New records since the cursor. Waits up to a second for them',
+    needs: 'Read on topic {topic}',
     params: Named,
     query: Type.Object({
       partition: Type.Optional(Partitions),
@@ -59,13 +58,14 @@ export const recordRoutes: readonly Route[] = [
     handle: async ({ params, query }, cluster) => {
       const { partition, filter, ...others } = query
       const chosen = { ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
-      return await feeds.next(await cluster.remote(), { topic: params.topic, ...others, ...chosen })
+      return await cluster.feeds.next(await cluster.remote(), { topic: params.topic, ...others, ...chosen })
     }
   }),
   route({
     method: 'POST',
     url: '/api/topics/:topic/records',
     summary: 'Write a record',
+    needs: 'Write on topic {topic}',
     params: Named,
     body: RecordDraft,
     response: Done,
@@ -93,6 +93,7 @@ export const recordRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/topics/:topic/partitions/:partition/records/:offset',
     summary: 'One record with up to 1 MiB of its value',
+    needs: 'Read on topic {topic}',
     params: Placed,
     response: RecordView,
     handle: async ({ params: { topic, partition, offset } }, cluster) => {
@@ -103,6 +104,7 @@ export const recordRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/topics/:topic/partitions/:partition/records/:offset/value',
     summary: 'The whole value of a record as a file',
+    needs: 'Read on topic {topic}',
     params: Placed,
     response: null,
     handle: async ({ params: { topic, partition, offset } }, cluster) => {

@@ -14,45 +14,54 @@ import { type Replays, rangeOf } from './replays.ts'
 import { type Route, route } from './route.ts'
 
 const Identified = Type.Object({ id: Type.String() })
+/** The limit for each caller of a broker with security. */
+const RUNNING_MAX = 4
 
-export function replayRoutes(replays: Replays): readonly Route[] {
-  const viewOf = (id: string): Replay => {
-    const found = replays.view(id)
-    if (found === null) throw new MoldauError('ERR_UNKNOWN_NAME', 'this replay is not known; the broker was restarted')
-    return found
-  }
-  return [
-    route({
-      method: 'POST',
-      url: '/api/replays',
-      summary: 'Copy a range of records to another topic, or to the same topic again',
-      body: ReplayRequest,
-      response: Replay,
-      handle: ({ body }, cluster) => start(body, cluster, replays)
-    }),
-    route({
-      method: 'GET',
-      url: '/api/replays/:id',
-      summary: 'The progress of a replay',
-      params: Identified,
-      response: Replay,
-      handle: async ({ params }) => viewOf(params.id)
-    }),
-    route({
-      method: 'DELETE',
-      url: '/api/replays/:id',
-      summary: 'Stop a replay',
-      params: Identified,
-      response: Replay,
-      handle: async ({ params }) => {
-        replays.stop(params.id)
-        return viewOf(params.id)
-      }
-    })
-  ]
+export const replayRoutes: readonly Route[] = [
+  route({
+    method: 'POST',
+    url: '/api/replays',
+    summary: 'Copy a range of records to another topic, or to the same topic again',
+    needs:
+      'Read on topic {topic} and Write on topic {into}; to create {into}, also Create on it and DescribeConfigs on {topic}',
+    body: ReplayRequest,
+    response: Replay,
+    handle: ({ body }, cluster) => start(body, cluster)
+  }),
+  route({
+    method: 'GET',
+    url: '/api/replays/:id',
+    summary: 'The progress of a replay',
+    needs: 'the user and the address that started the replay',
+    params: Identified,
+    response: Replay,
+    handle: async ({ params }, { replays }) => viewOf(replays, params.id)
+  }),
+  route({
+    method: 'DELETE',
+    url: '/api/replays/:id',
+    summary: 'Stop a replay',
+    needs: 'the user and the address that started the replay',
+    params: Identified,
+    response: Replay,
+    handle: async ({ params }, { replays }) => {
+      replays.stop(params.id)
+      return viewOf(replays, params.id)
+    }
+  })
+]
+
+function viewOf(replays: Replays, id: string): Replay {
+  const found = replays.view(id)
+  if (found !== null) return found
+  throw new MoldauError(
+    'ERR_UNKNOWN_NAME',
+    'this replay is not known; the broker was restarted, or another caller started it'
+  )
 }
 
-async function start(request: ReplayRequest, cluster: Cluster, replays: Replays): Promise<Replay> {
+async function start(request: ReplayRequest, cluster: Cluster): Promise<Replay> {
+  const { replays } = cluster
   const { topic: name, into, filters = [], partitions, rate, to } = request
   const matches = allOf(filters.map(parseFilter))
   const limit = rate === undefined ? null : parseRate(rate)
@@ -75,6 +84,9 @@ async function start(request: ReplayRequest, cluster: Cluster, replays: Replays)
     }
     if (known === undefined) await createLike(remote, topic, into)
     const target = known ?? (await whenKnown(remote, into))
+    if (cluster.caller !== null && replays.running >= RUNNING_MAX) {
+      throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; wait for one, or stop one`)
+    }
     const stop = new AbortController()
     const copy = new Copy(remote, ranges, {
       into,

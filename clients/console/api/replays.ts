@@ -19,8 +19,8 @@ const KEPT_MAX = 100
 export class Replays {
   readonly #jobs = new Map<string, Job>()
 
-  get isRunning(): boolean {
-    return [...this.#jobs.values()].some(each => each.state === 'running')
+  get running(): number {
+    return [...this.#jobs.values()].filter(each => each.state === 'running').length
   }
 
   /** `release` is called when the copy has ended. */

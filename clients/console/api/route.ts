@@ -8,6 +8,9 @@ export interface Definition<P extends TObject, Q extends TObject, B extends TSch
   readonly url: string
   /** For the OpenAPI document. */
   readonly summary: string
+  /** The rights that the brokers demand, for the OpenAPI document and for the message of a denial. `{topic}` stands for
+   *  that field of the path or the body. */
+  readonly needs: string
   readonly params?: P
   readonly query?: Q
   readonly body?: B

@@ -3,6 +3,7 @@ import { Type } from 'typebox'
 import { plainValue } from '../../operations/quantities.ts'
 import { addPartitions, createEach, deleteEach } from '../../operations/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../../remote/configs.ts'
+import { unlessDenied } from '../../remote/denied.ts'
 import { boundsOf } from '../../remote/places.ts'
 import { keyOf, offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { Topic, TopicChange, TopicDraft, TopicList, type TopicRow } from '../contract.ts'
@@ -25,6 +26,7 @@ export const topicRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/topics',
     summary: 'Topics with their size and traffic',
+    needs: 'Describe on each topic that is listed',
     query: Type.Object({
       search: Type.Optional(Type.String({ description: 'A part of the name' })),
       internal: Type.Optional(Type.Boolean({ description: 'Also topics that the cluster itself uses' })),
@@ -50,7 +52,7 @@ export const topicRoutes: readonly Route[] = [
         .map(each => rowOf(each, sizes, groups, cluster))
       const values: Record<string, (row: TopicRow) => number> = {
         records: each => each.recordsIn ?? 0,
-        bytes: each => each.bytes,
+        bytes: each => each.bytes ?? 0,
         partitions: each => each.partitions
       }
       const amountOf = values[sort]
@@ -62,6 +64,7 @@ export const topicRoutes: readonly Route[] = [
     method: 'POST',
     url: '/api/topics',
     summary: 'Create a topic',
+    needs: 'Create on topic {name} or on the cluster',
     body: TopicDraft,
     response: Done,
     handle: async ({ body }, cluster) => {
@@ -77,6 +80,7 @@ export const topicRoutes: readonly Route[] = [
     method: 'GET',
     url: '/api/topics/:topic',
     summary: 'One topic: partitions, settings, groups, and when its oldest records will be deleted',
+    needs: 'Describe on topic {topic}',
     params: Named,
     response: Topic,
     handle: ({ params }, cluster) => topicView(params.topic, cluster)
@@ -85,6 +89,7 @@ export const topicRoutes: readonly Route[] = [
     method: 'PATCH',
     url: '/api/topics/:topic',
     summary: 'Add partitions, or change settings',
+    needs: 'AlterConfigs on topic {topic} to change settings, and Alter to add partitions',
     params: Named,
     body: TopicChange,
     response: Done,
@@ -103,6 +108,7 @@ export const topicRoutes: readonly Route[] = [
     method: 'DELETE',
     url: '/api/topics/:topic',
     summary: 'Delete a topic with all its records',
+    needs: 'Delete on topic {topic}',
     params: Named,
     response: Done,
     handle: async ({ params }, cluster) => {
@@ -115,7 +121,7 @@ export const topicRoutes: readonly Route[] = [
 
 function rowOf(
   { name, isInternal, partitions }: TopicInfo,
-  sizes: Sizes,
+  sizes: Sizes | null,
   groups: ReadonlyMap<string, number>,
   { traffic }: Cluster
 ): TopicRow {
@@ -127,7 +133,7 @@ function rowOf(
     replicas: partitions[0]?.replicas.length ?? 0,
     outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length,
     withoutLeader: partitions.filter(each => each.leader < 0).length,
-    bytes: sizes.topics.get(name) ?? 0,
+    bytes: sizes && (sizes.topics.get(name) ?? 0),
     groups: groups.get(name) ?? 0,
     recordsIn: rates?.recordsIn ?? null,
     bytesIn: rates?.bytesIn ?? null,
@@ -139,13 +145,13 @@ async function topicView(name: string, cluster: Cluster): Promise<Topic> {
   const remote = await cluster.remote()
   const [info] = (await topicsOf(remote, [name])) as [TopicInfo]
   const led = info.partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic: name, partition }))
-  const [bounds, [settings = []], sizes, lags, oldest, segments] = await Promise.all([
+  const [bounds, [settings = null], sizes, lags, oldest, segments] = await Promise.all([
     boundsOf(remote, led),
-    settingsOf(remote, [ofTopic(name)]),
+    unlessDenied(settingsOf(remote, [ofTopic(name)]), []),
     cluster.sizes.get(),
     cluster.measuredLags(),
     oldestTime(cluster, led),
-    oldestSegments(cluster, info)
+    cluster.mayDescribeCluster ? oldestSegments(cluster, info) : null
   ])
   const boundsBy = new Map(bounds.map(each => [each.partition, each]))
   const rates = cluster.traffic.ratesOfTopic(name)
@@ -159,15 +165,15 @@ async function topicView(name: string, cluster: Cluster): Promise<Topic> {
       inSync: [...isr],
       start: boundsBy.get(partition)?.start ?? null,
       end: boundsBy.get(partition)?.end ?? null,
-      bytes: sizes.replicas.get(keyOf({ topic: name, partition }))?.get(leader) ?? null
+      bytes: sizes?.replicas.get(keyOf({ topic: name, partition }))?.get(leader) ?? null
     })),
-    bytes: sizes.topics.get(name) ?? 0,
+    bytes: sizes && (sizes.topics.get(name) ?? 0),
     recordsIn: rates?.recordsIn ?? null,
     bytesIn: rates?.bytesIn ?? null,
     bytesOut: rates?.bytesOut ?? null,
     oldest,
-    deletion: deletionOf(retentionOf(settings), segments, Date.now()),
-    settings: [...settings],
+    deletion: settings && segments && deletionOf(retentionOf(settings), segments, Date.now()),
+    settings: settings && [...settings],
     groups: lags.groups.flatMap(({ group, topics }) => {
       const here = topics.get(name)
       return here === undefined ? [] : [{ group, ...here }]

@@ -13,6 +13,9 @@ export class ApiError extends Error {
   }
 }
 
+/** An event of the window: a session has begun or ended. */
+export const SESSION_CHANGED = 'session-changed'
+
 type Listener = (since: number | null) => void
 const listeners = new Set<Listener>()
 let lostSince: number | null = null
@@ -42,13 +45,16 @@ export async function request<T>(method: string, path: string, body?: unknown, s
     response = await fetch(`api/${path}`, {
       method,
       ...(signal && { signal }),
-      ...(body !== undefined && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) })
+      // With X-Requested-With, the broker does not ask the browser to show its own dialog for a password.
+      headers: { 'x-requested-with': 'console', ...(body !== undefined && { 'content-type': 'application/json' }) },
+      ...(body !== undefined && { body: JSON.stringify(body) })
     })
   } catch (error) {
     if (!signal?.aborted) reached(false)
     throw error
   }
   reached(true)
+  if (response.status === 401 && path !== 'session') dispatchEvent(new Event(SESSION_CHANGED))
   const text = await response.text()
   if (response.ok) return JSON.parse(text) as T
   throw new ApiError(reasonIn(text) ?? `the broker answered with status ${response.status}`, response.status)

@@ -4,7 +4,7 @@ import type { GroupList, GroupRow } from '../contract.ts'
 import { queryText, useList } from './api.ts'
 import { count, duration, plural, short } from './format.ts'
 import { goTo, linkTo, type Place } from './router.ts'
-import { type Column, Empty, inputOf, Loading, Problem, Table, Title } from './ui.ts'
+import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from './ui.ts'
 
 const REFRESH_MS = 5000
 const SHOWN = 200
@@ -69,7 +69,7 @@ interface ListProps {
 function List({ data: { groups, total }, search, sort, show }: ListProps) {
   if (total === 0) {
     return search === ''
-      ? html`<${Empty} title="There are no groups yet."><span>A consumer with a group id creates one.</span><//>`
+      ? html`<${NoneYet} things="groups"><span>A consumer with a group id creates one.</span><//>`
       : html`<${Empty} title=${`No group has '${search}' in its name.`} />`
   }
   return html`

@@ -6,11 +6,14 @@ import { useData, useLost } from './api.ts'
 import { time } from './format.ts'
 import { GroupPage } from './group.ts'
 import { GroupsPage } from './groups.ts'
+import { Account, LoginPage } from './login.ts'
 import { OverviewPage } from './overview.ts'
 import { linkTo, type Place, usePlace } from './router.ts'
+import { SecurityPage } from './security.ts'
+import { CallerContext, useSession } from './session.ts'
 import { TopicPage } from './topic.ts'
 import { TopicsPage } from './topics.ts'
-import { Empty } from './ui.ts'
+import { Empty, Loading } from './ui.ts'
 
 const OVERVIEW_MS = 5000
 /** The other pages need little from the overview, and load their own data. */
@@ -19,8 +22,19 @@ const ELSEWHERE_MS = 60_000
 const SECTIONS = [
   ['', 'Overview'],
   ['topics', 'Topics'],
-  ['groups', 'Groups']
+  ['groups', 'Groups'],
+  ['security', 'Security']
 ] as const
+
+function Page() {
+  const session = useSession()
+  const [section] = usePlace().path
+  if (session === 'loading') return html`<${Loading} />`
+  if (session === 'missing') return html`<${LoginPage} />`
+  if (section === 'login' && session.caller !== null) return html`<${LoginPage} isOptional />`
+  // With the key, the data of one user is dropped when another one logs in.
+  return html`<${CallerContext.Provider} value=${session.caller}><${Console} key=${session.caller?.principal} /><//>`
+}
 
 function Console() {
   const place = usePlace()
@@ -38,6 +52,7 @@ function Console() {
         )}
       </nav>
       ${overview.data && html`<span class="where" title="The address for clients">${overview.data.bootstrap}</span>`}
+      <${Account} />
     </header>
     ${
       lost !== null &&
@@ -67,11 +82,12 @@ function View({ place, overview }: { place: Place; overview: ReturnType<typeof u
     return html`<${TopicPage} key=${name} topic=${name} place=${place} bootstrap=${bootstrap} />`
   if (section === 'groups' && name === undefined) return html`<${GroupsPage} place=${place} />`
   if (section === 'groups') return html`<${GroupPage} key=${name} group=${name} bootstrap=${bootstrap} />`
+  if (section === 'security') return html`<${SecurityPage} place=${place} bootstrap=${bootstrap} />`
   return html`<${Empty} title="There is no such page."><a href="#/">Go to the overview</a><//>`
 }
 
 const root = document.getElementById('console')
 if (root !== null) {
   root.replaceChildren()
-  render(html`<${Console} />`, root)
+  render(html`<${Page} />`, root)
 }

@@ -14,13 +14,17 @@ export function OverviewPage({ data, error }: Data<Overview>) {
   return html`
     <${Title} text="Overview" />
     <${Findings} findings=${data.findings} />
-    <${Charts} traffic=${data.traffic} />
+    ${
+      data.mayDescribeCluster
+        ? html`<${Charts} traffic=${data.traffic} />`
+        : html`<p class="notice">You see only the topics and groups that you may describe. Traffic, sizes and disks need Describe on the cluster.</p>`
+    }
     <section>
       <h2>Brokers</h2>
       <${Table} label="Brokers" columns=${BROKER_COLUMNS} rows=${data.brokers} keyOf=${(each: Broker) => each.id} />
     </section>
     <div class="columns">
-      <${Largest} overview=${data} />
+      ${data.mayDescribeCluster && html`<${Largest} overview=${data} />`}
       <${Behind} overview=${data} />
     </div>
     <p class="muted foot">

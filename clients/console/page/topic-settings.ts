@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { Setting, Topic } from '../contract.ts'
 import { request } from './api.ts'
 import { commandLine } from './terminal.ts'
-import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from './ui.ts'
+import { type Column, Dialog, Empty, Field, inputOf, Problem, Table, Terminal, useAction } from './ui.ts'
 
 export function Settings({ data, bootstrap, reload }: { data: Topic; bootstrap: string; reload: () => void }) {
   const [search, setSearch] = useState('')
@@ -23,6 +23,8 @@ export function Settings({ data, bootstrap, reload }: { data: Topic; bootstrap: 
         html`<button class="small" aria-label=${`Change ${each.name}`} onClick=${() => setChanged(each)}>Change</button>`
     }
   ]
+  if (data.settings === null)
+    return html`<${Empty} title="You need DescribeConfigs on this topic to see its settings." />`
   const rows = data.settings.filter(each => each.name.includes(search.toLowerCase()))
   rows.sort((a, b) => Number(b.isSetHere) - Number(a.isSetHere))
   return html`

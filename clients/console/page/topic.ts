@@ -72,17 +72,20 @@ function Tab(props: { tab: string; data: Topic; bootstrap: string; reload: () =>
 
 function Facts({ data }: { data: Topic }) {
   const records = data.partitions.reduce((sum, { start, end }) => sum + (end ?? 0) - (start ?? 0), 0)
-  const { atMs, why } = data.deletion
   return html`<dl class="facts">
     <div><dt>Records</dt><dd>${count(records)}</dd></div>
     <div><dt>Size</dt><dd>${bytes(data.bytes)}</dd></div>
     <div><dt>In</dt><dd>${perSecond(short(data.recordsIn))}, ${perSecond(bytes(data.bytesIn))}</dd></div>
     <div><dt>Oldest record</dt><dd>${time(data.oldest)}</dd></div>
-    <div>
-      <dt>Deleted next</dt>
-      <dd>${atMs === null ? 'nothing' : atMs <= Date.now() ? 'within minutes' : time(atMs)} <small>${why}</small></dd>
-    </div>
+    ${data.deletion !== null && html`<${Deletion} ...${data.deletion} />`}
   </dl>`
+}
+
+function Deletion({ atMs, why }: NonNullable<Topic['deletion']>) {
+  return html`<div>
+    <dt>Deleted next</dt>
+    <dd>${atMs === null ? 'nothing' : atMs <= Date.now() ? 'within minutes' : time(atMs)} <small>${why}</small></dd>
+  </div>`
 }
 
 type GroupOfTopic = Topic['groups'][number]

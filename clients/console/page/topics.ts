@@ -6,7 +6,7 @@ import { queryText, useList } from './api.ts'
 import { CreateTopic } from './create-topic.ts'
 import { bytes, count, perSecond, plural, short } from './format.ts'
 import { goTo, linkTo, type Place } from './router.ts'
-import { type Column, Empty, inputOf, Loading, Problem, Table, Title } from './ui.ts'
+import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from './ui.ts'
 
 const PAGE = 100
 const REFRESH_MS = 5000
@@ -83,7 +83,7 @@ interface ListProps {
 function List({ data: { topics, total }, search, sort, show }: ListProps) {
   if (total === 0) {
     return search === ''
-      ? html`<${Empty} title="There are no topics yet.">
+      ? html`<${NoneYet} things="topics">
           <span>Create one here, or let a producer write to a new topic.</span>
         <//>`
       : html`<${Empty} title=${`No topic has '${search}' in its name.`} />`

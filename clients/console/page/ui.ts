@@ -2,8 +2,9 @@
 
 import { html } from 'htm/preact'
 import type { ComponentChildren } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useContext, useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './api.ts'
+import { CallerContext } from './session.ts'
 
 /** Sets the title of the window, and moves the focus to the heading, so that screen readers announce the new page. */
 export function Title({ text, children }: { text: string; children?: ComponentChildren }) {
@@ -29,6 +30,12 @@ export function Problem({ text }: { text: string }) {
 /** What stands in place of a list without entries. */
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
   return html`<div class="empty"><strong>${title}</strong>${children}</div>`
+}
+
+/** For an empty list of topics or groups. With security, some may exist that the user may not see. */
+export function NoneYet({ things, children }: { things: string; children?: ComponentChildren }) {
+  const end = useContext(CallerContext) === null ? 'yet' : 'that you may describe'
+  return html`<${Empty} title=${`There are no ${things} ${end}.`}>${children}<//>`
 }
 
 export interface Column<T> {
@@ -85,10 +92,11 @@ export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TablePro
 
 /** Shows the command that does the same, with a button that copies it. */
 export function Terminal({ command }: { command: string }) {
+  const whole = useContext(CallerContext) === null ? command : `${command} --config client.properties`
   return html`<div class="terminal">
     <span class="label">In the terminal</span>
-    <code>${command}</code>
-    <${CopyButton} text=${command} />
+    <code>${whole}</code>
+    <${CopyButton} text=${whole} />
   </div>`
 }
 

@@ -4,6 +4,7 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
+import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { keyOf, offsetsAt } from '../../remote/topics.ts'
 import { ledPartitions } from '../group-positions.ts'
@@ -36,6 +37,8 @@ export interface DiskForecast {
   readonly totalBytes: number
   /** Null if the disk will not be full within HORIZON_DAYS. */
   readonly daysUntilFull: number | null
+  /** True if there is no forecast, because the user may not read the retention of the topics. */
+  readonly lacksRights?: boolean
 }
 
 export async function checkDisks(remote: Remote): Promise<readonly Finding[]> {
@@ -53,13 +56,19 @@ export async function diskForecasts(remote: Remote): Promise<readonly DiskForeca
     if (each.bytes > (largest.get(keyOf(each))?.bytes ?? 0)) largest.set(keyOf(each), each)
   }
   const growing = [...largest.values()].sort((a, b) => b.bytes - a.bytes).slice(0, GROWING_MAX)
-  const growth = await growthOf(remote, growing)
+  const growth = await unlessDenied(growthOf(remote, growing), null)
   return disks.map(({ broker, freeBytes, totalBytes, replicas }) => {
     const logs = replicas.flatMap(each => {
-      const known = growth.get(keyOf(each))
+      const known = growth?.get(keyOf(each))
       return known === undefined ? [] : [{ ...known, bytes: each.bytes }]
     })
-    return { broker, freeBytes, totalBytes, daysUntilFull: daysUntilFull(freeBytes, logs) }
+    return {
+      broker,
+      freeBytes,
+      totalBytes,
+      daysUntilFull: daysUntilFull(freeBytes, logs),
+      lacksRights: growth === null
+    }
   })
 }
 
@@ -84,7 +93,13 @@ async function diskOf(remote: Remote, broker: BrokerId): Promise<Disk | null> {
   return { broker, freeBytes: directory.usableBytes, totalBytes: directory.totalBytes, replicas }
 }
 
-export function diskFinding({ broker: nodeId, freeBytes, totalBytes, daysUntilFull: days }: DiskForecast): Finding {
+export function diskFinding({
+  broker: nodeId,
+  freeBytes,
+  totalBytes,
+  daysUntilFull: days,
+  lacksRights
+}: DiskForecast): Finding {
   const free = `${bytesText(freeBytes)} of ${bytesText(totalBytes)} free`
   const advice = 'delete data, or reduce retention.ms or retention.bytes of large topics'
   if (freeBytes < totalBytes * NEARLY_FULL) {
@@ -94,6 +109,8 @@ export function diskFinding({ broker: nodeId, freeBytes, totalBytes, daysUntilFu
     const text = `the disk of broker ${nodeId} will be full in about ${plural(Math.max(1, Math.round(days)), 'day')}: ${free}`
     return { level: 'warning', text, advice }
   }
+  if (lacksRights)
+    return { level: 'ok', text: 'no disk is nearly full; a forecast needs DescribeConfigs on the topics' }
   return { level: 'ok', text: `no disk will be full within ${WARNED_DAYS} days at the present rate` }
 }
 

@@ -1,6 +1,7 @@
 // Checks for partitions that refuse requests now, or would refuse them after one more failure.
 
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
+import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type PartitionInfo, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { plural } from '../quantities.ts'
@@ -18,17 +19,18 @@ export async function checkPartitions(remote: Remote): Promise<readonly Finding[
     partitions.map(each => ({ ...each, name: `${name}-${each.partition}` }))
   )
   const behind = all.filter(each => each.isr.length < each.replicas.length)
-  const settings = await settingsOf(
+  const reading = settingsOf(
     remote,
     topics
       .filter(each => each.partitions.some(({ isr, replicas }) => isr.length < replicas.length))
       .map(each => ofTopic(each.name)),
     ['min.insync.replicas']
   )
+  const settings = await unlessDenied(reading, null)
   const minimum = new Map(
     topics
       .filter(each => each.partitions.some(({ isr, replicas }) => isr.length < replicas.length))
-      .map((each, index) => [each.name, Number(settings[index]?.[0]?.value ?? 1)])
+      .map((each, index) => [each.name, Number(settings?.[index]?.[0]?.value ?? 1)])
   )
   const running = new Set(brokers.map(each => each.nodeId))
   return partitionFindings({ all, behind, topics, minimum, running })

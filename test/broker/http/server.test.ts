@@ -109,6 +109,9 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     groups: { listGroups: () => ({ groups: [] }) },
     transactions: services.transactions,
     config: services.config,
+    security: services.security,
+    authorizer: services.authorizer,
+    quotas: services.quotas,
     clock: systemClock,
     catalog: { isOffline: false, refusals: () => new Map([['orders-4', new Error()]]), diskSpace: { usage: null } },
     controller: { isActive: true }

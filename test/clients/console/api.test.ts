@@ -52,6 +52,10 @@ test('each response of /api follows its schema', async t => {
   const value = await fetch(`${address}/api/topics/orders/partitions/0/records/0/value`)
   t.match(value.headers.get('content-disposition'), 'attachment; filename="orders-0-0"')
   t.equal((await value.arrayBuffer()).byteLength, 2)
+  await ask(address, 'topics/orders/records', { key: null, value: null })
+  const [newest] = (await ask(address, 'topics/orders/records?limit=1')).data.records as contract.RecordView[]
+  t.strictSame([newest?.key, newest?.value], [null, null], 'null is not written as an empty text')
+  t.equal((await ask(address, 'topics/orders', { settings: { 'retention.ms': null } }, 'PATCH')).status, 200)
 })
 
 test('a request to /api that cannot succeed gets a status and one line that says what to do', async t => {
@@ -80,6 +84,8 @@ test('a request to /api that cannot succeed gets a status and one line that says
   t.equal(text.status, 403, 'a form cannot send application/json')
   const foreign = await fetch(`${address}/api/topics`, { headers: { origin: 'http://evil.example' } })
   t.equal(foreign.status, 403)
+  const proxied = await fetch(`${address}/api/topics`, { headers: { authorization: `Basic ${btoa('proxy:user')}` } })
+  t.equal(proxied.status, 200, 'a broker without security ignores the credentials that a proxy passes on')
   for (const path of ['livez', 'readyz', 'metrics']) {
     const response = await fetch(`${address}/${path}`, { headers: { origin: 'http://evil.example' } })
     t.equal(response.status, 200, `/${path} is served to every caller`)

@@ -23,6 +23,8 @@ export interface ConsoleProcess {
   readonly address: string
   readonly remote: Remote
   readonly child: ChildProcess
+  /** Everything that the broker has printed and logged so far. */
+  readonly output: () => string
 }
 
 /** Starts a broker on free ports with its data in a temporary directory. Both end with the test. */
@@ -31,6 +33,18 @@ export async function startConsole(
   settings: readonly string[] = [],
   hasConsole = true
 ): Promise<ConsoleProcess> {
+  const started = await startProcess(t, settings, hasConsole)
+  const remote = await Remote.connect({ addresses: parseAddresses(started.bootstrap, 'test') })
+  t.teardown(() => remote.close())
+  return { ...started, remote }
+}
+
+/** Like `startConsole`, but connects no client. */
+export async function startProcess(
+  t: Test,
+  settings: readonly string[],
+  hasConsole = true
+): Promise<Omit<ConsoleProcess, 'remote'>> {
   const directory = mkdtempSync(join(tmpdir(), 'moldau-console-'))
   const all = [
     'listeners=PLAINTEXT://localhost:0',
@@ -49,23 +63,17 @@ export async function startConsole(
     await ended
     rmSync(directory, { recursive: true, force: true })
   })
-  const { bootstrap, address } = await addressesIn(
-    child,
-    hasConsole ? /console (http:\S+)/ : /http {4}(http:\S+)\/readyz/
-  )
-  const remote = await Remote.connect({ addresses: parseAddresses(bootstrap, 'test') })
-  t.teardown(() => remote.close())
-  return { bootstrap, address, remote, child }
+  return { child, ...(await addressesIn(child, hasConsole ? /console (https?:\S+)/ : /http {4}(http:\S+)\/readyz/)) }
 }
 
-function addressesIn(child: ChildProcess, form: RegExp): Promise<{ bootstrap: string; address: string }> {
+function addressesIn(child: ChildProcess, form: RegExp): Promise<Omit<ConsoleProcess, 'remote' | 'child'>> {
   return new Promise((resolve, reject) => {
     let text = ''
     const look = (chunk: Buffer): void => {
       text += chunk
       const bootstrap = /ready on (\S+?),?\s/.exec(text)?.[1]
       const address = form.exec(text)?.[1]
-      if (bootstrap !== undefined && address !== undefined) resolve({ bootstrap, address })
+      if (bootstrap !== undefined && address !== undefined) resolve({ bootstrap, address, output: () => text })
     }
     child.stdout?.on('data', look)
     child.stderr?.on('data', look)

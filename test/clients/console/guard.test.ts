@@ -1,11 +1,11 @@
 // Which browsers may use the console: pages from elsewhere are refused, whatever way they try.
 import { test } from 'tap'
-import { type Allowed, type Caller, hostProblem, originProblem } from '../../../clients/console/guard.ts'
+import { type Allowed, hostProblem, originProblem, type RequestSource } from '../../../clients/console/guard.ts'
 
 const LOCAL: Allowed = { listenerHost: 'localhost', hosts: [] }
 const PROXIED: Allowed = { listenerHost: '0.0.0.0', hosts: ['console.example.com'] }
 
-const caller = (changes: Partial<Caller>): Caller => ({
+const source = (changes: Partial<RequestSource>): RequestSource => ({
   method: 'GET',
   host: 'localhost:9094',
   origin: undefined,
@@ -17,24 +17,24 @@ const caller = (changes: Partial<Caller>): Caller => ({
 
 test('the console accepts the host names of this machine and the host names in the settings', t => {
   for (const host of ['localhost:9094', 'LOCALHOST', '127.0.0.1:9094', '127.1.2.3', '[::1]:9094', 'moldau.localhost']) {
-    t.equal(hostProblem(caller({ host }), LOCAL), null, host)
+    t.equal(hostProblem(source({ host }), LOCAL), null, host)
   }
-  t.equal(hostProblem(caller({ host: '10.0.0.7:9094', localAddress: '::ffff:10.0.0.7' }), PROXIED), null)
-  t.equal(hostProblem(caller({ host: 'console.example.com' }), PROXIED), null)
-  t.equal(hostProblem(caller({ host: 'Console.example.com:8443' }), PROXIED), null)
+  t.equal(hostProblem(source({ host: '10.0.0.7:9094', localAddress: '::ffff:10.0.0.7' }), PROXIED), null)
+  t.equal(hostProblem(source({ host: 'console.example.com' }), PROXIED), null)
+  t.equal(hostProblem(source({ host: 'Console.example.com:8443' }), PROXIED), null)
   t.end()
 })
 
 test('a host name that someone else lets point to this machine is refused', t => {
   const names = ['evil.example', 'localhost.evil.example:9094', '127.0.0.1.evil.example', '10.0.0.8', '', 'x@localhost']
-  for (const host of names) t.match(hostProblem(caller({ host }), LOCAL), /moldau\.console\.hosts/, host)
-  t.match(hostProblem(caller({ host: undefined }), LOCAL), /not served/, 'no Host at all')
-  t.match(hostProblem(caller({ host: 'evil.console.example.com' }), PROXIED), /not served/)
+  for (const host of names) t.match(hostProblem(source({ host }), LOCAL), /moldau\.console\.hosts/, host)
+  t.match(hostProblem(source({ host: undefined }), LOCAL), /not served/, 'no Host at all')
+  t.match(hostProblem(source({ host: 'evil.console.example.com' }), PROXIED), /not served/)
   t.end()
 })
 
 test('the console refuses requests from pages of other web sites', t => {
-  const refused: readonly Partial<Caller>[] = [
+  const refused: readonly Partial<RequestSource>[] = [
     { origin: 'http://evil.example' },
     { origin: 'null' },
     { origin: 'http://localhost:3000' },
@@ -47,12 +47,12 @@ test('the console refuses requests from pages of other web sites', t => {
     { method: 'POST', contentType: 'text/plain' },
     { method: 'POST', contentType: 'application/json', origin: 'http://evil.example' }
   ]
-  for (const each of refused) t.type(originProblem(caller(each), LOCAL), 'string', JSON.stringify(each))
+  for (const each of refused) t.type(originProblem(source(each), LOCAL), 'string', JSON.stringify(each))
   t.end()
 })
 
 test('requests of the page itself and of programs are accepted', t => {
-  const accepted: readonly Partial<Caller>[] = [
+  const accepted: readonly Partial<RequestSource>[] = [
     {},
     { site: 'same-origin' },
     { site: 'none' },
@@ -60,8 +60,8 @@ test('requests of the page itself and of programs are accepted', t => {
     { method: 'POST', contentType: 'application/json; charset=utf-8', origin: 'http://localhost:9094' },
     { method: 'DELETE' }
   ]
-  for (const each of accepted) t.equal(originProblem(caller(each), LOCAL), null, JSON.stringify(each))
-  const proxied = caller({ host: 'localhost:9094', origin: 'https://console.example.com', method: 'PATCH' })
+  for (const each of accepted) t.equal(originProblem(source(each), LOCAL), null, JSON.stringify(each))
+  const proxied = source({ host: 'localhost:9094', origin: 'https://console.example.com', method: 'PATCH' })
   t.equal(originProblem(proxied, PROXIED), null, 'a proxy that changes the Host')
   t.end()
 })

@@ -1,0 +1,178 @@
+// Finds out who sends an HTTP request, and what that caller may describe. The users and the ACLs are those of the Kafka
+// listeners.
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
+import { SCRAM } from '../../protocol/scram.ts'
+import type { Outside } from '../broker.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { plainAddress } from '../net/network.ts'
+import { ANONYMOUS, type Caller } from '../net/request-context.ts'
+import type { Clock } from '../runtime/clock.ts'
+import type { Logger } from '../runtime/logger.ts'
+import { QuietPeriods } from '../runtime/quiet-periods.ts'
+import { type Credentials, cookieIn, parseAuthorization } from './credentials.ts'
+import type { Https } from './https.ts'
+import { type Login, Logins } from './logins.ts'
+import { SESSION_MS, Sessions } from './sessions.ts'
+
+export interface HttpCaller extends Caller {
+  readonly knownBy: 'nothing' | 'header' | 'session' | 'certificate'
+}
+
+export interface AccessOptions {
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly broker: Pick<Outside, 'security' | 'assembled' | 'readiness'>
+  readonly logger: Logger
+  readonly https: Https | null
+}
+
+const CODES = { 401: 'ERR_AUTHENTICATION', 403: 'ERR_FORBIDDEN', 429: 'ERR_BUSY', 503: 'ERR_STARTING' } as const
+
+/** Thrown to end a request. The error handler of the HTTP server sends it as the response. */
+export class Refusal extends Error {
+  readonly status: keyof typeof CODES
+  readonly code: string
+
+  constructor(status: keyof typeof CODES, message: string) {
+    super(message)
+    this.status = status
+    this.code = CODES[status]
+  }
+}
+
+/** True if the broker has neither ACLs nor a listener with TLS or SASL. Its HTTP server then ignores credentials. */
+export function isWithoutSecurity(config: BrokerConfig): boolean {
+  return !hasAcls(config) && config.listeners.every(each => each.protocol === 'PLAINTEXT')
+}
+
+function hasAcls(config: BrokerConfig): boolean {
+  return Boolean(config.get('authorizer.class.name'))
+}
+
+export class Access {
+  readonly logins: Logins
+  readonly #o: AccessOptions
+  readonly #quiet: QuietPeriods
+  readonly #sessions: Sessions
+  /** Counts the changes of the settings that contain the passwords of SASL PLAIN. */
+  #jaasChanges = 0
+
+  constructor(options: AccessOptions) {
+    const { config, clock, broker } = options
+    this.#o = options
+    this.#quiet = new QuietPeriods(clock)
+    this.#sessions = new Sessions(clock)
+    this.logins = new Logins({
+      clock,
+      userOfPassword: (name, password) => broker.security.userOfPassword(name, password),
+      userOfToken: token => broker.security.userOfToken(token),
+      passwordVersion: name => this.#passwordVersion(name),
+      failureDelayMs: () => config.get('connection.failed.authentication.delay.ms')
+    })
+    config.onChange(changed => {
+      if (![...changed].some(key => key.endsWith('sasl.jaas.config'))) return
+      // The listeners accept the old passwords until they are refreshed.
+      void broker.security.refresh().then(() => this.#jaasChanges++)
+    })
+  }
+
+  /** Throws a Refusal for wrong credentials, even if a request without credentials would be admitted. */
+  async callerOf(request: FastifyRequest, response: FastifyReply): Promise<HttpCaller> {
+    const clientHost = addressOf(request)
+    this.#requireCertificate(request)
+    const { authorization, cookie } = request.headers
+    if (authorization !== undefined) {
+      const credentials = parseAuthorization(authorization)
+      if (credentials === null) throw new Refusal(401, 'the Authorization header must be valid Basic or Bearer')
+      const { principal } = await this.#check(credentials, clientHost)
+      return { principal, clientHost, knownBy: 'header' }
+    }
+    const id = cookieIn(cookie, cookieName(request))
+    if (id !== null) {
+      const principal = this.#sessions.principalOf(id)
+      if (principal !== null) return { principal, clientHost, knownBy: 'session' }
+      this.logOut(request, response)
+      throw new Refusal(401, 'the session has ended; log in again')
+    }
+    const principal = this.#o.https?.principalOf(request.raw) ?? null
+    if (principal !== null) return { principal, clientHost, knownBy: 'certificate' }
+    if (this.#o.broker.security.admitsAnonymous) return { principal: ANONYMOUS, clientHost, knownBy: 'nothing' }
+    throw new Refusal(401, 'this broker needs a login; send a user name and a password, or a bearer token')
+  }
+
+  /** Begins a session, and sets its cookie. */
+  async logIn(credentials: Credentials, request: FastifyRequest, response: FastifyReply): Promise<void> {
+    this.#requireCertificate(request)
+    const login = await this.#check(credentials, addressOf(request))
+    this.#endSession(request)
+    this.#setCookie(request, response, this.#sessions.begin(login), SESSION_MS)
+  }
+
+  logOut(request: FastifyRequest, response: FastifyReply): void {
+    this.#endSession(request)
+    this.#setCookie(request, response, '', 0)
+  }
+
+  /** For filtering lists: a denial is neither logged nor counted. */
+  mayDescribe(caller: Caller, type: 'TOPIC' | 'GROUP' | 'CLUSTER', name: string): boolean {
+    const { config, broker } = this.#o
+    return broker.assembled?.authorizer.wouldAllow(caller, 'DESCRIBE', type, name) ?? !hasAcls(config)
+  }
+
+  /** Throws a Refusal unless the caller may read /metrics. */
+  requireMetricsRight(caller: HttpCaller): void {
+    const { config, broker } = this.#o
+    if (!hasAcls(config) || broker.assembled?.authorizer.allows(caller, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)) return
+    this.#requireStarted()
+    throw new Refusal(403, `${caller.principal} needs Describe on the cluster to read /metrics`)
+  }
+
+  async #check(credentials: Credentials, address: string): Promise<Login> {
+    this.#requireStarted()
+    const result = await this.logins.check(credentials, address)
+    if (result === 'busy') throw new Refusal(429, 'too many logins are being checked; try again')
+    if (result !== 'wrong') return result
+    // The user name is not logged, because people sometimes type their password into that field.
+    if (this.#quiet.mayLog(address)) this.#o.logger.warn({ address }, 'http-login-failed')
+    throw new Refusal(401, 'token' in credentials ? 'the token is not valid' : 'the user name or the password is wrong')
+  }
+
+  /** The metadata of a starting broker may still contain deleted users and old passwords. */
+  #requireStarted(): void {
+    if (this.#o.broker.readiness !== 'starting') return
+    throw new Refusal(503, 'the broker is starting and does not know the users and their rights yet; try again')
+  }
+
+  #requireCertificate({ raw }: FastifyRequest): void {
+    if (this.#o.https?.lacksCertificate(raw)) throw new Refusal(401, 'this broker needs a trusted client certificate')
+  }
+
+  #passwordVersion(name: string): string {
+    const credentials = this.#o.broker.assembled?.metadata.image.scramCredentials
+    const keys = Object.values(SCRAM).map(({ id }) => credentials?.get(`${id} ${name}`)?.storedKey.toString('base64'))
+    return [this.#jaasChanges, ...keys].join()
+  }
+
+  #endSession(request: FastifyRequest): void {
+    this.#sessions.end(cookieIn(request.headers.cookie, cookieName(request)) ?? '')
+  }
+
+  #setCookie(request: FastifyRequest, response: FastifyReply, id: string, lifeMs: number): void {
+    // Behind a proxy that ends TLS, only the origin shows that the browser uses HTTPS.
+    const isEncrypted = this.#o.https !== null || request.headers.origin?.startsWith('https:')
+    const attributes = `Max-Age=${lifeMs / 1000}; Path=/; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
+    response.header('set-cookie', `${cookieName(request)}=${id}; ${attributes}`)
+  }
+}
+
+/** A socket that was reset has no address. Its request is refused, because no ACL that denies a host would match it. */
+function addressOf({ socket }: FastifyRequest): string {
+  if (socket.remoteAddress === undefined) throw new Refusal(403, 'the connection has ended')
+  return plainAddress(socket.remoteAddress)
+}
+
+/** Browsers share cookies between the ports of a host. The port in the name keeps the sessions of its brokers apart. */
+function cookieName({ headers }: FastifyRequest): string {
+  return `moldau-session${/:(\d+)$/.exec(headers.host ?? '')?.[1] ?? ''}`
+}

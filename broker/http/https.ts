@@ -1,0 +1,51 @@
+// TLS for the HTTP server, with the certificate and the TLS settings of the listener in moldau.http.tls.listener.
+import type { IncomingMessage, RequestListener } from 'node:http'
+import { createServer, type Server } from 'node:https'
+import type { Duplex } from 'node:stream'
+import type { TlsPeer } from '../net/tls.ts'
+import type { ListenerTls } from '../security/tls/listener-tls.ts'
+
+const HANDSHAKE_MS = 10_000
+/** The value that fastify gives the servers that it creates itself. */
+const KEEP_ALIVE_MS = 72_000
+
+export class Https {
+  readonly #tls: ListenerTls
+  readonly #connections = new Set<Duplex>()
+
+  constructor(tls: ListenerTls) {
+    this.#tls = tls
+  }
+
+  /** The handshake succeeds without a client certificate, because /livez and /readyz are open to every caller. */
+  createServer(handler: RequestListener): Server {
+    const limits = { handshakeTimeout: HANDSHAKE_MS, keepAliveTimeout: KEEP_ALIVE_MS }
+    const server = createServer({ ...this.#tls.options, ...limits }, handler)
+    const unsubscribe = this.#tls.onChange(() => server.setSecureContext(this.#tls.options))
+    server.once('close', unsubscribe)
+    server.on('connection', connection => {
+      this.#connections.add(connection)
+      connection.once('close', () => this.#connections.delete(connection))
+    })
+    return server
+  }
+
+  /** fastify does not close connections with an unfinished handshake, and they would delay the stop of the broker. */
+  closeConnections(): void {
+    for (const each of this.#connections) each.destroy()
+  }
+
+  /** True if ssl.client.auth of the listener is `required`, and the client has sent no trusted certificate. */
+  lacksCertificate(request: IncomingMessage): boolean {
+    if (this.#tls.current.clientAuth !== 'required') return false
+    // Node also sets `authorized` for a resumed TLS 1.3 session that never had a client certificate.
+    const peer = peerOf(request)
+    return !peer.authorized || peer.getPeerX509Certificate() === undefined
+  }
+
+  principalOf(request: IncomingMessage): string | null {
+    return this.#tls.principalOf(peerOf(request))
+  }
+}
+
+const peerOf = ({ socket }: IncomingMessage): TlsPeer => socket as typeof socket & TlsPeer

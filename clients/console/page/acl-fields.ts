@@ -1,0 +1,88 @@
+// What the forms that add and check ACLs share: the fields for user, address and resource, and the matching command.
+import { html } from 'htm/preact'
+import { CLUSTER_NAME, type ResourceKind } from '../../../protocol/acls.ts'
+import type { Acl } from '../security-contract.ts'
+import { capital } from './format.ts'
+import { Choice, TextField } from './forms.ts'
+import { commandLine, flag } from './terminal.ts'
+
+export type Subject = Pick<Acl, 'principal' | 'host' | 'resourceType' | 'resourceName' | 'patternType'>
+
+export const NO_SUBJECT: Subject = {
+  principal: '',
+  host: '',
+  resourceType: 'TOPIC',
+  resourceName: '',
+  patternType: 'LITERAL'
+}
+
+export const RESOURCES: Readonly<Record<ResourceKind, string>> = {
+  TOPIC: 'Topic',
+  GROUP: 'Group',
+  CLUSTER: 'Cluster',
+  TRANSACTIONAL_ID: 'Transactional id',
+  DELEGATION_TOKEN: 'Delegation token',
+  USER: 'User principal'
+}
+
+/** DESCRIBE_CONFIGS becomes DescribeConfigs. */
+export function operationText(operation: string): string {
+  return operation.toLowerCase().split('_').map(capital).join('')
+}
+
+interface SubjectProps {
+  readonly subject: Subject
+  readonly set: (subject: Subject) => void
+  /** An ACL may name many users, addresses and resources. A check names one of each. */
+  readonly isPattern?: boolean
+}
+
+export function SubjectFields({ subject, set, isPattern }: SubjectProps) {
+  const bound = (key: keyof Subject) => ({
+    value: subject[key],
+    set: (value: string) => set({ ...subject, [key]: value })
+  })
+  const setType = (resourceType: ResourceKind): void => {
+    set({
+      ...subject,
+      resourceType,
+      patternType: 'LITERAL',
+      resourceName: resourceType === 'CLUSTER' ? CLUSTER_NAME : ''
+    })
+  }
+  const isNamed = subject.resourceType !== 'CLUSTER'
+  const patterns = { LITERAL: 'The whole name', PREFIXED: 'The start of the name' }
+  return html`
+    <div class="fields">
+      <${TextField} label="User" hint=${isPattern && '* for every user'} required autofocus ...${bound('principal')} />
+      <${TextField} label="From address" hint=${isPattern && 'An IP address, or a range: 10.0.0.0/8'} placeholder="any" ...${bound('host')} />
+    </div>
+    <div class="fields">
+      <${Choice} label="Resource" options=${RESOURCES} value=${subject.resourceType} set=${setType} />
+      ${isNamed && html`<${TextField} label="Name" hint=${isPattern && '* for all'} required ...${bound('resourceName')} />`}
+      ${isNamed && isPattern && html`<${Choice} label="Compare" options=${patterns} ...${bound('patternType')} />`}
+    </div>
+  `
+}
+
+export function aclCommand(
+  bootstrap: string,
+  action: readonly string[],
+  subject: Subject,
+  operations: readonly string[]
+): string {
+  const { principal, host, resourceType, resourceName, patternType } = subject
+  const dashed = (text: string): string => text.toLowerCase().replace(/[_ ]/g, '-')
+  const resource = [
+    `--${dashed(RESOURCES[resourceType])}`,
+    ...(resourceType === 'CLUSTER' ? [] : [resourceName || 'NAME'])
+  ]
+  return commandLine(
+    bootstrap,
+    ['acl', ...action, principal || 'USER', ...resource, ...flag('--prefix', patternType === 'PREFIXED')],
+    {
+      '--operation': dashed(operations.join()),
+      '--host': host
+    }
+  )
+}

@@ -1,0 +1,39 @@
+// /api/session: who the caller is, logging in, and logging out. The broker's own thread answers these requests, so a
+// caller without a login never starts the thread of the console.
+import type { FastifyInstance } from 'fastify'
+import type { Credentials } from '../../broker/http/credentials.ts'
+import type { HttpContext } from '../../broker/http/server.ts'
+import type { Session } from './security-contract.ts'
+
+const PATH = '/api/session'
+const BODY_BYTES = 16 * 1024
+
+export function addSessionRoutes(app: FastifyInstance, { access }: HttpContext): void {
+  app.get(PATH, async (request, response): Promise<Session> => {
+    return { caller: access === null ? null : await access.callerOf(request, response) }
+  })
+  if (access === null) return
+  app.post(PATH, { bodyLimit: BODY_BYTES }, async (request, response) => {
+    const credentials = credentialsIn(String(request.body))
+    if (credentials === null) {
+      return response.code(400).send({ error: 'send JSON with name and password, or with token', code: 'ERR_USAGE' })
+    }
+    await access.logIn(credentials, request, response)
+    return { done: true }
+  })
+  app.delete(PATH, { bodyLimit: BODY_BYTES }, async (request, response) => {
+    access.logOut(request, response)
+    return { done: true }
+  })
+}
+
+function credentialsIn(body: string): Credentials | null {
+  try {
+    const { name, password, token } = JSON.parse(body)
+    if (typeof name === 'string' && typeof password === 'string') return { name, password }
+    return typeof token === 'string' ? { token } : null
+  } catch {
+    // The message of the parser is not passed on, because it quotes the body with the password.
+    return null
+  }
+}

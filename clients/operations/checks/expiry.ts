@@ -1,0 +1,26 @@
+// Findings about certificates that have expired or expire soon.
+import { type CertificateInUse, EXPIRY_WARNING_MS } from '../../../broker/security/security.ts'
+import { ageText } from '../quantities.ts'
+import { type Finding, listed } from './finding.ts'
+
+type Certificate = Omit<CertificateInUse, 'store'>
+
+export function expiryLevel(notAfterMs: number, nowMs: number): Finding['level'] {
+  return notAfterMs < nowMs ? 'problem' : notAfterMs - nowMs <= EXPIRY_WARNING_MS ? 'warning' : 'ok'
+}
+
+/** Returns one finding for a certificate, even if several listeners use it. */
+export function expiryFindings(certificates: readonly Certificate[], nowMs: number): readonly Finding[] {
+  const keyOf = ({ subject, notAfterMs }: Certificate): string => `${notAfterMs} ${subject}`
+  const due = certificates.filter(each => expiryLevel(each.notAfterMs, nowMs) !== 'ok')
+  return [...new Map(due.map(each => [keyOf(each), each]))].map(([key, { subject, notAfterMs }]) => {
+    const listeners = new Set(due.filter(each => keyOf(each) === key).map(each => each.listener))
+    const age = ageText(Math.abs(notAfterMs - nowMs))
+    const when = notAfterMs < nowMs ? `expired ${age} ago` : `expires in ${age}`
+    return {
+      level: expiryLevel(notAfterMs, nowMs),
+      text: `the certificate ${subject} of ${listed([...listeners])} ${when}`,
+      advice: 'replace it in the key store or the trust store; the broker reads the new file without a restart'
+    }
+  })
+}

@@ -1,0 +1,110 @@
+// HTTPS with the certificate of a Kafka listener, client certificates, tokens, and callers without credentials.
+import { once } from 'node:events'
+import { connect as connectPlain } from 'node:net'
+import { connect } from 'node:tls'
+import { type Test, test } from 'tap'
+import type { Outside } from '../../../broker/broker.ts'
+import { loadConfig } from '../../../broker/config/config.ts'
+import { Lookout } from '../../../broker/http/lookout.ts'
+import type { HttpServer } from '../../../broker/http/server.ts'
+import { passwordWarning, tlsListenerOf } from '../../../broker/http/tls-settings.ts'
+import { systemClock } from '../../../broker/runtime/clock.ts'
+import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
+import { createAuthority, issue } from '../../../clients/secure/authority.ts'
+import { ADMIN, securedSettings, send } from '../../clients/console/secured-console.ts'
+import { worldOf } from '../broker-fixture.ts'
+
+async function serve(t: Test, ...more: string[]) {
+  const { authority, renew, settings } = await securedSettings(t)
+  const { broker, clock } = await worldOf(t, ...settings, ...more)
+  // The broker refuses a new certificate that is not valid at the time of its clock.
+  clock.ms = Date.now()
+  const { services, memory, listeners } = broker
+  const { config, security, logger } = services
+  const outside: Outside = {
+    readiness: 'ready',
+    waitingFor: null,
+    connectionCount: 0,
+    memory,
+    listeners,
+    security,
+    assembled: services
+  }
+  const lookout = new Lookout({ config, logger, clock: systemClock, turns: new LoopTurns(), addRoutes: () => false })
+  lookout.begin(outside)
+  const { scheme, port } = (await lookout.entered()) as HttpServer
+  t.teardown(() => lookout.close())
+  const get = (caller: object, path = '/metrics') =>
+    send(`${scheme}://127.0.0.1:${port}`, { ca: authority.certificate, ...caller }, `GET ${path}`)
+  const certified = async (subject: string, issuer = authority) => {
+    const { key, certificate } = await issue(issuer, { subject, hosts: [] })
+    return { key, cert: certificate }
+  }
+  return { get, certified, renew, outside, lookout, port, ca: authority.certificate }
+}
+
+test('with an SSL listener, a trusted certificate is a login, and probes need none', async t => {
+  const { get, certified, renew, outside, lookout, port, ca } = await serve(t, 'moldau.http.tls.listener=broker')
+  t.match(await get(await certified('CN=broker')), { status: 200, text: 'store="key",subject="CN=broker"}' })
+  t.match(await get(await certified('CN=other')), { status: 403, text: 'User:CN=other needs Describe' })
+  t.match(await get(await certified('CN=broker', await createAuthority('unknown'))), { status: 401 })
+  t.match(await get(ADMIN), { status: 401, text: 'client certificate' })
+  t.match(await get({}, '/readyz'), { status: 200 })
+
+  const servedSerial = async (): Promise<string> => {
+    const socket = connect({ host: '127.0.0.1', port, ca })
+    await once(socket, 'secureConnect')
+    const { serialNumber } = socket.getPeerCertificate()
+    socket.destroy()
+    return serialNumber
+  }
+  const silent = connectPlain(port, '127.0.0.1')
+  const before = await servedSerial()
+  await renew(100)
+  await outside.security.refresh()
+  t.not(await servedSerial(), before, 'the renewed certificate is served')
+  t.match(await get(await certified('CN=broker')), { status: 200 })
+  await Promise.all([lookout.close(), once(silent, 'close')])
+})
+
+test('with a SASL_SSL listener, passwords and tokens are logins, but not while the broker starts', async t => {
+  const { get, certified, outside } = await serve(
+    t,
+    'moldau.http.tls.listener=CLIENT',
+    'listener.name.client.ssl.client.auth=requested',
+    'sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN,OAUTHBEARER',
+    'listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_bob="b";',
+    'listener.name.client.oauthbearer.sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler'
+  )
+  const bearer = (exp: number) => {
+    const parts = [{ alg: 'none' }, { sub: 'admin', exp }].map(each =>
+      Buffer.from(JSON.stringify(each)).toString('base64url')
+    )
+    return { headers: { authorization: `Bearer ${parts.join('.')}.` } }
+  }
+  t.match(await get(ADMIN), { status: 200, text: 'moldau_http_logins_total{result="succeeded"} 1' })
+  t.match(await get({ auth: 'bob:b' }), { status: 403, text: 'User:bob' })
+  t.match(await get(bearer(2 ** 32)), { status: 200 })
+  t.match(await get(bearer(1)), { status: 401 })
+  t.match(await get(await certified('CN=broker')), { status: 401 })
+  Object.assign(outside, { readiness: 'starting', assembled: null })
+  t.match(await get({}), { status: 401 })
+  t.match(await get(ADMIN), { status: 503 })
+})
+
+test('beside an open listener for clients, a caller without credentials has the rights of ANONYMOUS', async t => {
+  const { get, outside } = await serve(t, 'listener.security.protocol.map=CLIENT:PLAINTEXT,BROKER:SSL')
+  t.match(await get({}), { status: 403, text: 'User:ANONYMOUS' })
+  t.match(await get({ auth: 'admin:wrong' }), { status: 401 })
+  Object.assign(outside, { readiness: 'starting', assembled: null })
+  t.match(await get({}), { status: 503 })
+})
+
+test('a listener name without TLS is an error, and passwords without TLS cause a warning', async t => {
+  const { settings } = await securedSettings(t)
+  const configOf = (...more: string[]) => loadConfig({ set: [...settings, ...more] }).config
+  t.throws(() => tlsListenerOf(configOf('moldau.http.tls.listener=OTHER')), /this broker has CLIENT, BROKER/)
+  t.match(passwordWarning(configOf(), '::'), 'set moldau.http.tls.listener')
+  t.equal(passwordWarning(configOf(), 'localhost'), null)
+  t.equal(passwordWarning(configOf('moldau.http.tls.listener=CLIENT'), '::'), null)
+})

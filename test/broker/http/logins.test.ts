@@ -1,0 +1,153 @@
+// Tests the checks of passwords and tokens, the sessions, and the filter of /metrics, without a broker.
+import fc from 'fast-check'
+import { test } from 'tap'
+import { cookieIn, parseAuthorization } from '../../../broker/http/credentials.ts'
+import { escaped } from '../../../broker/http/exposition.ts'
+import { CHECKS_MAX, CHECKS_OF_ADDRESS_MAX, type Login, Logins, REMEMBERED_MS } from '../../../broker/http/logins.ts'
+import { SESSION_MS, SESSIONS_MAX, SESSIONS_OF_USER_MAX, Sessions } from '../../../broker/http/sessions.ts'
+import { visiblePieces } from '../../../broker/http/visible-metrics.ts'
+import { SimulatedClock } from '../groups/world.ts'
+
+const DELAY_MS = 100
+const ALICE = { name: 'alice', password: 'right' }
+
+function fixture() {
+  const clock = new SimulatedClock()
+  const state = { password: 'right', checks: 0, gate: Promise.resolve() }
+  const expiresMs = clock.nowMs() + 1000
+  const logins = new Logins({
+    clock,
+    async userOfPassword(name, password) {
+      state.checks++
+      const isRight = name === 'alice' && password === state.password
+      await state.gate
+      return isRight ? 'User:alice' : null
+    },
+    userOfToken: async () => ({ principal: 'User:service', expiresMs }),
+    passwordVersion: () => state.password,
+    failureDelayMs: () => DELAY_MS
+  })
+  const holdChecks = (): (() => void) => {
+    let release = (): void => {}
+    state.gate = new Promise(resolve => {
+      release = resolve
+    })
+    return release
+  }
+  const afterDelay = async <T>(result: Promise<T>): Promise<T> => {
+    await clock.advance(DELAY_MS)
+    return await result
+  }
+  return { clock, state, logins, holdChecks, afterDelay }
+}
+
+test('Basic carries every password, and malformed headers give no credentials', async t => {
+  fc.assert(
+    fc.property(fc.string({ unit: 'grapheme' }), password => {
+      const parsed = parseAuthorization(`bAsIc ${Buffer.from(`zoë:${password}:`).toString('base64')}`)
+      return JSON.stringify(parsed) === JSON.stringify({ name: 'zoë', password: `${password}:` })
+    })
+  )
+  t.same(parseAuthorization('Bearer a.b-_.'), { token: 'a.b-_.' })
+  for (const header of [
+    '',
+    'Basic',
+    'Basic !',
+    `Basic ${btoa('alice')}`,
+    `Basic ${btoa(':x')}`,
+    'Digest YTpi',
+    'Bearer a b'
+  ]) {
+    t.equal(parseAuthorization(header), null, header)
+  }
+  t.equal(cookieIn('xa=1; a1=2; a=3', 'a'), '3')
+})
+
+test('a right password is checked once, until it changes or is forgotten', async t => {
+  const { clock, state, logins, afterDelay } = fixture()
+  await Promise.all(Array.from({ length: 20 }, () => logins.check(ALICE, 'a')))
+  t.match(await logins.check(ALICE, 'a'), { principal: 'User:alice' })
+  t.equal(state.checks, 1)
+  await clock.advance(REMEMBERED_MS)
+  await logins.check(ALICE, 'a')
+  t.equal(state.checks, 2)
+  t.equal(await afterDelay(logins.check({ ...ALICE, password: 'other' }, 'a')), 'wrong')
+  state.password = 'new'
+  t.equal(await afterDelay(logins.check(ALICE, 'a')), 'wrong')
+})
+
+test('a password that is replaced during its check is refused', async t => {
+  const { clock, state, logins, holdChecks, afterDelay } = fixture()
+  const release = holdChecks()
+  const result = logins.check(ALICE, 'a')
+  await clock.settle()
+  state.password = 'new'
+  release()
+  t.equal(await afterDelay(result), 'wrong')
+})
+
+test('a failed login is answered only after the delay', async t => {
+  const { clock, logins } = fixture()
+  const results: unknown[] = []
+  for (const name of ['alice', 'nobody'])
+    void logins.check({ name, password: 'x' }, 'a').then(each => results.push(each))
+  await clock.advance(DELAY_MS - 1)
+  t.same(results, [])
+  await clock.advance(1)
+  await clock.settle()
+  t.same(results, ['wrong', 'wrong'])
+})
+
+test('password checks run one at a time, and their number is limited for each address and in total', async t => {
+  const { state, logins, holdChecks, afterDelay } = fixture()
+  for (const address of ['a', 'scraper']) await logins.check(ALICE, address)
+  holdChecks()
+  const guess = (number: number, address: string) => logins.check({ ...ALICE, password: String(number) }, address)
+  for (let i = 0; i < CHECKS_OF_ADDRESS_MAX; i++) void guess(i, 'a')
+  t.equal(await afterDelay(logins.check(ALICE, 'a')), 'busy', 'a remembered password is not confirmed either')
+  for (let i = CHECKS_OF_ADDRESS_MAX; i < CHECKS_MAX; i++) void guess(i, `b${i}`)
+  t.equal(await afterDelay(guess(0, 'c')), 'busy')
+  t.match(await logins.check(ALICE, 'scraper'), { principal: 'User:alice' })
+  t.equal(state.checks, 3)
+})
+
+test('a token and its session end when the token expires', async t => {
+  const { clock, logins, afterDelay } = fixture()
+  const sessions = new Sessions(clock)
+  const id = sessions.begin((await logins.check({ token: 't' }, 'a')) as Login)
+  t.equal(sessions.principalOf(id), 'User:service')
+  await clock.advance(1000)
+  t.equal(sessions.principalOf(id), null)
+  t.equal(await afterDelay(logins.check({ token: 't' }, 'a')), 'wrong')
+})
+
+test('sessions are limited for each user, in total and in time', async t => {
+  const clock = new SimulatedClock()
+  const sessions = new Sessions(clock)
+  const begin = (principal: string): string => sessions.begin({ principal, isValid: () => true })
+  const alive = (ids: readonly string[]): number => ids.filter(id => sessions.principalOf(id) !== null).length
+  const first = begin('User:first')
+  t.equal(alive(Array.from({ length: SESSIONS_MAX }, () => begin('User:greedy'))), SESSIONS_OF_USER_MAX)
+  t.equal(alive([first]), 1)
+  const many = Array.from({ length: SESSIONS_MAX + 5 }, (_, index) => begin(`User:${index}`))
+  t.equal(alive(many), SESSIONS_MAX)
+  await clock.advance(SESSION_MS)
+  t.equal(alive(many), 0)
+})
+
+test('a line of /metrics is kept only if its group and its topic are visible, whatever the group is called', async t => {
+  const groups = fc.string({ unit: fc.constantFrom('"', '\\', '\n', '\r', 'n', ',topic=', '}', 'ü') })
+  await fc.assert(
+    fc.asyncProperty(groups, async group => {
+      const line = (id: string, topic: string): string => `lag{consumergroup="${escaped(id)}",topic="${topic}"} 1\n`
+      const kept = `total 3\n${line(group, 'open')}`
+      const text = kept + line(group, 'hidden') + line(`${group}x`, 'open')
+      const pieces = await visiblePieces(
+        [text, Buffer.from(text)],
+        (type, name) => name === (type === 'TOPIC' ? 'open' : group)
+      )
+      return pieces.join('') === kept + kept
+    })
+  )
+  t.pass()
+})
