@@ -3,7 +3,16 @@ import { type Command, Option } from 'commander'
 import { EVERY_USER, OPERATIONS_OF, WILDCARD } from '../../protocol/acls.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { type AccessQuestion, checkAccess } from '../operations/access-check.ts'
-import { type AclSelection, aclText, addAcls, listAcls, type NamedAcl, removeAcls, sorted } from '../remote/acls.ts'
+import {
+  type AclSelection,
+  aclText,
+  addAcls,
+  javaHost,
+  listAcls,
+  type NamedAcl,
+  removeAcls,
+  sorted
+} from '../remote/acls.ts'
 import type { Remote } from '../remote/remote.ts'
 import {
   type AclFlags,
@@ -122,7 +131,7 @@ async function remove(principal: string, flags: RemoveFlags): Promise<void> {
   // To remove an ACL that denies gives the user more rights, so it has to be asked for.
   const permission = flags.deny ? 'DENY' : 'ALLOW'
   const named = namesOperations(flags) ? rightsOf(flags, flags.deny ? 'essential' : 'all') : resources
-  const hosts = flags.host?.map(host => ({ host })) ?? [{}]
+  const hosts = flags.host?.flatMap(host => [{ host }, { host: javaHost(host) }]) ?? [{}]
   const selections = (flags.all ? [{}] : named).flatMap(each =>
     hosts.map((host): AclSelection => ({ principal, permission, ...each, ...host }))
   )

@@ -4,6 +4,7 @@ import colors from 'picocolors'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Finding } from '../operations/checks/finding.ts'
 import { CHECKS } from '../operations/checks/index.ts'
+import { isDenied } from '../remote/denied.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { printJson, printLine } from './print.ts'
 
@@ -25,9 +26,14 @@ async function examine(flags: ConnectionFlags & OutputFlags): Promise<void> {
   await withRemote(
     flags,
     async remote => {
+      // A missing login is reported once, and not by every check.
+      await remote.metadata([]).catch(error => {
+        if (isFailure(error, 'ERR_AUTHENTICATION')) throw error
+      })
       for (const [check, run] of Object.entries(CHECKS)) {
         const found = await run(remote).catch((error: Error): Finding[] => {
           if (!isFailure(error)) throw error
+          if (isDenied(error)) return [{ level: 'warning', text: `${check} were not checked: ${error.message}` }]
           return [{ level: 'problem', text: `the check of ${check} failed: ${error.message}` }]
         })
         for (const finding of found) {

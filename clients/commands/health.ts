@@ -1,11 +1,16 @@
 // moldau health: whether the broker on this machine serves clients. It reads the settings that `moldau start` reads, so
 // that the health check of a container needs no address.
 import type { Command } from 'commander'
+import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { readSettingsFile } from '../../broker/config/file-text.ts'
 import { loadStartSettings } from '../../broker/config/start-settings.ts'
-import { MoldauError } from '../../protocol/failure.ts'
+import type { Address, Network } from '../../broker/net/network.ts'
+import { clientNetwork } from '../../broker/security/client-network.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { readInputFile } from '../input-file.ts'
+import { addressText } from '../remote/addresses.ts'
 import { Remote } from '../remote/remote.ts'
+import { listenerProblem, whatAnswers } from '../remote/what-answers.ts'
 import { printLine } from './print.ts'
 import { collectWords } from './settings-text.ts'
 
@@ -22,12 +27,39 @@ export function define(command: Command): void {
 async function check(path: string | undefined, { set }: { readonly set: readonly string[] }): Promise<void> {
   const file = path === undefined ? undefined : readSettingsFile(path, readInputFile(path, 'settings file'))
   const { config } = await loadStartSettings({ file, set, env: process.env })
-  const listener = config.listeners.find(each => !each.controller)
-  if (listener === undefined || listener.port === 0) {
-    throw new MoldauError('ERR_CONFIG', 'no listener in the settings has a fixed port')
+  const fixed = config.listeners.filter(each => !each.controller && each.port !== 0)
+  const listener =
+    fixed.find(each => each.protocol === 'PLAINTEXT') ??
+    fixed.find(each => each.name === config.interBrokerListener) ??
+    fixed[0]
+  if (listener === undefined) throw new MoldauError('ERR_CONFIG', 'no listener in the settings has a fixed port')
+  const address = { host: EVERY_ADDRESS.has(listener.host) ? 'localhost' : listener.host, port: listener.port }
+  try {
+    await checkHasJoined(config, address, await networkOfBroker(config, listener))
+  } catch (error) {
+    // A single broker never connects to itself, so it can be healthy with settings that contain no login for that.
+    if (!isFailure(error, 'ERR_CONFIG') && !isFailure(error, 'ERR_AUTHENTICATION')) throw error
+    const found = await whatAnswers(address)
+    if (found !== 'kafka' && found !== 'tls')
+      throw new MoldauError('ERR_DISCONNECTED', `${addressText(address)}: ${listenerProblem(found)}`)
+    if (config.voters.length > 1 && error.code === 'ERR_AUTHENTICATION') throw error
+    printLine(`broker ${config.nodeId} accepts connections; no more could be checked: ${error.message}`)
   }
-  const host = EVERY_ADDRESS.has(listener.host) ? 'localhost' : listener.host
-  const remote = await Remote.connect({ addresses: [{ host, port: listener.port }], requestTimeoutMs: LIMIT_MS })
+}
+
+/** Connects with the certificate and the login that the broker uses towards other brokers. */
+function networkOfBroker(config: BrokerConfig, { name, protocol }: Listener): Promise<Network> {
+  const mechanism = config.get('sasl.mechanism.inter.broker.protocol')
+  const properties = config.propertiesOf(name, mechanism)
+  properties.set('security.protocol', protocol)
+  properties.set('sasl.mechanism', mechanism)
+  // The certificate names the advertised host, and the check connects to the local address.
+  properties.set('ssl.endpoint.identification.algorithm', '')
+  return clientNetwork(properties)
+}
+
+async function checkHasJoined(config: BrokerConfig, address: Address, network: Network): Promise<void> {
+  const remote = await Remote.connect({ addresses: [address], network, requestTimeoutMs: LIMIT_MS })
   try {
     const { brokers } = await remote.metadata([])
     if (!brokers.some(each => each.nodeId === config.nodeId)) {

@@ -1,6 +1,8 @@
 // Finds the open transactions of a cluster. A transaction is hanging if a partition has records of it without a marker,
 // and no coordinator is going to write one.
+import { randomUUID } from 'node:crypto'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import type { BrokerId, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { keyOf, type TopicInfo, topicsOf } from '../remote/topics.ts'
@@ -26,6 +28,9 @@ export interface OpenTransaction {
 export async function openTransactions(remote: Remote): Promise<readonly OpenTransaction[]> {
   const [stateTopic] = (await remote.metadata([STATE_TOPIC])).topics
   if (stateTopic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
+  if (stateTopic?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
+    throw new ResponseError(stateTopic.errorCode, `topic ${STATE_TOPIC}`)
+  }
   const topics = await topicsOf(remote, null)
   const coordinators = coordinatorsIn(topics)
   const all = topics.flatMap(({ name, partitions }) =>
@@ -71,6 +76,7 @@ async function hangingOf(
   const hanging = suspects.filter(
     each => !isKnown(each) && still.get(placeOf(each.producerId, each)) === each.firstOffset
   )
+  if (hanging.length > 0) await checkSeesAllIds(remote)
   return Array.from(byProducer(hanging), ([producerId, undecided]) => ({
     producerId,
     state: HANGING,
@@ -78,6 +84,15 @@ async function hangingOf(
     info: infos.find(each => each.producerId === producerId) ?? null,
     undecided
   }))
+}
+
+/** ListTransactions leaves out the ids that the user may not describe, so their transactions would seem to hang. Only a
+ *  user with the right for all ids may describe a random one. */
+async function checkSeesAllIds(remote: Remote): Promise<void> {
+  const { transactionStates } = await remote.any(describeTransactions, { transactionalIds: [randomUUID()] })
+  const errorCode = transactionStates[0]?.errorCode
+  if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+    throw new ResponseError(errorCode, "transactional id '*'")
 }
 
 /** The leader of each partition of __transaction_state. Throws a retriable error if one has none. */

@@ -10,6 +10,7 @@ import {
   type ResourceKind,
   WILDCARD
 } from '../../protocol/acls.ts'
+import { addressOf } from '../../protocol/address-ranges.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createAcls } from '../../protocol/messages/create-acls.ts'
 import { deleteAcls } from '../../protocol/messages/delete-acls.ts'
@@ -40,7 +41,9 @@ export async function listAcls(remote: Remote, selection: AclSelection = {}): Pr
 
 /** An ACL that exists already is not an error. */
 export async function addAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<void> {
-  const creations = acls.map(coded).map(({ patternType, ...rest }) => ({ ...rest, resourcePatternType: patternType }))
+  const creations = acls
+    .map(coded)
+    .map(({ patternType, ...rest }) => ({ ...rest, host: javaHost(rest.host), resourcePatternType: patternType }))
   await remote.persist(async () => {
     for (const result of (await remote.any(createAcls, { creations })).results) check(result)
   })
@@ -54,6 +57,14 @@ export async function removeAcls(remote: Remote, selections: readonly AclSelecti
     for (const result of [...filterResults, ...removed]) check(result)
     return sorted(removed.map(named))
   })
+}
+
+/** Spells an IPv6 address as Java does, such as 0:0:0:0:0:0:0:1, because Kafka may compare the host of an ACL as text. */
+export function javaHost(host: string): string {
+  const address = /^[\da-f:]+$/i.test(host) ? addressOf(host) : null
+  // Only the number of an IPv6 address has a digit before its eight groups.
+  const groups = address?.toString(16).slice(1).match(/.{4}/g)
+  return groups?.length === 8 ? groups.map(group => group.replace(/^0+(?=.)/, '')).join(':') : host
 }
 
 /** Adds the type User to a bare name. A colon after an equals sign is part of the subject of a certificate. */

@@ -12,6 +12,7 @@ import { metadata } from '../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { addressText } from './addresses.ts'
+import { missingLogin } from './listener-security.ts'
 import { listenerProblem, whatAnswers } from './what-answers.ts'
 
 export interface RemoteOptions {
@@ -58,6 +59,8 @@ export class Remote {
   readonly #o: RemoteOptions
   readonly #nodes = new Map<BrokerId, Node>()
   #bootstrap: Node | null = null
+  /** True after a response that a listener with SASL gives only after a login. */
+  #hasBeenServed = false
   /** The coordinator of each group, by group id. */
   readonly #coordinators = new Map<string, BrokerId>()
   readonly #notedReasons = new Set<string>()
@@ -89,13 +92,20 @@ export class Remote {
     return (this.#bootstrap as Node).address
   }
 
+  get network(): Network {
+    return this.#o.network ?? nodeNetwork
+  }
+
   /** Sends a request to any broker. */
   async any<A extends Api>(api: A, request: RequestDraft<A>, options: SendOptions = {}): Promise<ResponseOf<A>> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#send(this.#bootstrap as Node, api, request, options)
+        const response = await this.#send(this.#bootstrap as Node, api, request, options)
+        this.#hasBeenServed ||= api.key !== apiVersions.key
+        return response
       } catch (error) {
         if (!isLost(error) || attempt === ATTEMPTS) throw error
+        if (!this.#hasBeenServed) await this.#checkNoLoginIsMissing()
         await this.#open()
       }
     }
@@ -171,6 +181,14 @@ export class Remote {
     }
   }
 
+  async #checkNoLoginIsMissing(): Promise<void> {
+    const mechanisms = await missingLogin(this.network, this.address)
+    if (mechanisms === null) return
+    const advice = 'give --config FILE with security.protocol=SASL_SSL or SASL_PLAINTEXT, and sasl.jaas.config'
+    const message = `${addressText(this.address)} requires a login with ${mechanisms.join(' or ')}; ${advice}`
+    throw new MoldauError('ERR_AUTHENTICATION', message)
+  }
+
   #noteWait(reason: string): void {
     if (this.#notedReasons.has(reason)) return
     this.#notedReasons.add(reason)
@@ -195,7 +213,7 @@ export class Remote {
 
   #nodeAt(address: Address): Node {
     const link = new PeerLink({
-      network: this.#o.network ?? nodeNetwork,
+      network: this.network,
       clock: systemClock,
       clientId: this.#o.clientId ?? 'moldau',
       address: () => address,
@@ -242,6 +260,14 @@ export class Remote {
   }
 }
 
+/** The error codes that deny a right, each with the type of its resource. */
+export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
+  [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'topic',
+  [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'group',
+  [ErrorCode.CLUSTER_AUTHORIZATION_FAILED]: 'cluster',
+  [ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED]: 'transactional id'
+}
+
 /** An error code in a response. */
 export class ResponseError extends MoldauError {
   readonly errorCode: number
@@ -249,7 +275,11 @@ export class ResponseError extends MoldauError {
   /** `what` names the topic, group or partition. `message` is the broker's own message, which is used if it exists
    *  because it is more precise. */
   constructor(errorCode: number, what: string, message?: string | null) {
-    super('ERR_REQUEST_FAILED', `${what}: ${message || errorMessage(errorCode)} (${errorName(errorCode)})`)
+    // Kafka's message for a denied request may be a dump of that whole request.
+    const resource = DENIED_RESOURCES[errorCode]
+    const denial =
+      resource && `this user lacks a right on the ${resource}; an administrator can add it with 'moldau acl allow'`
+    super('ERR_REQUEST_FAILED', `${what}: ${denial || message || errorMessage(errorCode)} (${errorName(errorCode)})`)
     this.errorCode = errorCode
   }
 }

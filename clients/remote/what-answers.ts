@@ -79,12 +79,12 @@ export function listenerProblem(listener: Listener): string {
     case 'silent':
       return 'it accepts connections but does not respond; the process may be paused or overloaded'
     case 'tls':
-      return 'the port speaks TLS, which moldau does not support yet; use a PLAINTEXT listener'
+      return 'the port speaks TLS; give --config FILE with security.protocol=SSL or SASL_SSL, and a key if the listener requires one'
     case 'http':
       return 'the port speaks HTTP; use the port of the Kafka listener'
     case 'unknown':
       return 'the port does not speak the Kafka protocol'
     case 'kafka':
-      return 'the request failed'
+      return 'the connection was closed; the port speaks Kafka without TLS, so check security.protocol'
   }
 }

@@ -22,7 +22,7 @@ export interface CertificateRequest {
 
 type Value = Forge.asn1.Asn1
 
-export const DAY_MS = 86_400_000
+const DAY_MS = 86_400_000
 export const CERTIFICATE_DAYS = 825
 export const AUTHORITY_DAYS = 7300
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2'

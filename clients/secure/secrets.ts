@@ -5,10 +5,11 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join, resolve } from 'node:path'
 import { readKeyStore, readTrustStore } from '../../broker/security/certificates/stores.ts'
+import { EXPIRY_WARNING_MS } from '../../broker/security/security.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { readInputFile } from '../input-file.ts'
 import { generatePassword, salted } from '../remote/users.ts'
-import { CERTIFICATE_DAYS, createAuthority, DAY_MS, type Issued, issue } from './authority.ts'
+import { CERTIFICATE_DAYS, createAuthority, type Issued, issue } from './authority.ts'
 import { javaSettings, type Login, librdkafkaSettings, MECHANISM } from './client-settings.ts'
 import { createFile, onDisk, replaceFile } from './private-files.ts'
 
@@ -20,7 +21,6 @@ export const AUTHORITY_FILE = 'ca.pem'
 const PASSWORD_FILE = /^(.+)\.password$/
 /** `moldau health` and the console connect to their own broker at these addresses. */
 const OWN_HOSTS = ['localhost', '127.0.0.1', '::1']
-const RENEWED_WITHIN_MS = 30 * DAY_MS
 
 export interface NodeCertificate {
   readonly file: string
@@ -91,7 +91,7 @@ export class Secrets {
       earlier !== null &&
       !renew &&
       missing.length === 0 &&
-      Date.parse(earlier.validTo) > Date.now() + RENEWED_WITHIN_MS
+      Date.parse(earlier.validTo) > Date.now() + EXPIRY_WARNING_MS
     ) {
       return described(file, 'kept', earlier)
     }

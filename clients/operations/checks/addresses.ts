@@ -1,11 +1,12 @@
 // Checks whether clients on this machine reach every broker, and whether the clocks agree.
+import type { Address } from '../../../broker/net/network.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { addressText, isLoopback } from '../../remote/addresses.ts'
 import { metadataQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { listenerProblem, whatAnswers } from '../../remote/what-answers.ts'
+import { type Listener, listenerProblem, whatAnswers } from '../../remote/what-answers.ts'
 import type { Finding } from './finding.ts'
 
 const TOLERATED_CLOCK_MS = 2000
@@ -18,7 +19,11 @@ export async function checkAddresses(remote: Remote): Promise<readonly Finding[]
   const findings = await Promise.all(
     brokers.map(async ({ nodeId, host, port }): Promise<Finding[]> => {
       const address = addressText({ host, port })
-      const listener = await whatAnswers({ host, port })
+      const listener = await listenerAt(remote, nodeId, { host, port })
+      if (typeof listener !== 'string') {
+        const advice = `check the certificate and the security settings of broker ${nodeId}`
+        return [{ level: 'problem', text: `broker ${nodeId}: ${listener.message}`, advice }]
+      }
       if (listener !== 'kafka') {
         const text = `broker ${nodeId} advertises ${address}, which clients on this machine cannot use: ${listenerProblem(listener)}`
         const advice =
@@ -44,6 +49,21 @@ export async function checkAddresses(remote: Remote): Promise<readonly Finding[]
   return found.length > 0
     ? found
     : [{ level: 'ok', text: 'this machine reaches every broker at the address that it advertises' }]
+}
+
+/** With TLS or a login, the client's own connection is tried first, because a broker logs each plain request to a TLS
+ *  port. Returns the failure of that connection if a broker seems to listen there. */
+async function listenerAt(remote: Remote, nodeId: BrokerId, address: Address): Promise<Listener | Error> {
+  if (remote.network.loginAt === undefined) return await whatAnswers(address)
+  try {
+    await remote.to(nodeId, describeCluster, {})
+    return 'kafka'
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    if (error.code === 'ERR_AUTHENTICATION') return error
+    const listener = await whatAnswers(address)
+    return listener === 'kafka' || listener === 'tls' ? error : listener
+  }
 }
 
 async function isMember(remote: Remote, nodeId: BrokerId, clusterId: string): Promise<boolean> {

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/acl-flags.ts'
 import { type AccessRules, answerFrom } from '../../../clients/operations/access-check.ts'
-import type { NamedAcl } from '../../../clients/remote/acls.ts'
+import { javaHost, type NamedAcl } from '../../../clients/remote/acls.ts'
 
 const QUESTION = {
   principal: 'User:alice',
@@ -46,4 +46,14 @@ test('CREATE on the cluster allows the creation of every topic, and nothing else
   const acl: NamedAcl = { ...ALLOW, operation: 'CREATE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }
   t.match(answerFrom({ ...NONE, acls: [acl] }, { ...QUESTION, operation: 'CREATE' }), { isAllowed: true, acl })
   t.equal(answerFrom({ ...NONE, acls: [acl] }, QUESTION).isAllowed, false)
+})
+
+test('an IPv6 address is spelled as in Java, and other hosts remain', async t => {
+  t.same(['::1', 'FD00::0a0', '10.0.0.1', 'fd00::/8', '*'].map(javaHost), [
+    '0:0:0:0:0:0:0:1',
+    'fd00:0:0:0:0:0:0:a0',
+    '10.0.0.1',
+    'fd00::/8',
+    '*'
+  ])
 })

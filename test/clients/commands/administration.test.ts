@@ -124,7 +124,7 @@ test('a command with an unusable broker address prints one line', async t => {
     err: /^moldau: --bootstrap: .* web address.*\n$/
   })
   const directory = t.testdir({
-    'sasl.properties': 'security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n',
+    'sasl.properties': 'bootstrap.servers=localhost:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n',
     'misspelled.properties': 'bootstrap.server=localhost:1\n'
   })
   const withFile = (name: string): Promise<Result> => runnerFor('')('cluster', '--config', `${directory}/${name}`)
@@ -132,7 +132,7 @@ test('a command with an unusable broker address prints one line', async t => {
   t.match(refused, [
     {
       code: 1,
-      err: /^moldau: .*: security\.protocol=SASL_PLAINTEXT is not supported yet; use a PLAINTEXT listener\n$/
+      err: /^moldau: .*: a login with PLAIN needs username and password in sasl\.jaas\.config\n$/
     },
     { code: 1, err: /^moldau: .* has no bootstrap\.servers, but bootstrap\.server; write bootstrap\.servers=.*\n$/ },
     { code: 1, err: /^moldau: --config .*missing: there is no such file\n$/ },

@@ -46,7 +46,7 @@ test('broker addresses in arguments are parsed, and invalid ones are refused', t
     { host: '::1', port: 2 },
     { host: 'c', port: 3 }
   ])
-  for (const text of ['', 'a:b', 'a:0', 'a:70000', 'http://a:80', 'SSL://a:9093', 'a b', '9092']) {
+  for (const text of ['', 'a:b', 'a:0', 'a:70000', 'http://a:80', 'a b', '9092']) {
     t.throws(() => parseAddresses(text, '-b'), { code: 'ERR_USAGE', message: /^-b/ }, text)
   }
   t.end()

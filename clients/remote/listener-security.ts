@@ -1,0 +1,56 @@
+// Asks a listener about its security: whether it requires a login, and which certificates it presents.
+import { X509Certificate } from 'node:crypto'
+import { type DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import type { Address, Network } from '../../broker/net/network.ts'
+import { PeerLink } from '../../broker/net/peers.ts'
+import { systemClock } from '../../broker/runtime/clock.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import { saslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+
+const LIMIT_MS = 2000
+
+/** Returns the SASL mechanisms of a listener that requires a login which `network` does not make, and else null. Such a
+ *  listener answers ApiVersions, and closes the connection at the next request without giving a reason. */
+export async function missingLogin(network: Network, address: Address): Promise<readonly string[] | null> {
+  const link = new PeerLink({
+    network,
+    clock: systemClock,
+    clientId: 'moldau',
+    address: () => address,
+    timeoutMs: () => LIMIT_MS
+  })
+  try {
+    const { errorCode, mechanisms } = await link.send(saslHandshake, 1, { mechanism: 'NONE' })
+    return errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM ? mechanisms : null
+  } catch (error) {
+    if (isFailure(error)) return null
+    throw error
+  } finally {
+    link.close()
+  }
+}
+
+/** Returns the listener's certificate and its issuers. The list is empty without TLS, and if the handshake fails. */
+export function certificatesAt(network: Network, { host, port }: Address): Promise<X509Certificate[]> {
+  return new Promise(resolve => {
+    const stream = network.connect(host, port)
+    const finish = (chain: X509Certificate[]): void => {
+      clearTimeout(timer)
+      resolve(chain)
+      stream.destroy()
+    }
+    const timer = setTimeout(() => finish([]), LIMIT_MS)
+    stream.on('error', () => finish([]))
+    if (stream instanceof TLSSocket)
+      stream.once('secureConnect', () => finish(chainOf(stream.getPeerCertificate(true))))
+    else finish([])
+  })
+}
+
+function chainOf(leaf: DetailedPeerCertificate): X509Certificate[] {
+  const chain = new Set<DetailedPeerCertificate>()
+  // The last certificate has no issuer, or is its own issuer.
+  for (let each = leaf; each?.raw !== undefined && !chain.has(each); each = each.issuerCertificate) chain.add(each)
+  return Array.from(chain, each => new X509Certificate(each.raw))
+}
