@@ -117,7 +117,7 @@ async function compare(
   })
 }
 
-function differencesOf(expected: unknown, actual: unknown, path: string): string[] {
+export function differencesOf(expected: unknown, actual: unknown, path: string): string[] {
   const isTree = (value: unknown): value is Record<string, unknown> => value !== null && typeof value === 'object'
   if (isTree(expected) && isTree(actual)) {
     const keys = new Set([...Object.keys(expected), ...Object.keys(actual)])

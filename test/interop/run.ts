@@ -9,6 +9,7 @@ import { commands } from './commands.ts'
 import { compression } from './compression.ts'
 import { container } from './container.ts'
 import { differential } from './differential.ts'
+import { differentialRights } from './differential-rights.ts'
 import { javaCluster } from './java-cluster.ts'
 import { javaFiles } from './java-files.ts'
 import { javaGroups } from './java-groups.ts'
@@ -54,6 +55,7 @@ const suites: Suite[] = [
   javaTransactions,
   streams,
   differential,
+  differentialRights,
   move,
   upgrade,
   container,

@@ -1,0 +1,127 @@
+// Every API in every version and on both kinds of listeners: without rights, with its rights, and with one right missing.
+import { test } from 'tap'
+import { handler } from '../../../broker/handlers/handler.ts'
+import { HANDLERS } from '../../../broker/handlers/index.ts'
+import { withRights } from '../../../broker/handlers/rights/index.ts'
+import { rightsAsMarkdown } from '../../../broker/handlers/rights/markdown.ts'
+import { RIGHTS } from '../../../broker/handlers/rights/table.ts'
+import type { Services } from '../../../broker/handlers/services.ts'
+import type { RequestContext } from '../../../broker/net/request-context.ts'
+import type { Connection } from '../../../clients/connection.ts'
+import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
+import type { Api, RequestDraft } from '../../../protocol/schema.ts'
+import { securedCluster } from './fixture.ts'
+import { type Need, type Sample, samplesOf } from './samples.ts'
+import { aclOf, createResources, DENY, errorsIn, setAcls, UNKNOWN_ID } from './users.ts'
+
+const NAME = 'present'
+
+type Connections = Record<'broker' | 'controller', readonly Connection[]>
+
+/** For each listener and version, returns the responses of all connections. */
+async function responsesTo(
+  { api, listeners, versions, request }: Sample,
+  connections: Connections
+): Promise<object[][]> {
+  const responses: object[][] = []
+  for (const listener of listeners) {
+    for (const version of versions) {
+      responses.push(
+        await Promise.all(
+          connections[listener].map(each => each.send(api, version, request(version) as RequestDraft<Api>))
+        )
+      )
+    }
+  }
+  return responses
+}
+
+function isDenied({ isList }: Sample, responses: readonly object[]): boolean {
+  if (isList) return !JSON.stringify(responses).includes(NAME)
+  return responses.every(each => /AUTHORIZATION_FAILED|UNKNOWN_TOPIC_ID/.test(errorsIn(each).join()))
+}
+
+function isServed(sample: Sample, responses: readonly object[]): boolean {
+  return sample.isList ? !isDenied(sample, responses) : !/AUTHORIZATION_FAILED/.test(errorsIn(responses).join())
+}
+
+/** The metadata, and the ends of all logs. Offsets of groups and transactions are records in these logs. */
+function stateOf(nodes: readonly Services[]): string {
+  const states = nodes.map(({ metadata: { image }, partitions }) => {
+    const logs = [...image.topicsById.keys()].map(id => partitions.get(id, 0))
+    return [[...image.records()], logs.map(each => [each?.logStartOffset, each?.logEndOffset])]
+  })
+  return JSON.stringify(states)
+}
+
+test('every API has a row in the table of rights, and every row with a guard has a sample request', async t => {
+  t.same(Object.keys(RIGHTS).sort(), HANDLERS.map(each => each.api.name).sort())
+  const sampled = new Set(samplesOf(NAME, UNKNOWN_ID).map(each => each.api.name))
+  t.same(
+    [...sampled].sort(),
+    Object.keys(RIGHTS)
+      .filter(name => RIGHTS[name]?.guard)
+      .sort()
+  )
+  t.match(rightsAsMarkdown(), '| OffsetDelete | Delete on the group; Read on the topic |')
+})
+
+test('with an authorizer, a handler without a row is not called', async t => {
+  const api: Api = { ...heartbeat, name: 'Unlisted' }
+  const guarded = withRights(handler(api, () => ({})))
+  t.throws(() => guarded.handle({}, {} as RequestContext, { authorizer: { isEnabled: true } } as Services), /no row/)
+})
+
+for (const brokers of [1, 3]) {
+  test(`${brokers} broker(s)`, async t => {
+    const { admin, nodes, onEachBroker, onController } = await securedCluster(t, brokers)
+    const topicId = await createResources(await onEachBroker('admin'), NAME)
+    const alice = { broker: await onEachBroker('alice'), controller: [await onController('alice')] }
+    const samples = samplesOf(NAME, topicId)
+    const denials = (): number => nodes.reduce((sum, each) => sum + each.authorizer.denials, 0)
+
+    await t.test('a user without rights changes nothing, and cannot tell whether a resource exists', async t => {
+      await setAcls(admin, [aclOf('READ TOPIC', NAME, { principal: 'User:bob' })])
+      const before = stateOf(nodes)
+      const ofAbsent = samplesOf('absent', UNKNOWN_ID)
+      for (const [index, sample] of samples.entries()) {
+        const present = await responsesTo(sample, alice)
+        const absent = await responsesTo(ofAbsent[index] as Sample, alice)
+        t.same(
+          present.filter(each => !isDenied(sample, each)),
+          [],
+          `${sample.api.name} is denied`
+        )
+        const renamed = JSON.stringify(present).replaceAll(NAME, 'absent').replaceAll(topicId, UNKNOWN_ID)
+        t.equal(renamed, JSON.stringify(absent), `${sample.api.name} discloses nothing`)
+      }
+      t.equal(stateOf(nodes), before)
+    })
+
+    await t.test('the rights of a request are enough, and no other operation replaces one of them', async t => {
+      for (const sample of samples) {
+        const { api, needs, alternative } = sample
+        const everything = needs.map(need => aclOf(need.replace(/^\w+/, 'ALL') as Need, NAME))
+        for (const need of needs) {
+          await setAcls(admin, [...everything, aclOf(need, NAME, DENY), aclOf(alternative ?? need, NAME, DENY)])
+          const served = (await responsesTo(sample, alice)).filter(
+            each => !isDenied(sample, each.filter(isOfCoordinator))
+          )
+          t.same(served, [], `${api.name} needs ${need}`)
+        }
+        await setAcls(
+          admin,
+          needs.map(need => aclOf(need, NAME))
+        )
+        const before = denials()
+        const denied = (await responsesTo(sample, alice)).filter(each => !isServed(sample, each))
+        t.same([denied, denials()], [[], before], `${api.name} is served with ${needs.join(', ')}`)
+      }
+    })
+  })
+}
+
+/** A broker that does not coordinate a group responds with one error for the group, and none for its topics. */
+function isOfCoordinator(response: object): boolean {
+  return !errorsIn(response).includes('NOT_COORDINATOR')
+}

@@ -1,0 +1,36 @@
+// A cluster in this process with logins and an authorizer.
+import type { Test } from 'tap'
+import type { Services } from '../../../broker/handlers/services.ts'
+import type { Connection } from '../../../clients/connection.ts'
+import { startCluster } from '../../../clients/index.ts'
+import { logIn, SECURED } from './users.ts'
+
+/** With several brokers, `admin` and `alice` are connected to one that has to forward requests to the controller. */
+export async function securedCluster(t: Test, brokers = 1) {
+  const cluster = await startCluster({ brokers, settings: SECURED })
+  const opened: Connection[] = []
+  t.teardown(async () => {
+    for (const each of opened) await each.close()
+    await cluster.stop()
+  })
+  const open = async (port: number, user: string): Promise<Connection> => {
+    const connection = await logIn(port, user)
+    opened.push(connection)
+    return connection
+  }
+  const nodes = cluster.nodes.map(each => each.broker?.services as Services)
+  const active = nodes.find(each => each.controller.isActive) as Services
+  const { port } = cluster.node((active.nodeId % brokers) + 1)
+  const controllerPort = active.controller.metadataLog.controllerAddress(active.nodeId)?.port as number
+  const onEachBroker = (user: string) => Promise.all(cluster.nodes.map(each => open(each.port, user)))
+  const onController = (user: string) => open(controllerPort, user)
+  return {
+    cluster,
+    nodes,
+    active,
+    onEachBroker,
+    onController,
+    admin: await open(port, 'admin'),
+    alice: await open(port, 'alice')
+  }
+}

@@ -1,0 +1,149 @@
+// The rights of nodes on each other: switching the authorizer on, restarting, and losing a right. Without logins, nodes and
+// clients are all User:ANONYMOUS.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { systemClock } from '../../../broker/runtime/clock.ts'
+import { createLogger } from '../../../broker/runtime/logger.ts'
+import { type Connection, connect } from '../../../clients/connection.ts'
+import { freePorts } from '../../../clients/free-ports.ts'
+import { Links } from '../../../clients/in-process/links.ts'
+import { InProcessNode } from '../../../clients/in-process/node.ts'
+import { RequestFaults } from '../../../clients/in-process/request-faults.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { until } from '../../interop/suite.ts'
+import { securedCluster } from './fixture.ts'
+import { AUTHORIZER, aclOf, addAcls, createResources, errorsIn, oneRecordTo } from './users.ts'
+
+const HOST = '127.0.0.1'
+const OPEN = [...Object.entries(AUTHORIZER).map(each => each.join('=')), 'allow.everyone.if.no.acl.found=true']
+
+/** Three running nodes without an authorizer, and the topic `orders`. `add` changes the settings for the next start. */
+async function openCluster(t: Test) {
+  const ports = await freePorts(6)
+  const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
+  const lines: { msg: string; nodeId: number; api?: string }[] = []
+  const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
+  const shared = { host: HOST, links: new Links(), faults: new RequestFaults(), dataClock: systemClock }
+  const options = [1, 2, 3].map(nodeId => {
+    const port = ports[nodeId - 1] as number
+    const dataDirectory = join(directory, String(nodeId))
+    const settings = [
+      `node.id=${nodeId}`,
+      'controller.listener.names=CONTROLLER',
+      `log.dirs=${dataDirectory}`,
+      `listeners=PLAINTEXT://${HOST}:${port},CONTROLLER://${HOST}:${ports[nodeId + 2]}`,
+      `controller.quorum.voters=${[1, 2, 3].map(id => `${id}@${HOST}:${ports[id + 2]}`)}`
+    ]
+    return { ...shared, nodeId, port, dataDirectory, settings, logger: logger.child({ nodeId }) }
+  })
+  const nodes = options.map(each => new InProcessNode(each))
+  t.teardown(async () => {
+    await Promise.all(nodes.map(each => each.kill()))
+    rmSync(directory, { recursive: true })
+  })
+  await Promise.all(nodes.map(each => each.start()))
+  const first = nodes[0] as InProcessNode
+  await connected(first, each =>
+    each.send(createTopics, 7, { topics: [{ name: 'orders', numPartitions: 1, replicationFactor: 3 }] })
+  )
+  const add = (...more: string[]): void => {
+    for (const { settings } of options) settings.push(...more)
+  }
+  const logged = (msg: string, api?: string) =>
+    until(msg, 60_000, async () => lines.find(each => each.msg === msg && (!api || each.api === api)))
+  return { nodes, first, lines, add, logged }
+}
+
+async function connected<T>({ port }: InProcessNode, use: (connection: Connection) => Promise<T>): Promise<T> {
+  const connection = await connect(HOST, port)
+  return await use(connection).finally(() => connection.close())
+}
+
+/** Sends a record to every node, and returns the offset that the leader has acknowledged. */
+async function write(nodes: readonly InProcessNode[]): Promise<number | undefined> {
+  for (const node of nodes.filter(each => each.state === 'running')) {
+    try {
+      const response = await connected(node, each => each.send(produce, 9, oneRecordTo('orders')))
+      if (errorsIn(response).length === 0) return response.responses[0]?.partitionResponses[0]?.baseOffset
+    } catch (error) {
+      if (!isFailure(error)) throw error
+    }
+  }
+  return undefined
+}
+
+test('nodes that are no super users', async t => {
+  const { nodes, first, lines, add, logged } = await openCluster(t)
+
+  await t.test('can switch the authorizer on one by one under load, and get a warning', async t => {
+    const offsets: (number | undefined)[] = []
+    let isWriting = true
+    const writing = (async () => {
+      while (isWriting) offsets.push(await write(nodes))
+    })()
+    add(...OPEN)
+    for (const node of nodes) {
+      await node.stop()
+      await node.start()
+      await until('a write', 60_000, () => write(nodes))
+    }
+    isWriting = false
+    await writing
+    const acknowledged = offsets.filter(each => each !== undefined)
+    t.ok(
+      acknowledged.every((each, at) => each > (acknowledged[at - 1] ?? -1)),
+      'no offset is used twice'
+    )
+    t.same(
+      lines.filter(each => each.msg === 'access-denied'),
+      []
+    )
+    await logged('node-is-no-super-user')
+  })
+
+  await t.test('keep running when an ACL takes their right, and log the reason once', async t => {
+    // Once the cluster has an ACL, it is closed to all other users. The response may be lost for the same reason.
+    void connected(first, each => addAcls(each, [aclOf('ALL CLUSTER')])).catch(() => {})
+    await logged('denied-by-other-node', 'Fetch')
+    await logged('denied-by-other-node', 'BrokerHeartbeat')
+    t.same(
+      nodes.map(each => each.state),
+      ['running', 'running', 'running']
+    )
+    t.same(
+      lines.filter(each => each.msg === 'heartbeat-refused'),
+      []
+    )
+  })
+
+  await t.test('log what is missing after a restart of all nodes, and start when they are super users', async t => {
+    await Promise.all(nodes.map(each => each.kill()))
+    lines.length = 0
+    const starting = Promise.allSettled(nodes.map(each => each.start()))
+    await logged('access-denied-at-start')
+    await Promise.all([starting, ...nodes.map(each => each.kill())])
+    add('super.users=User:ANONYMOUS')
+    await Promise.all(nodes.map(each => each.start()))
+    t.ok(await until('a write', 60_000, () => write(nodes)))
+  })
+})
+
+test('after a restart of the whole cluster, the ACLs apply from the first request on', async t => {
+  const { cluster, admin, onEachBroker } = await securedCluster(t, 3)
+  await createResources(await onEachBroker('admin'), 'open')
+  await addAcls(admin, [aclOf('DESCRIBE TOPIC', 'open')])
+  await Promise.all(cluster.nodes.map(each => each.kill()))
+  await Promise.all(cluster.nodes.map(each => each.start()))
+  for (const alice of await onEachBroker('alice')) {
+    const { topics } = await alice.send(metadata, 12, { topics: null })
+    t.same(
+      topics.map(each => each.name),
+      ['open']
+    )
+  }
+})
