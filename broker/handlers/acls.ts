@@ -1,14 +1,14 @@
 // DescribeAcls, CreateAcls and DeleteAcls, versions 1-3. The response to a change is sent when all live brokers apply it.
 // A node without an authorizer returns SECURITY_DISABLED and forwards nothing (AclApis.scala).
 
-import { filterFault, matchesFilter } from '../../protocol/acls.ts'
+import { type Acl, filterFault, matchesFilter } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createAcls } from '../../protocol/messages/create-acls.ts'
 import { deleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../protocol/messages/describe-acls.ts'
 import type { Api, RequestOf, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
-import { decideCreateAcls, decideDeleteAcls } from '../../replication/controller/acls.ts'
-import { refused } from '../../replication/controller/decision.ts'
+import { creationSteps, decideCreateAcls, decideDeleteAcls } from '../../replication/controller/acls.ts'
+import { type Outcome, RECORDS_MAX, refused } from '../../replication/controller/decision.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { type Answer, forwarded, type Handler, handler, type Refuse } from './handler.ts'
 import type { Services } from './services.ts'
@@ -17,6 +17,7 @@ import type { Services } from './services.ts'
 type Needs = Pick<Services, 'authorizer' | 'metadata' | 'controller' | 'channel' | 'logger'>
 
 const DISABLED = refused(ErrorCode.SECURITY_DISABLED, 'this broker has no authorizer')
+const TOO_MANY = refused(ErrorCode.POLICY_VIOLATION, `one request can create at most ${RECORDS_MAX} ACLs`)
 
 export const onDescribeAcls = handler(describeAcls, (filter, _context, services: Needs) => {
   if (!services.authorizer.isEnabled) return DISABLED
@@ -37,14 +38,25 @@ export const onDescribeAcls = handler(describeAcls, (filter, _context, services:
 export const onCreateAcls = aclChange(
   createAcls,
   async ({ creations }, { principal }, { controller, logger }) => {
+    if (creations.length > RECORDS_MAX) return { results: creations.map(() => TOO_MANY) }
     const acls = creations.map(each => ({ patternType: each.resourcePatternType, ...each }))
-    const results = await controller.decideAndShow((image, rules) => decideCreateAcls(image, acls, rules))
+    const results = await createInSteps(acls, controller)
     const count = results.filter(each => each.errorCode === ErrorCode.NONE).length
     if (count > 0) logger.info({ by: principal, count }, 'acls-created')
     return { results }
   },
   ({ creations }, outcome) => ({ results: creations.map(() => outcome) })
 )
+
+async function createInSteps(acls: readonly Acl[], controller: Needs['controller']): Promise<Outcome[]> {
+  const outcomes = new Map<Acl, Outcome>()
+  for (const step of creationSteps(acls)) {
+    const decided = await controller.decide((image, rules) => decideCreateAcls(image, step, rules))
+    for (const [at, acl] of step.entries()) outcomes.set(acl, decided[at] as Outcome)
+  }
+  // Only the last decision waits for the other brokers, because a slow broker would delay every step.
+  return controller.decideAndShow(() => ({ records: [], response: acls.map(each => outcomes.get(each) as Outcome) }))
+}
 
 export const onDeleteAcls = aclChange(
   deleteAcls,

@@ -19,12 +19,19 @@ import { type Decision, DONE, type Outcome, RECORDS_MAX, type Rules, recordFor, 
 
 /** The first metadata.version in which a host may be a range of addresses (4.4-IV1, KIP-1276). */
 const LEVEL_WITH_RANGES = 32
+/** Limits the time for which one decision about new ACLs occupies the event loop. */
+const STEP_ACLS = 250
+/** Keeps the batch of one decision below 8 MiB, the largest batch of Kafka's metadata log. A character has up to 3 bytes. */
+const STEP_CHARACTERS_MAX = 2_000_000
 /** Limits the time for which one DeleteAcls request occupies the event loop. */
 const COMPARISONS_MAX = 2_000_000
 /** Limits the size of a DeleteAcls response, which repeats an ACL for each filter that matches it. */
 const MATCHES_MAX = 5 * RECORDS_MAX
 
-const TOO_MANY = refused(ErrorCode.POLICY_VIOLATION, `one request can create at most ${RECORDS_MAX} ACLs`)
+const TOO_LONG = refused(
+  ErrorCode.POLICY_VIOLATION,
+  'the names are too long for one request; create fewer ACLs at once'
+)
 const TOO_WIDE = refused(
   ErrorCode.INVALID_REQUEST,
   `the request has too many filters, or they match more than ${RECORDS_MAX} ACLs; delete the ACLs in several requests`
@@ -32,13 +39,24 @@ const TOO_WIDE = refused(
 
 type Stored = Acl & { readonly id: Uuid }
 
+/** Divides the ACLs of a request into steps, each of which is one decision. ACLs that deny come first, so that no state
+ *  between two steps has an ACL that allows without the exceptions that the request makes from it. */
+export function creationSteps(acls: readonly Acl[]): Acl[][] {
+  const denies = (acl: Acl): boolean => acl.permissionType === AclPermission.DENY
+  const ordered = [...acls.filter(denies), ...acls.filter(each => !denies(each))]
+  return Array.from({ length: Math.ceil(acls.length / STEP_ACLS) }, (_, at) =>
+    ordered.slice(at * STEP_ACLS, (at + 1) * STEP_ACLS)
+  )
+}
+
 /** An ACL that exists already is not stored again, and counts as created. */
 export function decideCreateAcls(
   image: MetadataImage,
   acls: readonly Acl[],
   { random }: Pick<Rules, 'random'>
 ): Decision<Outcome[]> {
-  if (acls.length > RECORDS_MAX) return { records: [], response: acls.map(() => TOO_MANY) }
+  const length = acls.reduce((sum, acl) => sum + acl.resourceName.length + acl.principal.length + acl.host.length, 0)
+  if (length > STEP_CHARACTERS_MAX) return { records: [], response: acls.map(() => TOO_LONG) }
   const response = acls.map(acl => faultOf(acl, image.metadataVersion) ?? DONE)
   const missing = new Map(acls.filter((_, index) => response[index] === DONE).map(acl => [keyOf(acl), acl]))
   const names = new Set(acls.map(each => each.resourceName))

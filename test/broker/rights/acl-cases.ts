@@ -29,8 +29,8 @@ const FAULTS: readonly Partial<Acl>[] = [
 export const INVALID_ACLS: readonly Acl[] = FAULTS.map(fault => aclOf('READ TOPIC', 'orders', fault))
 
 export const STORED_ACLS: readonly Acl[] = [
-  aclOf('READ TOPIC', 'orders'),
   aclOf('WRITE TOPIC', 'orders', { ...DENY, host: '10.0.0.1/8' }),
+  aclOf('READ TOPIC', 'orders'),
   aclOf('READ TOPIC', 'ord', { patternType: AclPattern.PREFIXED, host: '2001:db8::/32' }),
   aclOf('ALL TOPIC', '*', { principal: 'User:*' }),
   aclOf('READ GROUP', 'orders', { principal: 'User:bob' })
@@ -47,8 +47,8 @@ export const FILTERS: readonly [Partial<AclFilter>, number[]][] = [
   [{ resourceNameFilter: 'orders', patternTypeFilter: AclPattern.PREFIXED }, []],
   [{ patternTypeFilter: AclPattern.PREFIXED }, [2]],
   [{ principalFilter: 'User:alice' }, [0, 1, 2]],
-  [{ hostFilter: '10.0.0.1/8' }, [1]],
+  [{ hostFilter: '10.0.0.1/8' }, [0]],
   [{ hostFilter: '10.0.0.1' }, []],
-  [{ operation: AclOperation.READ }, [0, 2, 4]],
-  [DENY, [1]]
+  [{ operation: AclOperation.READ }, [1, 2, 4]],
+  [DENY, [0]]
 ]

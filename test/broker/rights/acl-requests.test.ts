@@ -6,11 +6,11 @@ import type { Acl } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../../protocol/messages/describe-acls.ts'
-import { decideCreateAcls } from '../../../replication/controller/acls.ts'
+import { creationSteps, decideCreateAcls } from '../../../replication/controller/acls.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { FILTERS, INVALID_ACLS, STORED_ACLS } from './acl-cases.ts'
 import { securedCluster } from './fixture.ts'
-import { aclOf, addAcls, EVERY_ACL, errorsIn, setAcls } from './users.ts'
+import { aclOf, addAcls, DENY, EVERY_ACL, errorsIn, setAcls } from './users.ts'
 
 async function described(connection: Connection, filter = EVERY_ACL): Promise<Acl[]> {
   const { resources } = await connection.send(describeAcls, 3, filter)
@@ -53,7 +53,7 @@ test('an invalid ACL or filter fails alone, and a repeated ACL is stored once', 
 test('a request that is too large changes nothing', async t => {
   const { admin, active } = await securedCluster(t)
   const acls = Array.from({ length: 10_001 }, (_, at) => aclOf('READ TOPIC', `topic-${at}`))
-  const long = acls.slice(0, 400).map(each => ({ ...each, principal: 'User:'.padEnd(30_000, 'x') }))
+  const long = acls.slice(0, 100).map(each => ({ ...each, principal: 'User:'.padEnd(30_000, 'x') }))
   t.notOk((await addAcls(admin, acls)).includes(ErrorCode.NONE), 'too many ACLs')
   t.notOk((await addAcls(admin, long)).includes(ErrorCode.NONE), 'too many bytes')
   t.equal(active.metadata.image.acls.size, 0)
@@ -77,4 +77,14 @@ test('a range of addresses needs metadata.version 4.4-IV1', async t => {
       .response[0]?.errorCode
   })
   t.same(codes, [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NONE])
+})
+
+test('many ACLs are created in steps, and those that deny come first', async t => {
+  const exception = aclOf('READ TOPIC', 'secret', DENY)
+  const steps = creationSteps([...new Array(500).fill(aclOf('READ TOPIC')), exception])
+  t.same(
+    steps.map(each => each.length),
+    [250, 250, 1]
+  )
+  t.equal(steps[0]?.[0], exception)
 })

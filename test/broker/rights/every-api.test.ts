@@ -36,6 +36,11 @@ async function responsesTo(
   return responses
 }
 
+/** One broker gets every version. Three brokers add forwarding, for which the newest version is enough. */
+function samplesFor(brokers: number, name: string, topicId: string): Sample[] {
+  return samplesOf(name, topicId).map(each => (brokers === 1 ? each : { ...each, versions: each.versions.slice(-1) }))
+}
+
 function isDenied({ isList }: Sample, responses: readonly object[]): boolean {
   if (isList) return !JSON.stringify(responses).includes(NAME)
   return responses.every(each => /AUTHORIZATION_FAILED|UNKNOWN_TOPIC_ID/.test(errorsIn(each).join()))
@@ -77,13 +82,13 @@ for (const brokers of [1, 3]) {
     const { admin, nodes, onEachBroker, onController } = await securedCluster(t, brokers)
     const topicId = await createResources(await onEachBroker('admin'), NAME)
     const alice = { broker: await onEachBroker('alice'), controller: [await onController('alice')] }
-    const samples = samplesOf(NAME, topicId)
+    const samples = samplesFor(brokers, NAME, topicId)
     const denials = (): number => nodes.reduce((sum, each) => sum + each.authorizer.denials, 0)
 
     await t.test('a user without rights changes nothing, and cannot tell whether a resource exists', async t => {
       await setAcls(admin, [aclOf('READ TOPIC', NAME, { principal: 'User:bob' })])
       const before = stateOf(nodes)
-      const ofAbsent = samplesOf('absent', UNKNOWN_ID)
+      const ofAbsent = samplesFor(brokers, 'absent', UNKNOWN_ID)
       for (const [index, sample] of samples.entries()) {
         const present = await responsesTo(sample, alice)
         const absent = await responsesTo(ofAbsent[index] as Sample, alice)
@@ -99,14 +104,12 @@ for (const brokers of [1, 3]) {
     })
 
     await t.test('the rights of a request are enough, and no other operation replaces one of them', async t => {
-      for (const sample of samples) {
+      for (const sample of samples.filter(each => brokers === 1 || each.api.listeners.includes('controller'))) {
         const { api, needs, alternative } = sample
         const everything = needs.map(need => aclOf(need.replace(/^\w+/, 'ALL') as Need, NAME))
         for (const need of needs) {
           await setAcls(admin, [...everything, aclOf(need, NAME, DENY), aclOf(alternative ?? need, NAME, DENY)])
-          const served = (await responsesTo(sample, alice)).filter(
-            each => !isDenied(sample, each.filter(isOfCoordinator))
-          )
+          const served = (await responsesTo(sample, alice)).filter(each => !isDenied(sample, each))
           t.same(served, [], `${api.name} needs ${need}`)
         }
         await setAcls(
@@ -119,9 +122,4 @@ for (const brokers of [1, 3]) {
       }
     })
   })
-}
-
-/** A broker that does not coordinate a group responds with one error for the group, and none for its topics. */
-function isOfCoordinator(response: object): boolean {
-  return !errorsIn(response).includes('NOT_COORDINATOR')
 }

@@ -1,6 +1,6 @@
 // One or more requests for each API that needs rights. The rights are written here independently of the broker's table.
 
-import { envelopeOf } from '../../../broker/controller/envelopes.ts'
+import { envelopeOf } from '../../../broker/net/envelopes.ts'
 import { AclOperation, AclPermission, AclResource, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
@@ -250,7 +250,8 @@ function ofCluster(name: string): Sample[] {
   return [
     sample(describeCluster, ADMIN, { endpointType: 2 }, { listeners: ['controller'] }),
     sample(describeAcls, describe, filter),
-    sample(describeLogDirs, describe, { topics }),
+    sample(describeLogDirs, describe, { topics }, { versions: [1, 2], ...LIST }),
+    sample(describeLogDirs, describe, { topics }, { versions: [3, 4, 5] }),
     sample(describeQuorum, describe, { topics: [{ topicName: '__cluster_metadata', partitions: PARTITIONS }] }),
     sample(describeUserScramCredentials, describe, { users: [{ name }] }),
     sample(listPartitionReassignments, describe, { topics }),

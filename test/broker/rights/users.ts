@@ -57,7 +57,7 @@ export const EVERY_ACL: AclFilter = {
   operation: AclOperation.ANY,
   permissionType: AclPermission.ANY
 }
-export const UNKNOWN_ID = '11111111-2222-3333-4444-555555555555'
+export const UNKNOWN_ID = 'UnknownTopicIdAAAAAAAA'
 export const DENY = { permissionType: AclPermission.DENY }
 
 export async function logIn(port: number, user: string): Promise<Connection> {
