@@ -9,6 +9,7 @@ import { writeTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import { usesSasl } from '../config/endpoints.ts'
 import { ANONYMOUS, type RequestContext } from '../net/request-context.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 
@@ -34,7 +35,7 @@ export function isExempt(api: Api, request: object, context: RequestContext, nee
  *  brokers. */
 function isBeforeLogin(api: Api, { principal, listenerName }: RequestContext, { config }: ExemptionNeeds): boolean {
   if (api.key !== apiVersions.key || principal !== ANONYMOUS) return false
-  return config.listeners.some(({ name, protocol }) => name === listenerName && protocol.startsWith('SASL_'))
+  return config.listeners.some(({ name, protocol }) => name === listenerName && usesSasl(protocol))
 }
 
 function isBetweenBrokers(api: Api, request: object, context: RequestContext, needs: ExemptionNeeds): boolean {

@@ -71,6 +71,8 @@ test('the connections of a user share the default quota of users, and another us
     return (await client.send(produce, 9, producing(6000))).throttleTimeMs > 0
   }
   t.same([await isThrottled('ann'), await isThrottled('bob'), await isThrottled('ann')], [false, false, true])
+  // The teardown waits until the broker has closed each connection, which it does only after the mute.
+  world.clock.advance(3000)
 })
 
 test('a producer with acks=0 is muted, and loses no records if it closes its connection meanwhile', async t => {
