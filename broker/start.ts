@@ -61,7 +61,9 @@ export async function start(
     const broker = await Promise.race([starting, ended.then(() => withinPatience(starting))])
     if (broker === null) return leaveUnready(await ended, logger)
     const container = gateway === null ? null : hostname()
-    process.stdout.write(greetingOf(broker, process.env, container) + (gateway === null ? '' : addressHelp(config)))
+    process.stdout.write(
+      greetingOf(broker, config, process.env, container) + (gateway === null ? '' : addressHelp(config))
+    )
     for (const line of readyLines) process.stdout.write(`${line}\n`)
     const http = await lookout.entered()
     if (http !== null) {

@@ -14,14 +14,25 @@ interface Ready {
 type Environment = Readonly<Record<string, string | undefined>>
 
 /** `container` is the host name of the container in which the broker runs, and null outside of containers. */
-export function greetingOf(broker: Ready, env: Environment, container: string | null = null): string {
+export function greetingOf(
+  broker: Ready,
+  config: BrokerConfig,
+  env: Environment,
+  container: string | null = null
+): string {
   const addresses = broker.listeners.map(({ host, port }) => `${shownHost(host)}:${port}`)
-  const [first = ''] = addresses
+  const isOpen = ({ name }: BoundListener): boolean =>
+    config.listeners.some(each => each.name === name && each.protocol === 'PLAINTEXT')
+  const open = addresses[broker.listeners.findIndex(isOpen)]
+  const clients =
+    open === undefined
+      ? "FILE has a client's properties, such as admin.properties of 'moldau secure'"
+      : `new Kafka({ brokers: ['${open}'] }) with kafkajs, or any other Kafka client`
   return (
     `moldau ${VERSION} is ready on ${addresses.join(', ')}\n` +
     `  data    ${resolve(broker.dataDirectory)}\n` +
-    firstSteps(first, env, container) +
-    `          new Kafka({ brokers: ['${first}'] }) with kafkajs, or any other Kafka client\n` +
+    firstSteps(open ?? { config: 'FILE' }, env, container) +
+    `          ${clients}\n` +
     '  stop    Ctrl-C\n'
   )
 }

@@ -67,7 +67,7 @@ async function upgrade(flags: ConnectionFlags & { dryRun?: boolean }): Promise<v
     const failed = response.results.find(each => each.errorCode !== ErrorCode.NONE)
     if (failed !== undefined) throw new ResponseError(failed.errorCode, failed.feature, failed.errorMessage)
     if (response.errorCode !== ErrorCode.NONE)
-      throw new ResponseError(response.errorCode, 'upgrade', response.errorMessage)
+      throw new ResponseError(response.errorCode, 'upgrade', response.errorMessage, 'ALTER')
     const verb = validateOnly ? 'can be raised' : 'raised'
     for (const { feature, level, newest } of behind) printLine(`${feature}: ${verb} from ${level} to ${newest}`)
   })

@@ -46,6 +46,7 @@ async function list(flags: Flags): Promise<void> {
     })
   })
   if (flags.output === 'json') return printJson(rows)
+  if (rows.length === 0 && flags.config !== undefined) return printLine('There are no groups that this user may see.')
   if (rows.length === 0)
     return printLine('There are no groups yet. Consumers create them: moldau consume TOPIC -g NAME')
   const cells = rows.map(each => [each.group, each.state, each.type, each.members, each.lag])
@@ -106,7 +107,7 @@ async function remove(names: readonly string[], flags: ConnectionFlags): Promise
         const message = `group ${group} has ${count}; stop ${them} first, then delete the group`
         throw new MoldauError('ERR_REQUEST_FAILED', message)
       }
-      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${group}`, errorMessage)
+      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${group}`, errorMessage, 'DELETE')
       printLine(`deleted ${group}`)
     }
   })

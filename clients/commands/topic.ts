@@ -1,10 +1,12 @@
 // moldau topic: list, describe, create, alter, delete.
+
 import { type Command, InvalidArgumentError } from 'commander'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { plural } from '../operations/quantities.ts'
 import { checkSettingNames } from '../operations/settings.ts'
 import { addPartitions, createEach, deleteEach } from '../operations/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
+import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
 import { topicsOf } from '../remote/topics.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
@@ -60,6 +62,7 @@ async function list(flags: Flags & { internal?: boolean }): Promise<void> {
       outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length
     }))
   if (flags.output === 'json') return printJson(rows)
+  if (rows.length === 0 && flags.config !== undefined) return printLine('There are no topics that this user may see.')
   if (rows.length === 0) return printLine('There are no topics yet. Create one: moldau topic create NAME')
   const cells = rows.map(each => [each.topic, each.partitions, each.replicas, each.outOfSync])
   printTable(['TOPIC', 'PARTITIONS', 'REPLICAS', 'OUT OF SYNC'], cells)
@@ -72,25 +75,24 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
       partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic: name, partition }))
     )
     const bounds = await boundsOf(remote, led)
-    const settings = await settingsOf(
-      remote,
-      topics.map(each => ofTopic(each.name))
-    )
+    const resources = topics.map(each => ofTopic(each.name))
+    const settings = await unlessDenied(settingsOf(remote, resources), null)
     return topics.map(({ name, partitions }, index) => ({
       topic: name,
       partitions: partitions.map(each => {
         const at = bounds.find(({ topic, partition }) => topic === name && partition === each.partition)
         return { ...each, start: at?.start ?? null, end: at?.end ?? null }
       }),
-      settings: (settings[index] ?? [])
-        .filter(each => each.isSetHere)
-        .map(({ name: key, value }) => ({ name: key, value }))
+      settings:
+        settings?.[index]?.filter(each => each.isSetHere).map(({ name: key, value }) => ({ name: key, value })) ?? null
     }))
   })
   if (flags.output === 'json') return printJson(found)
   for (const [index, { topic, partitions, settings }] of found.entries()) {
     if (index > 0) printLine('')
-    const set = settings.map(({ name, value }) => `${name}=${value}`).join(', ')
+    const set =
+      settings?.map(({ name, value }) => `${name}=${value}`).join(', ') ??
+      'its settings need the right DESCRIBE_CONFIGS'
     printLine(`${topic}: ${set === '' ? 'all settings have their defaults' : set}`)
     const cells = partitions.map(({ partition, leader, replicas, isr, start, end }) => {
       return [partition, leader < 0 ? 'none' : `${leader}`, replicas.join(','), isr.join(','), start, end]

@@ -147,7 +147,7 @@ export async function applySeek(remote: Remote, { group, members }: GroupInfo, m
       if (errorCode === ErrorCode.NONE) continue
       // Apache Kafka does not know the field `removeMembers`, and returns this error while the group has members.
       if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) throw stillRuns(group, members.length)
-      throw new ResponseError(errorCode, `group ${group}, topic ${name}, partition ${partitionIndex}`)
+      throw new ResponseError(errorCode, `group ${group}, topic ${name}, partition ${partitionIndex}`, null, 'READ')
     }
   }
 }

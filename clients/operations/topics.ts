@@ -1,4 +1,5 @@
 // Creates, enlarges and deletes topics.
+import type { Operation } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createPartitions } from '../../protocol/messages/create-partitions.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
@@ -34,7 +35,7 @@ export async function createEach(remote: Remote, drafts: readonly TopicDraft[]):
   })
   const response = await remote.any(createTopics, { topics, timeoutMs: TIMEOUT_MS })
   return response.topics.map(({ name, errorCode, errorMessage, numPartitions }) => {
-    return { name, partitions: numPartitions, error: errorOf(name, errorCode, errorMessage) }
+    return { name, partitions: numPartitions, error: errorOf(name, errorCode, errorMessage, 'CREATE') }
   })
 }
 
@@ -67,7 +68,7 @@ export async function addPartitions(remote: Remote, name: string, count: number)
   const topics = [{ name, count, assignments: null }]
   const { results } = await remote.any(createPartitions, { topics, timeoutMs: TIMEOUT_MS })
   for (const { errorCode, errorMessage } of results) {
-    const error = errorOf(name, errorCode, errorMessage)
+    const error = errorOf(name, errorCode, errorMessage, 'ALTER')
     if (error !== null) throw error
   }
 }
@@ -76,10 +77,10 @@ export async function deleteEach(remote: Remote, names: readonly string[]): Prom
   const request = { topicNames: names, timeoutMs: TIMEOUT_MS }
   const { responses } = await remote.any(deleteTopics, request, { upTo: DELETE_BY_NAME })
   return responses.map(({ name, errorCode, errorMessage }) => {
-    return { name: name ?? '', partitions: -1, error: errorOf(name ?? '', errorCode, errorMessage) }
+    return { name: name ?? '', partitions: -1, error: errorOf(name ?? '', errorCode, errorMessage, 'DELETE') }
   })
 }
 
-function errorOf(name: string, errorCode: number, message: string | null): ResponseError | null {
-  return errorCode === ErrorCode.NONE ? null : new ResponseError(errorCode, `topic ${name}`, message)
+function errorOf(name: string, errorCode: number, message: string | null, needed: Operation): ResponseError | null {
+  return errorCode === ErrorCode.NONE ? null : new ResponseError(errorCode, `topic ${name}`, message, needed)
 }

@@ -29,7 +29,7 @@ export async function openTransactions(remote: Remote): Promise<readonly OpenTra
   const [stateTopic] = (await remote.metadata([STATE_TOPIC])).topics
   if (stateTopic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
   if (stateTopic?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
-    throw new ResponseError(stateTopic.errorCode, `topic ${STATE_TOPIC}`)
+    throw new ResponseError(stateTopic.errorCode, `topic ${STATE_TOPIC}`, null, 'DESCRIBE')
   }
   const topics = await topicsOf(remote, null)
   const coordinators = coordinatorsIn(topics)
@@ -92,7 +92,7 @@ async function checkSeesAllIds(remote: Remote): Promise<void> {
   const { transactionStates } = await remote.any(describeTransactions, { transactionalIds: [randomUUID()] })
   const errorCode = transactionStates[0]?.errorCode
   if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
-    throw new ResponseError(errorCode, "transactional id '*'")
+    throw new ResponseError(errorCode, "transactional id '*'", null, 'DESCRIBE')
 }
 
 /** The leader of each partition of __transaction_state. Throws a retriable error if one has none. */

@@ -34,7 +34,7 @@ export type AclSelection = Partial<Omit<NamedAcl, 'patternType'> & { readonly pa
 export async function listAcls(remote: Remote, selection: AclSelection = {}): Promise<NamedAcl[]> {
   return await remote.persist(async () => {
     const response = await remote.any(describeAcls, filterOf(selection))
-    check(response)
+    check(response, 'DESCRIBE')
     return sorted(response.resources.flatMap(resource => resource.acls.map(acl => named({ ...resource, ...acl }))))
   })
 }
@@ -45,7 +45,7 @@ export async function addAcls(remote: Remote, acls: readonly NamedAcl[]): Promis
     .map(coded)
     .map(({ patternType, ...rest }) => ({ ...rest, host: javaHost(rest.host), resourcePatternType: patternType }))
   await remote.persist(async () => {
-    for (const result of (await remote.any(createAcls, { creations })).results) check(result)
+    for (const result of (await remote.any(createAcls, { creations })).results) check(result, 'ALTER')
   })
 }
 
@@ -54,7 +54,7 @@ export async function removeAcls(remote: Remote, selections: readonly AclSelecti
   return await remote.persist(async () => {
     const { filterResults } = await remote.any(deleteAcls, { filters: selections.map(filterOf) })
     const removed = filterResults.flatMap(each => each.matchingAcls)
-    for (const result of [...filterResults, ...removed]) check(result)
+    for (const result of [...filterResults, ...removed]) check(result, 'ALTER')
     return sorted(removed.map(named))
   })
 }
@@ -132,8 +132,16 @@ function filterOf(selection: AclSelection): AclFilter {
   }
 }
 
-function check({ errorCode, errorMessage }: { errorCode: number; errorMessage: string | null }): void {
+function check(
+  { errorCode, errorMessage }: { errorCode: number; errorMessage: string | null },
+  needed: Operation
+): void {
   if (errorCode === ErrorCode.NONE) return
   const disabled = "the cluster checks no rights; set authorizer.class.name, or run 'moldau secure'"
-  throw new ResponseError(errorCode, 'ACLs', errorCode === ErrorCode.SECURITY_DISABLED ? disabled : errorMessage)
+  throw new ResponseError(
+    errorCode,
+    'ACLs',
+    errorCode === ErrorCode.SECURITY_DISABLED ? disabled : errorMessage,
+    needed
+  )
 }

@@ -34,7 +34,3 @@ function parseAddress(text: string, origin: string): Address {
 export function addressText({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
-
-export function isLoopback(host: string): boolean {
-  return /^((.+\.)?localhost|127(\.\d{1,3}){3}|::1)$/i.test(host)
-}

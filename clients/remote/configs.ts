@@ -76,7 +76,7 @@ export async function settingsOf(
       const found = results.find(each => each.resourceType === TYPES[type] && each.resourceName === name)
       if (found === undefined) return []
       if (found.errorCode !== ErrorCode.NONE)
-        throw new ResponseError(found.errorCode, titleOf({ type, name }), found.errorMessage)
+        throw new ResponseError(found.errorCode, titleOf({ type, name }), found.errorMessage, 'DESCRIBE_CONFIGS')
       return found.configs
         .map(each => ({
           name: each.name,
@@ -104,7 +104,8 @@ export async function alterSettings(
   await remote.persist(async () => {
     const { responses } = await remote.any(incrementalAlterConfigs, { resources, validateOnly: false })
     for (const { errorCode, errorMessage } of responses) {
-      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, titleOf(resource), errorMessage)
+      if (errorCode !== ErrorCode.NONE)
+        throw new ResponseError(errorCode, titleOf(resource), errorMessage, 'ALTER_CONFIGS')
     }
   })
 }

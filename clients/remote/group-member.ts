@@ -98,7 +98,7 @@ export class GroupMember {
       response => response.errorCode,
       { upTo: FETCH_ONE_GROUP }
     )
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${this.groupId}`)
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${this.groupId}`, null, 'READ')
     return partitions.map(({ topic, partition }) => {
       const at = found.find(each => each.name === topic)?.partitions.find(each => each.partitionIndex === partition)
       return { topic, partition, offset: at?.committedOffset ?? -1 }
@@ -136,7 +136,8 @@ export class GroupMember {
       upTo: COMMIT_BY_NAME
     })
     const code = codeOf(response)
-    if (!isRebalance(code) && code !== ErrorCode.NONE) throw new ResponseError(code, `group ${this.groupId}`)
+    if (!isRebalance(code) && code !== ErrorCode.NONE)
+      throw new ResponseError(code, `group ${this.groupId}`, null, 'READ')
   }
 
   /** Leaves the group at once, so that the other members do not have to wait until the session of this member ends. */
@@ -233,7 +234,7 @@ export class GroupMember {
   /** Returns true if this member has to join the group again. Throws for errors that joining cannot fix. */
   #mustJoinAgain(code: number): boolean {
     if (code === ErrorCode.NONE) return false
-    if (!isRebalance(code)) throw new ResponseError(code, `group ${this.groupId}`)
+    if (!isRebalance(code)) throw new ResponseError(code, `group ${this.groupId}`, null, 'READ')
     if (code === ErrorCode.UNKNOWN_MEMBER_ID) this.#memberId = ''
     return true
   }

@@ -19,7 +19,7 @@ export async function listQuotas(remote: Remote): Promise<Quota[]> {
   const entries = await remote.persist(async () => {
     const response = await remote.any(describeClientQuotas, { components: [], strict: false })
     if (response.errorCode !== ErrorCode.NONE)
-      throw new ResponseError(response.errorCode, 'quotas', response.errorMessage)
+      throw new ResponseError(response.errorCode, 'quotas', response.errorMessage, 'DESCRIBE_CONFIGS')
     return response.entries ?? []
   })
   return entries
@@ -46,7 +46,7 @@ export async function alterQuota(
     const { entries } = await remote.any(alterClientQuotas, { entries: [entry], validateOnly: false })
     for (const { errorCode, errorMessage } of entries) {
       if (errorCode !== ErrorCode.NONE)
-        throw new ResponseError(errorCode, `quota of ${entityText(entity)}`, errorMessage)
+        throw new ResponseError(errorCode, `quota of ${entityText(entity)}`, errorMessage, 'ALTER_CONFIGS')
     }
   })
 }

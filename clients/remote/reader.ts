@@ -227,7 +227,7 @@ async function fetchFrom(
 function partitionOf(progress: Progress, fetched: Fetched): ReadPartition {
   const { topic, partition } = progress
   if (fetched.errorCode !== ErrorCode.NONE) {
-    const error = new ResponseError(fetched.errorCode, `topic ${topic}, partition ${partition}`)
+    const error = new ResponseError(fetched.errorCode, `topic ${topic}, partition ${partition}`, null, 'READ')
     return { progress, result: null, error }
   }
   return { progress, result: { topic, partition, ...recordsOf(progress, fetched) }, error: null }

@@ -4,6 +4,7 @@
 import { type Address, type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { PeerLink } from '../../broker/net/peers.ts'
 import { systemClock } from '../../broker/runtime/clock.ts'
+import type { Operation } from '../../protocol/acls.ts'
 import { ErrorCode, errorMessage, errorName, isRetriable } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
@@ -225,6 +226,7 @@ export class Remote {
   async #open(): Promise<void> {
     this.#bootstrap?.link.close()
     const problems: string[] = []
+    let refusal: MoldauError | undefined
     const advertised = [...this.#nodes.values()].map(each => each.address)
     for (const address of [...this.#o.addresses, ...advertised]) {
       const node = this.#nodeAt(address)
@@ -234,11 +236,13 @@ export class Remote {
         return
       } catch (error) {
         node.link.close()
-        if (!isFailure(error) || error.code === 'ERR_AUTHENTICATION') throw error
-        problems.push(`${addressText(address)}: ${listenerProblem(await whatAnswers(address))}`)
+        if (!isFailure(error)) throw error
+        // The next address is still tried, because only this broker's certificate may have expired.
+        if (error.code === 'ERR_AUTHENTICATION') refusal ??= error
+        else problems.push(`${addressText(address)}: ${listenerProblem(await whatAnswers(address))}`)
       }
     }
-    throw new MoldauError('ERR_DISCONNECTED', `no broker responds at ${problems.join('; ')}`)
+    throw refusal ?? new MoldauError('ERR_DISCONNECTED', `no broker responds at ${problems.join('; ')}`)
   }
 
   async #send<A extends Api>(
@@ -273,12 +277,12 @@ export class ResponseError extends MoldauError {
   readonly errorCode: number
 
   /** `what` names the topic, group or partition. `message` is the broker's own message, which is used if it exists
-   *  because it is more precise. */
-  constructor(errorCode: number, what: string, message?: string | null) {
+   *  because it is more precise. `needed` is named if the error code denies a right. */
+  constructor(errorCode: number, what: string, message?: string | null, needed?: Operation) {
     // Kafka's message for a denied request may be a dump of that whole request.
+    const right = needed === undefined ? 'a right' : `the right ${needed}`
     const resource = DENIED_RESOURCES[errorCode]
-    const denial =
-      resource && `this user lacks a right on the ${resource}; an administrator can add it with 'moldau acl allow'`
+    const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`
     super('ERR_REQUEST_FAILED', `${what}: ${denial || message || errorMessage(errorCode)} (${errorName(errorCode)})`)
     this.errorCode = errorCode
   }

@@ -45,7 +45,7 @@ export async function listUsers(remote: Remote, names: readonly string[] | null 
     const response = await remote.any(describeUserScramCredentials, request)
     const existing = response.results.filter(each => each.errorCode !== ErrorCode.RESOURCE_NOT_FOUND)
     const failed = [response, ...existing].find(each => each.errorCode !== ErrorCode.NONE)
-    if (failed !== undefined) throw new ResponseError(failed.errorCode, 'users', failed.errorMessage)
+    if (failed !== undefined) throw new ResponseError(failed.errorCode, 'users', failed.errorMessage, 'DESCRIBE')
     return existing
   })
   return results
@@ -105,6 +105,6 @@ function alter(remote: Remote, request: RequestDraft<typeof alterUserScramCreden
     const failed = results.find(each => each.errorCode !== ErrorCode.NONE)
     if (failed === undefined) return true
     if (failed.errorCode === ErrorCode.RESOURCE_NOT_FOUND) return false
-    throw new ResponseError(failed.errorCode, `user ${failed.user}`, failed.errorMessage)
+    throw new ResponseError(failed.errorCode, `user ${failed.user}`, failed.errorMessage, 'ALTER')
   })
 }

@@ -87,6 +87,10 @@ export class RecordWriter {
     await prepareCompression()
     const response = await remote.persist(async () => {
       const given = await remote.any(initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, { upTo: 5 })
+      // A broker gives this error to a user who may write to no topic. No right on the cluster is needed.
+      if (given.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
+        throw new ResponseError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'producer', null, 'WRITE')
+      }
       if (given.errorCode !== ErrorCode.NONE) throw new ResponseError(given.errorCode, 'producer id')
       return given
     })
@@ -245,7 +249,7 @@ export class RecordWriter {
         if (errorCode === MESSAGE_TOO_LARGE || errorCode === RECORD_LIST_TOO_LARGE) return errorCode
         refused = recordErrors[0]?.batchIndex ?? 0
         const why = recordErrors[0]?.batchIndexErrorMessage ?? errorMessage
-        throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`, why)
+        throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`, why, 'WRITE')
       } catch (error) {
         const mayHaveMoved = isFailure(error) && (!(error instanceof ResponseError) || isRetriable(error.errorCode))
         if (mayHaveMoved) this.#topics.delete(topic)

@@ -6,9 +6,11 @@ import { isEveryAddress } from '../../broker/config/endpoints.ts'
 import { readSettingsFile, type SettingsFile } from '../../broker/config/file-text.ts'
 import { readProperties } from '../../broker/config/properties.ts'
 import { WITHOUT_FILE } from '../../broker/config/sources.ts'
+import { settingOf } from '../../broker/config/table.ts'
+import { isLoopback } from '../../broker/http/tls-settings.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { readInputFile } from '../input-file.ts'
-import { addressText, isLoopback } from '../remote/addresses.ts'
+import { addressText } from '../remote/addresses.ts'
 import { HEADING, type NodeSecurity, securedSettings } from './node-settings.ts'
 import { createFile, replaceFile, writeBackup } from './private-files.ts'
 import { editProperties, propertiesText } from './properties-edit.ts'
@@ -30,7 +32,8 @@ export function readNodeFile(path: string): NodeFile {
 
 /** The settings of `moldau start` without a file. With a `host` in the network, other machines can connect. */
 export function newNodeFile(path: string, host: string | undefined): NodeFile {
-  const settings = new Map(Object.entries(WITHOUT_FILE))
+  // A setting without effect would cause a warning at each start.
+  const settings = new Map(Object.entries(WITHOUT_FILE).filter(([key]) => !settingOf('broker', key)?.ignored))
   if (host !== undefined && !isLoopback(host)) {
     settings.set('listeners', 'PLAINTEXT://:9092')
     settings.set('advertised.listeners', `PLAINTEXT://${addressText({ host, port: 9092 })}`)

@@ -1,8 +1,9 @@
 // The changes that turn the settings of an open node into those of a secured one. Clients keep their ports and log in
 // with SCRAM over TLS. Nodes use mutual TLS, because they must reach each other before any SCRAM user exists.
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
+import { isLoopback } from '../../broker/http/tls-settings.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { addressText, isLoopback } from '../remote/addresses.ts'
+import { addressText } from '../remote/addresses.ts'
 import { MECHANISM } from './client-settings.ts'
 import type { Changes } from './properties-edit.ts'
 import { type Administrator, NODE_SUBJECT } from './secrets.ts'

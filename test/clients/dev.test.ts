@@ -12,6 +12,7 @@ import { layOut, type NodeLayout, nodesOf } from '../../clients/dev/layout.ts'
 import { freePorts, isFree } from '../../clients/free-ports.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
+import { run } from './commands/command-process.ts'
 
 /** Environment variables that a user may have set for a single broker. They must not affect the nodes of the
  *  cluster. */
@@ -284,4 +285,20 @@ test("moldau dev ends with the broker's error if a broker cannot start", async t
   const wrong = startDev(t, directory, '--brokers', 'three')
   t.equal(await wrong.ended, 2)
   t.match(wrong.out(), /^moldau: .*'three' is invalid\. It must be a whole number\.\n$/m)
+})
+
+test('moldau dev --secure runs three brokers, and the administrator logs in to them and to the console', async t => {
+  const cwd = t.testdir()
+  const dev = startDev(t, cwd, '--secure')
+  const [, address] = await dev.printed(/console (http:\S+)[\s\S]*Ctrl-C/)
+  const admin = `${cwd}/moldau-cluster/secrets/admin`
+  const password = readFileSync(`${admin}.password`, 'utf8').trim()
+  const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
+  t.match(written, { code: 0 })
+  const statusWith = async (headers = {}): Promise<number> => (await fetch(`${address}/api/topics`, { headers })).status
+  t.same([await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })], [401, 200])
+  t.notMatch(dev.out(), password)
+  dev.child.kill('SIGINT')
+  t.equal(await dev.ended, 0)
+  await startDev(t, cwd).printed(/contains a secured cluster; start it with --secure/)
 })

@@ -1,9 +1,11 @@
 // Checks whether clients on this machine reach every broker, and whether the clocks agree.
+
+import { isLoopback } from '../../../broker/http/tls-settings.ts'
 import type { Address } from '../../../broker/net/network.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { addressText, isLoopback } from '../../remote/addresses.ts'
+import { addressText } from '../../remote/addresses.ts'
 import { metadataQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type Listener, listenerProblem, whatAnswers } from '../../remote/what-answers.ts'

@@ -25,7 +25,7 @@ export interface Running {
   lines(count: number): Promise<string[]>
 }
 
-export function start(broker: RunningBroker, args: readonly string[]): Running {
+export function start(broker: Pick<RunningBroker, 'bootstrap'>, args: readonly string[]): Running {
   const [command, ...unhooked] = UNHOOKED
   const env = { PATH: process.env.PATH ?? '', MOLDAU_BOOTSTRAP: broker.bootstrap }
   const child = spawn(command, [...unhooked, COMMAND, ...args], { env })
@@ -54,7 +54,11 @@ export function start(broker: RunningBroker, args: readonly string[]): Running {
   return { child, ended, printed, lines }
 }
 
-export async function run(broker: RunningBroker, args: readonly string[], input: string | Buffer = ''): Promise<Ended> {
+export async function run(
+  broker: Pick<RunningBroker, 'bootstrap'>,
+  args: readonly string[],
+  input: string | Buffer = ''
+): Promise<Ended> {
   const { child, ended } = start(broker, args)
   child.stdin.end(input)
   return await ended

@@ -1,0 +1,12 @@
+// Warns if the other checks see only a part of the cluster, so that their silence is not taken for good health.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
+import type { Remote } from '../../remote/remote.ts'
+import type { Finding } from './finding.ts'
+
+export async function checkRights(remote: Remote): Promise<readonly Finding[]> {
+  const { errorCode } = await remote.any(describeLogDirs, { topics: [] })
+  if (errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return []
+  const text = 'this user may not describe the cluster: clocks, disks, and hidden topics and groups are not checked'
+  return [{ level: 'warning', text, advice: 'run moldau doctor as an administrator' }]
+}

@@ -1,0 +1,86 @@
+// The way of a new user from `moldau secure` to a client with rights and a quota, and the messages on that way.
+import { execFile } from 'node:child_process'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { promisify } from 'node:util'
+import { test } from 'tap'
+import { freePorts } from '../../../clients/free-ports.ts'
+import { UNHOOKED } from '../../process/broker-process.ts'
+import { brokerWith, run, start } from './command-process.ts'
+
+const NO_BROKER = { bootstrap: '' }
+
+test('a broker after moldau secure', async t => {
+  const directory = t.testdir()
+  const [port, brokerPort] = await freePorts(2)
+  const file = `${directory}/server.properties`
+  const admin = `${directory}/moldau-secrets/admin.properties`
+  const alice = `${directory}/alice.properties`
+  const withLogin = async (config: string, words: string, input = '', ...more: string[]) => {
+    const ended = await run(NO_BROKER, [...words.split(' '), ...more, '--config', config], input)
+    return { ...ended, out: ended.out.toString() }
+  }
+  writeFileSync(file, `node.id=1\nlisteners=PLAINTEXT://localhost:${port}\nlog.dirs=${directory}/data\n`)
+  const report = (
+    await run(NO_BROKER, ['secure', file, '--broker-port', `${brokerPort}`, '--days', '20'])
+  ).out.toString()
+  t.notMatch(report, readFileSync(`${directory}/moldau-secrets/admin.password`, 'utf8').trim())
+  const broker = start(NO_BROKER, ['start', file])
+  t.teardown(async () => {
+    broker.child.kill('SIGKILL')
+    await broker.ended
+  })
+  await broker.lines(1)
+
+  await t.test('serves the printed kafkajs code, health and doctor', async t => {
+    const code = `${/kafkajs:\n(.*?)\n\n/s.exec(report)?.[1]}
+      const admin = kafka.admin()
+      await admin.createTopics({ topics: [{ topic: 'orders' }] })
+      await admin.disconnect()`
+    await promisify(execFile)(UNHOOKED[0], [...UNHOOKED.slice(1), '--input-type=module', '-e', code])
+    t.equal((await run(NO_BROKER, ['health', file])).out.toString(), 'broker 1 serves clients\n')
+    t.match(
+      (await withLogin(admin, 'doctor')).out,
+      /^ok .*\nwarning the certificate CN=moldau-node of broker 1 expires in/
+    )
+  })
+
+  await t.test('gives a user exactly the rights of its ACLs', async t => {
+    t.match(await withLogin(admin, 'user add alice --password-stdin --save', 'pä "ss\\\r\n', alice), { code: 0 })
+    t.equal(statSync(alice).mode & 0o777, 0o600)
+    await withLogin(admin, 'acl allow alice --producer --topic ord --prefix')
+    t.match(await withLogin(alice, 'produce orders', 'x\n'), { code: 0 })
+    t.match(await withLogin(alice, 'consume orders --exit'), { code: 1, err: /^moldau: .*lacks the right READ.*\n$/ })
+    t.match((await withLogin(alice, 'doctor')).out, /warning this user may not describe the cluster/)
+    await withLogin(admin, 'acl deny alice --producer --topic orders --host 10.0.0.7')
+    t.match(await withLogin(admin, 'acl check alice --producer --topic orders --host 10.0.0.7'), {
+      code: 1,
+      out: /"DENY/
+    })
+    t.match(await withLogin(admin, 'acl check admin --producer --topic orders'), { code: 0, out: /super.users/ })
+    await withLogin(admin, 'acl remove alice --all')
+    t.match(JSON.parse((await withLogin(admin, 'acl list -o json')).out), { length: 1, 0: { permission: 'DENY' } })
+  })
+
+  await t.test('replaces a password only on request, and then for all mechanisms', async t => {
+    t.match(await withLogin(admin, 'user add alice'), { code: 1, err: /exists; --replace/ })
+    t.match((await withLogin(admin, 'user add alice --replace --mechanism SCRAM-SHA-256')).out, /: \w{32}\n$/)
+    t.match(await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: the login at .* failed.*\n$/ })
+    await withLogin(admin, 'user delete alice')
+    t.equal((await withLogin(admin, 'user list')).out, 'USER   MECHANISMS\nadmin  SCRAM-SHA-512\n')
+  })
+
+  await t.test('sets and removes single limits of a quota', async t => {
+    await withLogin(admin, 'quota set --user bob --default-client-id producer_byte_rate=2KB request_percentage=5')
+    await withLogin(admin, 'quota remove --user bob --default-client-id request_percentage')
+    const expected = { entity: { user: 'bob', 'client-id': null }, limits: { producer_byte_rate: 2048 } }
+    t.strictSame(JSON.parse((await withLogin(admin, 'quota list -o json')).out), [expected])
+  })
+
+  await t.test('a command with the wrong security protocol says so in one line', async t => {
+    t.match((await run({ bootstrap: `localhost:${port}` }, ['cluster'])).err, /^.*speaks TLS; give --config.*\n$/)
+    writeFileSync(alice, readFileSync(admin, 'utf8').replace('SASL_SSL', 'SSL'))
+    t.match((await withLogin(alice, 'cluster')).err, /^.*requires a login with SCRAM-SHA-512.*\n$/)
+    const open = await brokerWith(t, {})
+    t.match((await withLogin(admin, `cluster -b ${open.broker.bootstrap}`)).err, /^.*without TLS.*\n$/)
+  })
+})
