@@ -4,7 +4,7 @@ import type { RequestContext } from '../net/request-context.ts'
 import { handler } from './handler.ts'
 
 /** The first version in which clients accept null as the protocol name. */
-const NULLABLE_PROTOCOL_NAME_SINCE = 7
+export const NULLABLE_PROTOCOL_NAME_SINCE = 7
 
 export const onJoinGroup = handler(joinGroup, async (request, context, { groups }) => {
   const response = await groups.joinGroup(request, clientOf(context))

@@ -68,7 +68,13 @@ function response(
     ? Array.from(image.topicsByName.values(), describe)
     : distinct(request.topics ?? []).map(asked => {
         const topic = isById(asked) ? image.topicsById.get(asked.topicId) : image.topicsByName.get(asked.name ?? '')
-        return topic ? describe(topic) : refused(asked, missingCode(asked, created))
+        if (topic) return describe(topic)
+        const missing = refused(asked, missingCode(asked, created))
+        if (isById(asked) || !request.includeTopicAuthorizedOperations) return missing
+        return {
+          ...missing,
+          topicAuthorizedOperations: services.authorizer.operations(context, 'TOPIC', asked.name ?? '')
+        }
       })
   return {
     brokers,

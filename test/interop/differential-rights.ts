@@ -6,9 +6,8 @@ import { isFailure } from '../../protocol/failure.ts'
 import { deleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../protocol/messages/describe-acls.ts'
 import type { Api, RequestDraft } from '../../protocol/schema.ts'
-import type { Uuid } from '../../protocol/types.ts'
 import { FILTERS, INVALID_ACLS, STORED_ACLS } from '../broker/rights/acl-cases.ts'
-import { type Need, samplesOf } from '../broker/rights/samples.ts'
+import { type Need, type Sample, samplesOf } from '../broker/rights/samples.ts'
 import {
   aclOf,
   addAcls,
@@ -28,7 +27,8 @@ import { startBroker } from './target.ts'
 
 type Addresses = Pick<Target, 'bootstrap' | 'controllers'>
 
-/** `isExact` is false if the requests change the brokers. Then only the errors about rights are compared. */
+/** `isExact` is false if the requests change the brokers. Then only the errors about rights are compared, in the
+ *  newest version. */
 const USERS: readonly { readonly title: string; readonly needs: Need[]; readonly isExact: boolean }[] = [
   { title: 'no rights', needs: [], isExact: true },
   {
@@ -59,7 +59,10 @@ const ON_PURPOSE: [path: RegExp, why: string][] = [
   [
     /^no rights, present: .*errorCode: 29 \| 100$/,
     'a user who may not describe a topic does not learn that its id exists'
-  ]
+  ],
+  [/DescribeUserScramCredentials v0 on a controller/, 'the controllers of Apache Kafka fail with UNKNOWN_SERVER_ERROR'],
+  [/DescribeQuorum .*(highWatermark|logEndOffset)/, 'the metadata logs have different lengths'],
+  [/^invalid .*: -1 \| 42$/, 'INVALID_REQUEST is more precise than UNKNOWN_SERVER_ERROR']
 ]
 
 export const differentialRights: Suite = {
@@ -98,7 +101,10 @@ async function play(addresses: Addresses): Promise<Stage> {
     )
     await stage.settle()
     for (const [name, topicId] of Object.entries(ids)) {
-      for await (const [step, response] of responsesOf(addresses, name, topicId)) {
+      const samples = samplesOf(name, topicId).map(each =>
+        isExact ? each : { ...each, versions: each.versions.slice(-1) }
+      )
+      for await (const [step, response] of responsesOf(addresses, samples)) {
         stage.keep(
           `${title}, ${name}: ${step}`,
           isExact ? response : errorsIn(response).find(each => /AUTHORIZATION/.test(each))
@@ -117,8 +123,8 @@ async function play(addresses: Addresses): Promise<Stage> {
   return stage
 }
 
-async function* responsesOf({ bootstrap, controllers }: Addresses, name: string, topicId: Uuid) {
-  for (const { api, listeners, versions, request } of samplesOf(name, topicId)) {
+async function* responsesOf({ bootstrap, controllers }: Addresses, samples: readonly Sample[]) {
+  for (const { api, listeners, versions, request } of samples) {
     for (const listener of listeners) {
       const alice = await logIn(portOf(listener === 'broker' ? bootstrap : controllers), 'alice')
       for (const version of versions) {

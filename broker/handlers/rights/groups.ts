@@ -4,6 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
 import type { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import type { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import type { joinGroup } from '../../../protocol/messages/join-group.ts'
 import type { listGroups } from '../../../protocol/messages/list-groups.ts'
 import type { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import type { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
@@ -11,8 +12,10 @@ import type { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { noCoordinator } from '../find-coordinator.ts'
+import type { Refuse } from '../handler.ts'
+import { NULLABLE_PROTOCOL_NAME_SINCE } from '../join-group.ts'
 import { withCode } from '../offset-fetch.ts'
-import { type Check, divide, type Guard, partitionErrors } from './check.ts'
+import { type Check, divide, type Guard, partitionErrors, wholeRequest } from './check.ts'
 
 const TOPIC_IDS_SINCE = 10
 const SEVERAL_KEYS_SINCE = 4
@@ -37,6 +40,13 @@ export const guardFindCoordinator: Guard<typeof findCoordinator, 'group' | 'tran
   const { coordinators } = await check.responseTo({ ...request, coordinatorKeys: allowed })
   return { coordinators: merged(coordinators) }
 }
+
+const refuseJoin: Refuse<typeof joinGroup> = (_request, { errorCode }, { apiVersion }) => ({
+  errorCode,
+  protocolName: apiVersion >= NULLABLE_PROTOCOL_NAME_SINCE ? null : ''
+})
+
+export const guardJoinGroup: Guard<typeof joinGroup, 'group'> = wholeRequest('group', each => each.groupId, refuseJoin)
 
 export const guardDescribeGroups: Guard<typeof describeGroups, 'group'> = async (request, check) => {
   const { allowed, merged } = divide(

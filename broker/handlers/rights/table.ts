@@ -22,6 +22,7 @@ import {
   guardDeleteGroups,
   guardDescribeGroups,
   guardFindCoordinator,
+  guardJoinGroup,
   guardListGroups,
   guardOffsetCommit,
   guardOffsetDelete,
@@ -129,7 +130,7 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
     group: on('GROUP', 'DESCRIBE', 'for a group'),
     transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'for a transaction')
   }),
-  JoinGroup: OF_MEMBERS,
+  JoinGroup: row(guardJoinGroup, { group: on('GROUP', 'READ') }),
   SyncGroup: OF_MEMBERS,
   Heartbeat: OF_MEMBERS,
   LeaveGroup: OF_MEMBERS,

@@ -35,6 +35,7 @@ async function openCluster(t: Test) {
     const settings = [
       `node.id=${nodeId}`,
       'controller.listener.names=CONTROLLER',
+      'broker.heartbeat.interval.ms=50',
       `log.dirs=${dataDirectory}`,
       `listeners=PLAINTEXT://${HOST}:${port},CONTROLLER://${HOST}:${ports[nodeId + 2]}`,
       `controller.quorum.voters=${[1, 2, 3].map(id => `${id}@${HOST}:${ports[id + 2]}`)}`

@@ -292,6 +292,12 @@ function ofTopics(name: string, topicId: Uuid): Sample[] {
   const describe: Need[] = ['DESCRIBE TOPIC']
   return [
     sample(metadata, describe, { topics: [{ name }], ...operations }),
+    sample(
+      metadata,
+      describe,
+      { topics: [{ name }], ...operations, allowAutoTopicCreation: false },
+      { versions: [13] }
+    ),
     sample(metadata, describe, { topics: [{ name: null, topicId }] }, { versions: [12, 13] }),
     sample(metadata, describe, version => ({ topics: version === 0 ? [] : null }), LIST),
     sample(describeTopicPartitions, describe, { topics: [{ name }] }),
