@@ -9,34 +9,29 @@ type Resource = readonly [type: 'TOPIC' | 'GROUP', name: string]
 
 /** Matches all labels, so that the value of one label is never taken for the beginning of another. */
 const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g
-
-/** partition-metrics.ts returns the same buffer while its lines are unchanged, so each buffer is searched only once. */
-const resourcesOfBuffers = new WeakMap<Buffer, readonly Resource[]>()
+/** The lines of one metric for the partitions of one topic, or any other single line. Most of the text has the first
+ *  form, which needs only one decision. */
+const SECTION = /(\w+\{topic="[\w.-]+",partition=")\d+"\} \d+\n(?:\1\d+"\} \d+\n)*|[^\n]*\n/g
 
 /** Each piece must consist of whole lines. */
 export async function visiblePieces(
   pieces: readonly Piece[],
   mayDescribe: (...resource: Resource) => boolean
 ): Promise<readonly Piece[]> {
-  const isVisible = (piece: Piece): boolean => resourcesIn(piece).every(each => mayDescribe(...each))
+  const keepVisible = (section: string): string =>
+    resourcesIn(section).every(each => mayDescribe(...each)) ? section : ''
   const visible: Piece[] = []
   await inSlices(systemClock, pieces, piece => {
-    const kept = isVisible(piece) ? piece : piece.toString().split('\n').filter(isVisible).join('\n')
-    if (kept.length > 0) visible.push(kept)
+    const text = piece.toString()
+    const kept = text.replace(SECTION, keepVisible)
+    if (kept.length > 0) visible.push(kept.length === text.length ? piece : kept)
   })
   return visible
 }
 
-function resourcesIn(piece: Piece): readonly Resource[] {
-  if (typeof piece !== 'string') {
-    const resources = resourcesOfBuffers.get(piece) ?? resourcesIn(piece.toString())
-    resourcesOfBuffers.set(piece, resources)
-    return resources
-  }
-  const found = new Map<string, Resource>()
-  for (const [whole, label, value = ''] of piece.matchAll(LABEL)) {
-    if ((label !== 'topic' && label !== 'consumergroup') || found.has(whole)) continue
-    found.set(whole, [label === 'topic' ? 'TOPIC' : 'GROUP', unescaped(value)])
-  }
-  return [...found.values()]
+function resourcesIn(section: string): readonly Resource[] {
+  const firstLine = section.slice(0, section.indexOf('\n'))
+  return [...firstLine.matchAll(LABEL)]
+    .filter(([, label]) => label === 'topic' || label === 'consumergroup')
+    .map(([, label, value = '']) => [label === 'topic' ? 'TOPIC' : 'GROUP', unescaped(value)])
 }

@@ -1,16 +1,8 @@
 // Recognizes responses which say that the user lacks a right.
-import { ErrorCode } from '../../protocol/errors.ts'
-import { ResponseError } from './remote.ts'
-
-const DENIALS: readonly number[] = [
-  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-  ErrorCode.GROUP_AUTHORIZATION_FAILED,
-  ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-  ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-]
+import { DENIED_RESOURCES, ResponseError } from './remote.ts'
 
 export function isDenied(error: unknown): boolean {
-  return error instanceof ResponseError && DENIALS.includes(error.errorCode)
+  return error instanceof ResponseError && error.errorCode in DENIED_RESOURCES
 }
 
 /** For a part of a result that can be left out. Resolves with `otherwise` if the user lacks the right to that part. */

@@ -149,5 +149,8 @@ test('a line of /metrics is kept only if its group and its topic are visible, wh
       return pieces.join('') === kept + kept
     })
   )
-  t.pass()
+  const sizes = (topic: string): string =>
+    [0, 1].map(index => `size{topic="${topic}",partition="${index}"} 5\n`).join('')
+  const mixed = ['a', 'ab', 'a', 'b'].map(sizes).join('')
+  t.same(await visiblePieces([mixed], (_, name) => name === 'a'), [sizes('a').repeat(2)])
 })
