@@ -17,7 +17,9 @@ export class CommandWithUsage extends Command {
     return help
   }
 
-  override error(message: string, options?: ErrorOptions): never {
+  override error(original: string, options?: ErrorOptions): never {
+    // The value of an unknown option may be a password.
+    const message = original.replace(/^(error: unknown option '--[^=']+)=.*'/s, "$1'")
     // Commander writes a similar name on a second line, in parentheses.
     const line = message.replace(/\n\(Did you mean (.+)\?\)$/, '; did you mean $1?')
     return super.error(line === message ? `${message}${this.#hintFor(options?.code)}` : line, options)

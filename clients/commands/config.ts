@@ -1,5 +1,7 @@
 // moldau config get, set and delete: settings of topics, brokers and groups of a running cluster.
 import { type Command, InvalidArgumentError } from 'commander'
+import { underlyingKey } from '../../broker/config/sources.ts'
+import { settingOf } from '../../broker/config/table.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { checkResource, checkSettingNames } from '../operations/settings.ts'
 import { alterSettings, type Resource, settingsOf, titleOf } from '../remote/configs.ts'
@@ -79,8 +81,12 @@ async function change(
     await alterSettings(remote, of, settings, unset)
   })
   const changes = [
-    ...settings.map(({ name, value }) => `${name}=${value}`),
+    ...settings.map(({ name, value }) => (isSecret(name) ? `${name} has a new value` : `${name}=${value}`)),
     ...unset.map(name => `${name} has its default`)
   ]
   printLine(`changed ${titleOf(of)}: ${changes.join(', ')}`)
+}
+
+function isSecret(name: string): boolean {
+  return settingOf('broker', underlyingKey(name) ?? name)?.type === 'password'
 }

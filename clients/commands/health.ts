@@ -43,7 +43,8 @@ async function check(path: string | undefined, { set }: { readonly set: readonly
     if (found !== 'kafka' && found !== 'tls')
       throw new MoldauError('ERR_DISCONNECTED', `${addressText(address)}: ${listenerProblem(found)}`)
     if (config.voters.length > 1 && error.code === 'ERR_AUTHENTICATION') throw error
-    printLine(`broker ${config.nodeId} accepts connections; no more could be checked: ${error.message}`)
+    const why = error.code === 'ERR_CONFIG' ? 'its settings contain no login that this command can use' : error.message
+    printLine(`broker ${config.nodeId} accepts connections; no more could be checked: ${why}`)
   }
 }
 

@@ -4,7 +4,7 @@
 import type { LocalCluster } from './cluster.ts'
 import { nodeName, say } from './console.ts'
 import type { NodeProcess } from './node-process.ts'
-import { type ClusterView, Watch } from './watch.ts'
+import type { ClusterView, Watch } from './watch.ts'
 
 const POLL_MS = 10
 const POLL_LIMIT_MS = 200
@@ -14,11 +14,12 @@ const GIVE_UP_MS = 60_000
 export class Story {
   readonly #cluster: LocalCluster
   readonly #node: NodeProcess
-  readonly #watch = new Watch()
+  readonly #watch: Watch
   #isOver = false
 
   constructor(cluster: LocalCluster, node: NodeProcess) {
     this.#cluster = cluster
+    this.#watch = cluster.watch.another()
     this.#node = node
   }
 

@@ -42,6 +42,11 @@ export class Watch {
     this.#network = network
   }
 
+  /** Creates a second watch with connections of its own. */
+  another(): Watch {
+    return new Watch(this.#network)
+  }
+
   /** Returns the state of the cluster as this node knows it. Returns null if the node does not respond in time. */
   view(place: Place, limitMs = LIMIT_MS): Promise<ClusterView | null> {
     return this.#ask(place, limitMs, async connection => {

@@ -64,7 +64,7 @@ test('moldau dev keeps the number of brokers of an existing directory, and repor
   await t.rejects(layOut({ directory, brokers: 0, port: null }), { message: /from 1 to 9/ })
   await t.rejects(layOut({ directory, brokers: 3, port: 65500 }), { message: /--port 65500: must be a number/ })
   const refused: [string[], RegExp][] = [
-    [['numpartitions=3'], /^--set numpartitions=3: unknown setting numpartitions; did you mean num\.partitions\?$/],
+    [['numpartitions=3'], /^--set: unknown setting numpartitions; did you mean num\.partitions\?$/],
     [['num.partitions=x'], /^num\.partitions=x: not a whole number/],
     [['num.partitions'], /must be key=value/],
     [['num.partitions=2', 'node.id=7'], /^--set node\.id=7: each node of a local cluster has its own node\.id$/],
@@ -296,9 +296,13 @@ test('moldau dev --secure runs three brokers, and the administrator logs in to t
   const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
   t.match(written, { code: 0 })
   const statusWith = async (headers = {}): Promise<number> => (await fetch(`${address}/api/topics`, { headers })).status
+  await dev.printed(/node 1 .*http-open/)
   t.same([await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })], [401, 200])
   t.notMatch(dev.out(), password)
+  dev.child.stdin?.write('kill 2\n')
+  await dev.printed(/node 2 was killed/)
   dev.child.kill('SIGINT')
   t.equal(await dev.ended, 0)
+  t.notMatch(dev.out(), 'wrong-security-protocol')
   await startDev(t, cwd).printed(/contains a secured cluster; start it with --secure/)
 })

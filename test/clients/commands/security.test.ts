@@ -76,6 +76,11 @@ test('a broker after moldau secure', async t => {
     t.strictSame(JSON.parse((await withLogin(admin, 'quota list -o json')).out), [expected])
   })
 
+  await t.test('config set does not print a password', async t => {
+    const changed = await withLogin(admin, 'config set broker:1 listener.name.sasl_ssl.ssl.key.password=hunter2')
+    t.match(changed, { err: /^$/, out: /ssl.key.password has a new value\n$/ })
+  })
+
   await t.test('a command with the wrong security protocol says so in one line', async t => {
     t.match((await run({ bootstrap: `localhost:${port}` }, ['cluster'])).err, /^.*speaks TLS; give --config.*\n$/)
     writeFileSync(alice, readFileSync(admin, 'utf8').replace('SASL_SSL', 'SSL'))
