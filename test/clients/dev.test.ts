@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { loadConfig } from '../../broker/config/config.ts'
 import { connect } from '../../clients/connection.ts'
+import { until } from '../../clients/dev/cluster.ts'
 import { parseCommand } from '../../clients/dev/commands.ts'
 import { layOut, type NodeLayout, nodesOf } from '../../clients/dev/layout.ts'
 import { freePorts, isFree } from '../../clients/free-ports.ts'
@@ -296,7 +297,9 @@ test('moldau dev --secure runs three brokers, and the administrator logs in to t
   const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
   t.match(written, { code: 0 })
   const statusWith = async (headers = {}): Promise<number> => (await fetch(`${address}/api/topics`, { headers })).status
-  await dev.printed(/node 1 .*http-open/)
+  // A broker opens its HTTP port after it has begun to serve Kafka clients.
+  const isOpen = async (): Promise<boolean> => (await fetch(`${address}/livez`).catch(() => null)) !== null
+  await until(isOpen, 60_000, 'the console')
   t.same([await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })], [401, 200])
   t.notMatch(dev.out(), password)
   dev.child.stdin?.write('kill 2\n')
