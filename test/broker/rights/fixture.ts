@@ -11,6 +11,8 @@ export async function securedCluster(t: Test, brokers = 1) {
   const opened: Connection[] = []
   t.teardown(async () => {
     for (const each of opened) await each.close()
+    // A clean stop of all nodes at once would wait for time limits.
+    await Promise.all(cluster.nodes.map(each => each.kill()))
     await cluster.stop()
   })
   const open = async (port: number, user: string): Promise<Connection> => {
