@@ -8,7 +8,7 @@ import type { Changes } from '../../clients/secure/properties-edit.ts'
 /** A node with the ports of its secured listeners. */
 export interface SecuringNode extends NodeLayout {
   readonly loginPort: number
-  readonly brokerPort: number
+  readonly brokerTlsPort: number
   readonly controllerTlsPort: number
 }
 
@@ -50,8 +50,8 @@ export function removeOpenListeners(node: SecuringNode): Changes {
   ])
 }
 
-function advertisedListeners({ host, loginPort, brokerPort }: SecuringNode): string {
-  return `SASL_SSL://${host}:${loginPort},BROKER://${host}:${brokerPort}`
+function advertisedListeners({ host, loginPort, brokerTlsPort }: SecuringNode): string {
+  return `SASL_SSL://${host}:${loginPort},BROKER://${host}:${brokerTlsPort}`
 }
 
 function securedListeners(node: SecuringNode): string {

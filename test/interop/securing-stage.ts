@@ -44,7 +44,7 @@ export class Stage {
       ...each,
       set: [],
       loginPort: next(),
-      brokerPort: next(),
+      brokerTlsPort: next(),
       controllerTlsPort: next()
     }))
     return new Stage(directory, nodes)
