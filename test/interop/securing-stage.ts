@@ -29,8 +29,8 @@ export class Stage {
   readonly secrets: string
   readonly notes = new Notes(PARTITIONS)
   readonly silences = new Silences(this.notes, PARTITIONS)
-  /** The password of all users. */
-  readonly password = randomUUID()
+  /** The first password of all users. */
+  readonly password: string = randomUUID()
   /** How the operator reaches the cluster: on the open ports until `logInAsAdmin` is called. */
   #operator: { readonly watch: Watch; readonly places: readonly Place[]; readonly flags: readonly string[] }
 
@@ -71,13 +71,14 @@ export class Stage {
     return moldau([...line.split(' '), ...this.#operator.flags], input)
   }
 
-  async logInAsAdmin(): Promise<void> {
+  async logInAsAdmin(password = this.password): Promise<void> {
     const file = join(this.secrets, 'admin.properties')
     const authorityFile = join(this.secrets, 'ca.pem')
-    const text = javaSettings({ servers: this.#loginServers, user: 'admin', password: this.password, authorityFile })
+    const text = javaSettings({ servers: this.#loginServers, user: 'admin', password, authorityFile })
     writeFileSync(file, text)
     const network = await clientNetwork(new Map(readProperties(text, file).map(each => [each.key, each.value])))
     const places = this.nodes.map(each => ({ ...each, port: each.loginPort }))
+    this.#operator.watch.close()
     this.#operator = { watch: new Watch(network), places, flags: ['--config', file] }
     await this.inSync()
   }

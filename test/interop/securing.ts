@@ -1,6 +1,7 @@
 // Turns an open cluster into one with TLS, logins and ACLs in three rolling restarts, while kafkajs produces and
 // consumes. No acknowledged record is lost. The steps are those of "Securing a running cluster" in docs/OPERATING.md.
 import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
 import { Partitioners } from 'kafkajs'
 import { until } from '../../clients/dev/cluster.ts'
 import { isFree } from '../../clients/free-ports.ts'
@@ -47,6 +48,7 @@ async function secureUnderLoad(stage: Stage, open: Application, secured: Applica
       await open.stop()
     },
     'the nodes remove the open listeners': () => stage.restartEach(removeOpenListeners),
+    'the administrator changes its password': () => changeAdminPassword(stage),
     'the open ports are closed, and a user without rights is refused': () => expectSecured(stage),
     'the cluster continues after kill -9 of the controller': () => killController(stage)
   }
@@ -71,6 +73,14 @@ async function addUsers(stage: Stage): Promise<void> {
   for (const user of ['shop', 'guest']) await stage.command(`user add ${user} --password-stdin`, stage.password)
   await stage.command(`acl allow shop --producer --topic ${TOPIC}`)
   await stage.command(`acl allow shop --consumer --topic ${TOPIC} --group ${GROUP}`)
+}
+
+async function changeAdminPassword(stage: Stage): Promise<void> {
+  await stage.command('user list')
+  await stage.command('acl list')
+  const password = randomUUID()
+  await stage.command('user add admin --replace --password-stdin', password)
+  await stage.logInAsAdmin(password)
 }
 
 async function expectSecured(stage: Stage): Promise<void> {
@@ -99,7 +109,8 @@ async function expectAllRecords(stage: Stage, application: Application): Promise
   const { notes, nodes } = stage
   await application.stopProducing()
   await stage.inSync()
-  const kafka = stage.kafka('admin')
+  await stage.command(`acl allow guest --consumer --topic ${TOPIC} --group *`)
+  const kafka = stage.kafka('guest')
   const admin = kafka.admin()
   await admin.connect()
   const ends = await admin.fetchTopicOffsets(TOPIC).finally(() => admin.disconnect())
