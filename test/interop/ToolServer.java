@@ -2,6 +2,7 @@
 // instead of two seconds. Each tool gets its own stdin, stdout and stderr, and its exit is caught through Kafka's Exit
 // class. A line on stdin is `ID CLASS STDIN ARGUMENT...`, and the answer is a line `RESPONSE ID STATUS STDOUT STDERR`.
 // STDIN, ARGUMENTs, STDOUT and STDERR are base64 with a leading `.`, so that none is empty.
+// With `property` as CLASS, the two arguments are the name and the new value of a system property.
 package org.apache.kafka.interop;
 
 import java.io.BufferedReader;
@@ -45,6 +46,11 @@ public final class ToolServer {
   }
 
   private static void call(ClassLoader loader, String name, String[] arguments) throws Throwable {
+    if (name.equals("property")) {
+      System.setProperty(arguments[0], arguments[1]);
+      status = 0;
+      return;
+    }
     Method main = loader.loadClass(name).getMethod("main", String[].class);
     try {
       main.invoke(null, (Object) arguments);

@@ -23,6 +23,7 @@ import { nodeRdkafka } from './node-rdkafka.ts'
 import { endAll } from './process.ts'
 import { python } from './python.ts'
 import { runningGroups } from './running-groups.ts'
+import { security } from './security.ts'
 import { streams } from './streams.ts'
 import { Checks, type Suite } from './suite.ts'
 import { type BrokerKind, startBroker } from './target.ts'
@@ -53,6 +54,7 @@ const suites: Suite[] = [
   compression,
   transactions,
   javaTransactions,
+  security,
   streams,
   differential,
   differentialRights,

@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path'
 import { end, launch, type Outcome, onLines, run, which } from './process.ts'
 
 const mainClasses = {
+  'kafka-acls': 'org.apache.kafka.tools.AclCommand',
   'kafka-broker-api-versions': 'org.apache.kafka.tools.BrokerApiVersionsCommand',
   'kafka-cluster': 'org.apache.kafka.tools.ClusterTool',
   'kafka-configs': 'org.apache.kafka.tools.ConfigCommand',
@@ -16,6 +17,7 @@ const mainClasses = {
   'kafka-console-producer': 'org.apache.kafka.tools.ConsoleProducer',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'kafka-consumer-perf-test': 'org.apache.kafka.tools.ConsumerPerformance',
+  'kafka-delegation-tokens': 'org.apache.kafka.tools.DelegationTokenCommand',
   'kafka-delete-records': 'org.apache.kafka.tools.DeleteRecordsCommand',
   'kafka-dump-log': 'org.apache.kafka.tools.DumpLogSegments',
   'kafka-e2e-latency': 'org.apache.kafka.tools.EndToEndLatency',
@@ -74,6 +76,12 @@ export class Tools {
     const answer = this.#tail.then(() => this.#request(mainClasses[tool], args, options))
     this.#tail = answer.catch(() => undefined)
     return answer
+  }
+
+  /** Sets a system property of the shared virtual machine. */
+  async setProperty(name: string, value: string): Promise<void> {
+    await this.#tail
+    await this.#request('property', [name, value], {})
   }
 
   /** Like `call`, but throws if the exit code is not 0. Returns the output of the tool. */

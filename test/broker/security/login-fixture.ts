@@ -65,12 +65,13 @@ export function linesOf(world: World, event: string): World['lines'] {
 }
 
 /** Serves its key at /keys, and at /token a token for each client whose secret is `client-secret`. */
-export async function identityProvider(t: Test, clock: Pick<Clock, 'nowMs'>) {
+export async function identityProvider(t: { teardown(close: () => void): void }, clock: Pick<Clock, 'nowMs'>) {
   let kid = 1
   let keys = await generateKeyPair('ES256')
   const sign = (claims: JWTPayload): Promise<string> =>
     new SignJWT({ iss: 'provider', aud: 'kafka', exp: Math.floor(clock.nowMs() / 1000) + 600, ...claims })
       .setProtectedHeader({ alg: 'ES256', kid: String(kid) })
+      .setIssuedAt(Math.floor(clock.nowMs() / 1000))
       .sign(keys.privateKey)
   const state = { isDown: false, keyRequests: 0, tokenRequests: 0 }
   const server = createServer(async (request, response) => {
