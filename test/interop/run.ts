@@ -23,6 +23,7 @@ import { nodeRdkafka } from './node-rdkafka.ts'
 import { endAll } from './process.ts'
 import { python } from './python.ts'
 import { runningGroups } from './running-groups.ts'
+import { securing } from './securing.ts'
 import { security } from './security.ts'
 import { streams } from './streams.ts'
 import { Checks, type Suite } from './suite.ts'
@@ -60,6 +61,7 @@ const suites: Suite[] = [
   differentialRights,
   move,
   upgrade,
+  securing,
   container,
   librdkafka,
   librdkafkaNoAutoCreate,

@@ -1,5 +1,5 @@
 // Four real clients log in with every mechanism, and Kafka's tools manage the secured cluster. The whole run does this
-// on one node and on three. The fast run uses three nodes, tests refusals with one mechanism, and leaves out `toolChecks`.
+// on one node and on three. The fast run uses one node, tests refusals with one mechanism, and leaves out `toolChecks`.
 import assert from 'node:assert/strict'
 import { connect } from 'node:tls'
 import type { ISocketFactory } from 'kafkajs'
@@ -28,7 +28,7 @@ export const security: Suite = {
     const tokenUrl = provider.settings['sasl.oauthbearer.token.endpoint.url'] ?? ''
     try {
       await Promise.all([writeStores(folder), tools.setProperty(ALLOWED_URLS, tokenUrl)])
-      for (const count of fast ? [3] : [1, 3]) {
+      for (const count of fast || kind === 'kafka' ? [1] : [1, 3]) {
         const token = await provider.sign({ sub: ALICE.user })
         await withCluster({ folder, tools, keysUrl, tokenUrl, fast }, { count, isKafka: kind === 'kafka' }, cluster =>
           checkCluster(cluster, token, checks)
