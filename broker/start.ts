@@ -7,7 +7,7 @@ import { loadStartSettings } from './config/start-settings.ts'
 import { Lookout } from './http/lookout.ts'
 import type { AddRoutes } from './http/server.ts'
 import { hostGateway } from './net/host-gateway.ts'
-import { systemClock } from './runtime/clock.ts'
+import { keepingAlive, systemClock } from './runtime/clock.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
 import { onEndSignals } from './runtime/signals.ts'
@@ -75,7 +75,7 @@ export async function start(
       await giveUp(broker, logger)
       throw why
     }
-    await broker.stop()
+    await keepingAlive(broker.stop())
   } finally {
     // The HTTP server is closed last, so that probes can see that the broker stops.
     await lookout.close()
@@ -109,10 +109,7 @@ function leaveUnready(why: Error | null, logger: Logger): never {
 async function giveUp(broker: Broker, logger: Logger): Promise<void> {
   const stopped = broker.stop().catch(error => logger.error({ error }, 'stop-failed'))
   const late = new Promise(resolve => systemClock.after(GIVE_UP_MS, () => resolve(null)))
-  // The interval keeps the process alive until either of the two promises resolves.
-  const hold = setInterval(() => {}, GIVE_UP_MS)
-  await Promise.race([stopped, late])
-  clearInterval(hold)
+  await keepingAlive(Promise.race([stopped, late]))
 }
 
 /** Stops the broker when its parent process has ended. The stop has a time limit, because no process is left that

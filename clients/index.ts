@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { type Broker, startBroker as startBrokerWith } from '../broker/broker.ts'
 import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
+import { keepingAlive } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
 import { durationOf, MovingClock } from './in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf } from './in-process/records.ts'
@@ -71,7 +72,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     clusterId: broker.clusterId,
     dataDirectory: broker.dataDirectory,
     async stop() {
-      await broker.stop()
+      await keepingAlive(broker.stop())
       leaveNothing()
     }
   }

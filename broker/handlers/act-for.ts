@@ -1,6 +1,8 @@
 // An Envelope without a request, on a listener for clients: all later requests of the connection get the rights and
 // quotas of the caller in the envelope. The console uses this to act for its user. It needs ClusterAction, which already
 // lets a broker forward requests as any user. Apache Kafka has no such request.
+
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../protocol/frame.ts'
@@ -24,9 +26,11 @@ export function actFor(
   if (!principal || !clientHost) {
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', `API key ${envelope.key} is not supported on this listener`)
   }
-  const isAllowed = authorizer.allows(connection.caller, 'CLUSTER_ACTION', 'CLUSTER', 'kafka-cluster')
+  const isAllowed = authorizer.allows(connection.caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
   // Marked as delegated, so that the connection cannot create or read the user's delegation tokens.
-  if (isAllowed) connection.caller = { principal: principal.principal, clientHost, isDelegated: true }
+  // Without an authorizer, any client could otherwise use the quotas of another user.
+  if (isAllowed && authorizer.isEnabled)
+    connection.caller = { principal: principal.principal, clientHost, isDelegated: true }
   const errorCode = isAllowed ? ErrorCode.NONE : ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   return encodeResponse(envelope, 0, correlationId, { errorCode })
 }

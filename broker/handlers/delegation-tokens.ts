@@ -79,8 +79,8 @@ export const onDescribeDelegationToken = handler(describeDelegationToken, ({ own
     if (asked !== null && !involved.some(each => asked.has(each))) return false
     return (
       involved.includes(context.principal) ||
-      authorizer.allows(context, 'DESCRIBE', 'DELEGATION_TOKEN', tokenId) ||
-      authorizer.allows(context, 'DESCRIBE_TOKENS', 'USER', owner)
+      authorizer.wouldAllow(context, 'DESCRIBE', 'DELEGATION_TOKEN', tokenId) ||
+      authorizer.wouldAllow(context, 'DESCRIBE_TOKENS', 'USER', owner)
     )
   }
   const tokens = [...metadata.image.delegationTokens.values()].filter(isShown).map(token => ({

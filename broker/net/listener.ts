@@ -12,6 +12,7 @@ import { readClientHello } from './client-hello.ts'
 import { Connection, type OnFrame } from './connection.ts'
 import { Handshakes } from './handshakes.ts'
 import { type ByteStream, type Listening, type Network, plainAddress, systemCode } from './network.ts'
+import { ANONYMOUS } from './request-context.ts'
 import { acceptTls, type ServerTls } from './tls.ts'
 import { SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
 
@@ -138,7 +139,8 @@ export class Listeners {
   #accept(stream: ByteStream, endpoint: Endpoint): void {
     const address = plainAddress(stream.remoteAddress)
     const refusal = this.#refusal(address, endpoint.name)
-    if (refusal !== null || this.#closing) {
+    // A socket that was reset before it was accepted has no address, so ACLs that deny a host could not apply to it.
+    if (refusal !== null || this.#closing || address === '') {
       stream.destroy()
       if (refusal) this.#tellRefused(address, refusal)
       return
@@ -173,7 +175,7 @@ export class Listeners {
     accepted.stream.resume()
   }
 
-  #open(accepted: Accepted, principal?: string): void {
+  #open(accepted: Accepted, principal = ANONYMOUS): void {
     const { stream, endpoint, address } = accepted
     const { limits, budget, clock, onFrame } = this.#options
     const loggedIn = (): void => {
@@ -193,7 +195,7 @@ export class Listeners {
       nowMs: () => clock.monotonicMs(),
       after: (ms, fn) => clock.after(ms, fn)
     })
-    if (principal !== undefined) connection.caller = { principal, clientHost: address }
+    connection.caller = { principal, clientHost: address }
     if (endpoint.sasl === undefined) accepted.endHandshake()
     this.#connections.add(connection)
     if (this.#closing) connection.destroy(null)

@@ -79,3 +79,10 @@ export const systemRandom: Random = {
   },
   below: limit => randomInt(limit)
 }
+
+/** Keeps the process alive until `work` has settled. Without an open socket, Node would exit while `work` waits for a
+ *  timer of the clock. */
+export function keepingAlive<T>(work: Promise<T>): Promise<T> {
+  const interval = setInterval(() => {}, LONGEST_TIMER_MS)
+  return work.finally(() => clearInterval(interval))
+}

@@ -4,7 +4,7 @@ import { type Broker, startBroker } from '../../broker/broker.ts'
 import { loadConfig } from '../../broker/config/config.ts'
 import { HANDLERS } from '../../broker/handlers/index.ts'
 import { nodeNetwork } from '../../broker/net/network.ts'
-import { type Clock, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
+import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { openLevelStore } from '../../storage/catalog/snapshot-cache.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
@@ -142,7 +142,7 @@ export class InProcessNode {
       life.onEnd(resolve)
     })
     try {
-      await Promise.race([broker.stop(), died])
+      await keepingAlive(Promise.race([broker.stop(), died]))
     } finally {
       await (life.isDead ? this.#released : this.kill())
     }

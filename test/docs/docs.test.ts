@@ -1,10 +1,11 @@
-// Compares tables in the documentation with the code: APIs, metrics and log events. `UPDATE=1` writes the table of
-// APIs. The descriptions in the other two tables are written by hand. If a name is missing or outdated there, it has to
+// Compares tables in the documentation with the code: APIs, rights, metrics and log events. `UPDATE=1` writes the
+// first two. The descriptions in the other two tables are written by hand. If a name is missing or outdated there, it has to
 // be added or deleted by hand.
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
+import { rightsAsMarkdown } from '../../broker/handlers/rights/markdown.ts'
 import { eventsIn } from './log-events.ts'
 
 const COMPATIBILITY = 'docs/COMPATIBILITY.md'
@@ -25,6 +26,13 @@ function namesIn(section: string): string[] {
   })
 }
 
+function checkGenerated(t: Test, path: string, mark: string, table: string): void {
+  const text = readFileSync(path, 'utf8')
+  const current = text.replace(new RegExp(`(<!-- ${mark} -->\\n).*?(<!-- /${mark} -->)`, 's'), `$1${table}\n$2`)
+  if (process.env.UPDATE === '1') writeFileSync(path, current)
+  else t.ok(text === current && text.includes(table), `the table in ${path} is current; UPDATE=1 writes it`)
+}
+
 function sources(...folders: string[]): string[] {
   const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', ...folders], { encoding: 'utf8' })
   return listed.split('\n').filter(path => path.endsWith('.ts'))
@@ -37,10 +45,12 @@ test('the documented table of APIs equals the list in the ApiVersions response',
       return `| ${key} | ${name} | ${lowest}-${highest} | ${listeners.join(', ')} |`
     })
   const table = ['| key | API | versions | listeners |', '|---|---|---|---|', ...rows].join('\n')
-  const text = readFileSync(COMPATIBILITY, 'utf8')
-  const current = text.replace(/(<!-- apis -->\n)[\s\S]*?(<!-- \/apis -->)/, `$1${table}\n$2`)
-  if (process.env.UPDATE === '1') writeFileSync(COMPATIBILITY, current)
-  else t.ok(text === current, `the table in ${COMPATIBILITY} is current; UPDATE=1 writes it`)
+  checkGenerated(t, COMPATIBILITY, 'apis', table)
+  t.end()
+})
+
+test('the documented rights equal the table that the broker enforces', t => {
+  checkGenerated(t, 'docs/SECURITY.md', 'rights', rightsAsMarkdown().trim())
   t.end()
 })
 

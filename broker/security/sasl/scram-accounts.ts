@@ -15,19 +15,19 @@ import type { ScramAccount } from './scram.ts'
 
 export interface AccountSources {
   /** Null until the log directory is open. */
-  readonly image: () => Pick<MetadataImage, 'scramCredentials' | 'delegationTokens'> | null
+  readonly image: () => Pick<MetadataImage, 'scramCredentials' | 'delegationTokens' | 'brokers'> | null
   /** delegation.token.secret.key */
   readonly tokenSecret: string | null
   readonly nowMs: () => number
 }
 
-const SALT_BYTES = 32
+/** Invented credentials look like this one while the cluster has no user. */
+const DEFAULT_MODEL = { salt: Buffer.alloc(32), iterations: MIN_ITERATIONS }
 
 export class ScramAccounts {
   readonly #o: AccountSources
   readonly #ofTokens = new WeakMap<DelegationToken, Partial<Record<ScramMechanism, Promise<ScramCredential>>>>()
-  /** Invented credentials are derived from this one while the cluster has no user. */
-  readonly #defaultModel = { salt: randomBytes(SALT_BYTES), iterations: MIN_ITERATIONS, serverKey: randomBytes(32) }
+  readonly #keyBeforeMetadata = randomBytes(32)
 
   constructor(sources: AccountSources) {
     this.#o = sources
@@ -67,11 +67,18 @@ export class ScramAccounts {
     return isRight
   }
 
+  /** The random id of one broker's log directory. All brokers know it, and only users who may list all users can read
+   *  it. A key derived from a password would let any client test guesses of that password against an invented salt. */
+  #inventionKey(): string | Buffer {
+    const brokers = this.#o.image()?.brokers
+    return brokers?.get(Math.min(...brokers.keys()))?.logDirs[0] ?? this.#keyBeforeMetadata
+  }
+
   /** A client sees salt and iterations before it proves anything. So an unknown user gets values that look like those
    *  of the oldest user, and that are the same on every broker and after a restart. */
   #invented(mechanism: ScramMechanism, name: string): ScramAccount {
-    const [model = this.#defaultModel] = this.#o.image()?.scramCredentials.values() ?? []
-    const bytes = createHmac('sha512', model.serverKey).update(`\0${mechanism} ${name}`).digest()
+    const [model = DEFAULT_MODEL] = this.#o.image()?.scramCredentials.values() ?? []
+    const bytes = createHmac('sha512', this.#inventionKey()).update(`\0${mechanism} ${name}`).digest()
     // Kafka's tools make salts of digits and small letters.
     const isText = /^[\da-z]+$/.test(model.salt.toString('latin1'))
     const pattern = isText ? [...bytes].map(byte => (byte % 36).toString(36)).join('') : bytes

@@ -130,7 +130,7 @@ export class ServerSession {
     const { principal, isDelegated, expiresMs = Number.POSITIVE_INFINITY } = identity
     const before = this.#current
     if (before === null) {
-      connection.caller = { principal, clientHost: connection.remoteAddress, isDelegated }
+      connection.caller = { principal, clientHost: connection.caller.clientHost, isDelegated }
       counts.succeeded++
       onLoggedIn()
     } else {

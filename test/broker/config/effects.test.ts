@@ -129,6 +129,19 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'moldau.log.flush.policy': [TOPICS],
   'moldau.http.listener': ['test/clients/cli.test.ts'],
   'moldau.log.level': ['test/clients/cli.test.ts'],
+  'quota.window.num': ['test/broker/quotas/throttling.test.ts'],
+  'quota.window.size.seconds': ['test/broker/quotas/throttling.test.ts'],
+  'max.connection.creation.rate': ['test/broker/quotas/throttling.test.ts'],
+  'sasl.enabled.mechanisms': ['test/broker/security/logins.test.ts'],
+  'connections.max.reauth.ms': ['test/broker/security/logins.test.ts'],
+  'connection.failed.authentication.delay.ms': ['test/broker/security/logins.test.ts'],
+  'delegation.token.max.lifetime.ms': ['test/broker/security/logins.test.ts'],
+  'delegation.token.expiry.time.ms': ['test/broker/security/logins.test.ts'],
+  'authorizer.class.name': ['test/broker/security/logins.test.ts'],
+  'super.users': ['test/broker/security/logins.test.ts'],
+  'ssl.client.auth': ['test/broker/net/tls.test.ts'],
+  'ssl.cipher.suites': ['test/broker/net/tls.test.ts'],
+  'ssl.principal.mapping.rules': ['test/broker/net/tls.test.ts'],
   'moldau.disk.reserve.bytes': [TOPICS],
   'moldau.cluster.id': [CONNECTIONS]
 }
@@ -156,11 +169,7 @@ const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.thread
   group.share.record.lock.duration.ms group.share.delivery.count.limit group.share.partition.max.record.locks group.share.max.size
   group.share.session.timeout.ms share.coordinator.state.topic.num.partitions share.coordinator.state.topic.replication.factor
   share.coordinator.state.topic.min.isr share.coordinator.snapshot.update.records.per.snapshot
-  transaction.two.phase.commit.enable
-  quota.window.num quota.window.size.seconds sasl.enabled.mechanisms sasl.server.max.receive.size connections.max.reauth.ms
-  connection.failed.authentication.delay.ms ssl.client.auth delegation.token.max.lifetime.ms delegation.token.expiry.time.ms`.split(
-  /\s+/
-)
+  transaction.two.phase.commit.enable`.split(/\s+/)
 
 test('every setting with an effect has a test that mentions it', async t => {
   const texts = new Map<string, string>()

@@ -1,5 +1,5 @@
 // TLS listeners on real sockets: certificates of both sides, their replacement, and clients that misbehave.
-import { X509Certificate } from 'node:crypto'
+import { randomBytes, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
@@ -58,7 +58,7 @@ test('large records pass through TLS unchanged, and requests before a close are 
   const world = await secureWorld(t, 'SSL', SERVER)
   await world.create('orders')
   const client = await connectWith(world, CLIENT)
-  const values = Array.from({ length: 12 }, (_, index) => Buffer.alloc(900_000, `record ${index} `))
+  const values = Array.from({ length: 12 }, () => randomBytes(900_000))
   await Promise.all(values.map(value => client.send(produce, 9, produceOf(value, -1))))
   const topics = [{ topic: 'orders', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 30 }] }]
   const { responses } = await client.send(fetch, 12, { maxBytes: 1 << 30, topics })

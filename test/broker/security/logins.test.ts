@@ -75,6 +75,11 @@ test('SCRAM gives an unknown user a constant salt that looks like a real one', a
   const invented = await saltOf('mallory')
   t.equal(await saltOf('mallory'), invented)
   t.not(await saltOf('trudy'), invented)
+  const upsertions = [
+    { name: 'alice', mechanism: 1, iterations: 4096, salt: randomBytes(32), saltedPassword: randomBytes(32) }
+  ]
+  await (await world.client()).send(alterUserScramCredentials, 0, { upsertions })
+  t.equal(await saltOf('mallory'), invented, 'it does not depend on the password of another user')
   for (const each of [invented, await saltOf('alice')]) t.match(each, /^s=.{43}=,i=4096$/)
 })
 
