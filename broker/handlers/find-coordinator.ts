@@ -27,7 +27,7 @@ type Needs = Pick<
 /** The topic for each key type. */
 const TOPICS: readonly string[] = [CONSUMER_OFFSETS, TRANSACTION_STATE]
 const TRANSACTION = 1
-const SEVERAL_KEYS_SINCE = 4
+export const SEVERAL_KEYS_SINCE = 4
 
 interface Found {
   readonly nodeId: number

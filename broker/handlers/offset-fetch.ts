@@ -22,8 +22,8 @@ interface FetchedGroup {
 }
 
 const CODE_OF_THE_WHOLE_SINCE = 2
-const SEVERAL_GROUPS_SINCE = 8
-const TOPIC_IDS_SINCE = 10
+export const SEVERAL_GROUPS_SINCE = 8
+export const TOPIC_IDS_SINCE = 10
 
 export const onOffsetFetch = handler(offsetFetch, async (request, { apiVersion }, services: Needs) => {
   const { requireStable } = request

@@ -5,6 +5,7 @@ import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { SCRAM } from '../../protocol/scram.ts'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import type { Listener } from '../config/endpoints.ts'
 import { plainAddress } from '../net/network.ts'
 import { ANONYMOUS, type Caller } from '../net/request-context.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -14,6 +15,7 @@ import { type Credentials, cookieIn, parseAuthorization } from './credentials.ts
 import type { Https } from './https.ts'
 import { type Login, Logins } from './logins.ts'
 import { SESSION_MS, Sessions } from './sessions.ts'
+import { isLoopback } from './tls-settings.ts'
 
 export interface HttpCaller extends Caller {
   readonly knownBy: 'nothing' | 'header' | 'session' | 'certificate'
@@ -71,7 +73,7 @@ export class Access {
       failureDelayMs: () => config.get('connection.failed.authentication.delay.ms')
     })
     config.onChange(changed => {
-      if (![...changed].some(key => key.endsWith('sasl.jaas.config'))) return
+      if (![...changed].some(key => /sasl\.(jaas\.config|enabled\.mechanisms)$/.test(key))) return
       // The listeners accept the old passwords until they are refreshed.
       void broker.security.refresh().then(() => this.#jaasChanges++)
     })
@@ -97,7 +99,8 @@ export class Access {
     }
     const principal = this.#o.https?.principalOf(request.raw) ?? null
     if (principal !== null) return { principal, clientHost, knownBy: 'certificate' }
-    if (this.#o.broker.security.admitsAnonymous) return { principal: ANONYMOUS, clientHost, knownBy: 'nothing' }
+    if (admitsAnonymous(clientHost, this.#o.broker.security.openListeners, this.#o.config))
+      return { principal: ANONYMOUS, clientHost, knownBy: 'nothing' }
     throw new Refusal(401, 'this broker needs a login; send a user name and a password, or a bearer token')
   }
 
@@ -175,4 +178,17 @@ function addressOf({ socket }: FastifyRequest): string {
 /** Browsers share cookies between the ports of a host. The port in the name keeps the sessions of its brokers apart. */
 function cookieName({ headers }: FastifyRequest): string {
   return `moldau-session${/:(\d+)$/.exec(headers.host ?? '')?.[1] ?? ''}`
+}
+
+/** HTTP needs no login from a client that could also use an open Kafka listener. For other machines, an inter-broker
+ *  listener beside further ones does not count, because it relies on a private network. */
+export function admitsAnonymous(
+  clientHost: string,
+  open: readonly Listener[],
+  { listeners, interBrokerListener }: BrokerConfig
+): boolean {
+  const hasSeveral = listeners.filter(each => !each.controller).length > 1
+  const isPublic = ({ name, host }: Listener): boolean =>
+    !isLoopback(host) && !(hasSeveral && name === interBrokerListener)
+  return open.some(each => isLoopback(clientHost) || isPublic(each))
 }

@@ -119,15 +119,12 @@ export class Security {
     return this.#listeners.get(listenerName.toUpperCase())?.tls ?? null
   }
 
-  /** Whether a listener for clients needs neither a login nor a certificate. An open inter-broker listener beside
-   *  secure ones does not count: such a listener relies on a private network, and its anonymous user is a super user. */
-  get admitsAnonymous(): boolean {
-    const { listeners, interBrokerListener } = this.#o.config
-    const all = listeners.filter(each => !each.controller)
-    return all
-      .filter(({ name }) => all.length === 1 || name !== interBrokerListener)
-      .map(({ name }) => this.#listeners.get(name))
-      .some(each => each === undefined || (each.sasl === null && each.tls?.current.clientAuth !== 'required'))
+  /** The listeners, other than those of controllers, that need neither a login nor a certificate. */
+  get openListeners(): Listener[] {
+    return this.#o.config.listeners.filter(({ name, controller }) => {
+      const secure = this.#listeners.get(name)
+      return !controller && !secure?.sasl && secure?.tls?.current.clientAuth !== 'required'
+    })
   }
 
   get logins(): ReadonlyMap<string, Readonly<LoginCounts>> {

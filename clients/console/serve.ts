@@ -11,6 +11,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import { addressText } from '../remote/addresses.ts'
 import { MECHANISM } from '../secure/client-settings.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster.ts'
+import { BODY_BYTES, BodyBudget } from './body-budget.ts'
 import { ConsoleThread } from './console-thread.ts'
 import { type Allowed, hostProblem, originProblem, type RequestSource } from './guard.ts'
 import { addSessionRoutes } from './session-routes.ts'
@@ -34,7 +35,6 @@ const PAGE_HEADERS = {
   'cross-origin-opener-policy': 'same-origin',
   'cache-control': 'no-cache'
 }
-const BODY_BYTES = 32 * 1024 * 1024
 
 /** With moldau.console=auto, only programs on this machine can reach the console. */
 function isConsoleOn({ config, listenerHost }: Pick<HttpContext, 'config' | 'listenerHost'>): boolean {
@@ -75,10 +75,24 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
     return problem === null ? undefined : refuse(response, problem)
   })
   addSessionRoutes(app, context)
+  const bodies = new BodyBudget()
   // The login is checked before the body is read, so that a caller without one cannot fill the memory. It is checked
   // again afterwards, because the user may have been deleted while the body arrived.
-  const onRequest = async (request: FastifyRequest, response: FastifyReply): Promise<void> => {
-    await context.access?.callerOf(request, response)
+  const onRequest = async (request: FastifyRequest, response: FastifyReply): Promise<unknown> => {
+    const caller = await context.access?.callerOf(request, response)
+    if (caller === undefined || request.socket.destroyed) return
+    const { 'content-length': length = 0, 'transfer-encoding': chunked } = request.headers
+    const release = bodies.reserve(caller.principal, chunked ? BODY_BYTES : Math.min(Number(length), BODY_BYTES))
+    if (release === null)
+      return response.code(429).send({ error: 'too many uploads are open; try again', code: 'ERR_TOO_LARGE' })
+    // A response that waits behind another one on its connection gets no 'close' when the socket closes.
+    const end = (): void => {
+      if (!request.socket.listeners('close').includes(end)) return
+      request.socket.off('close', end)
+      release()
+    }
+    request.socket.on('close', end)
+    response.raw.once('close', end)
   }
   app.all('/api/*', { bodyLimit: BODY_BYTES, onRequest }, async (request, response) => {
     return await passOn(request, response, thread, context)

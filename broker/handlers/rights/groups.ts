@@ -11,15 +11,12 @@ import type { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import type { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { noCoordinator } from '../find-coordinator.ts'
+import { noCoordinator, SEVERAL_KEYS_SINCE } from '../find-coordinator.ts'
 import type { Refuse } from '../handler.ts'
 import { NULLABLE_PROTOCOL_NAME_SINCE } from '../join-group.ts'
-import { withCode } from '../offset-fetch.ts'
+import { SEVERAL_GROUPS_SINCE, TOPIC_IDS_SINCE, withCode } from '../offset-fetch.ts'
 import { type Check, divide, type Guard, partitionErrors, wholeRequest } from './check.ts'
 
-const TOPIC_IDS_SINCE = 10
-const SEVERAL_KEYS_SINCE = 4
-const SEVERAL_GROUPS_SINCE = 8
 /** The index is the key type of FindCoordinator. The handler refuses all other types. */
 const KEY_TYPES = ['group', 'transaction'] as const
 
