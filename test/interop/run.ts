@@ -161,7 +161,7 @@ export async function interop(): Promise<number> {
   }
   const program = findTools()
   const kind = brokerKind(options, program)
-  const chosen = suites.filter(suite => options.only === undefined || options.only.includes(suite.name))
+  const chosen = suites.filter(suite => options.only?.includes(suite.name) ?? !(options.fast && suite === securing))
   if (chosen.length === 0) throw new Error(`--only: the suites are ${suites.map(suite => suite.name).join(', ')}`)
   const tools = program === undefined ? undefined : new Tools(program)
   if (options.build === true) await Promise.all([buildSuites(options.fast === true), tools?.install()])

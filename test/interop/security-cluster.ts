@@ -15,7 +15,7 @@ export const OAUTH_MODULE = 'org.apache.kafka.common.security.oauthbearer.OAuthB
 export const ALLOWED_URLS = 'org.apache.kafka.sasl.oauthbearer.allowed.urls'
 export const STORE_PASSWORD = 'store-secret'
 /** How long a login lasts on the listener SHORT. */
-export const SESSION_MS = 1500
+export const SESSION_MS = 2000
 
 const LISTENERS = ['MUTUAL', 'LOGIN', 'SHORT', 'CONTROLLER'] as const
 export type Listener = (typeof LISTENERS)[number]
@@ -31,6 +31,7 @@ export interface Setup {
 
 export interface Cluster extends Setup {
   count: number
+  isKafka: boolean
   addresses(listener: Listener): string[]
 }
 
@@ -119,7 +120,7 @@ export async function withCluster(
 ): Promise<void> {
   const all = (await freePorts(LISTENERS.length * count)).map(port => `127.0.0.1:${port}`)
   const addresses = (name: Listener): string[] => all.slice(LISTENERS.indexOf(name) * count).slice(0, count)
-  const cluster: Cluster = { ...setup, count, addresses }
+  const cluster: Cluster = { ...setup, count, isKafka, addresses }
   const cli = resolve(import.meta.dirname, '../../bin/moldau.cjs')
   const program = isKafka ? setup.tools.program : process.execPath
   const format = [isKafka ? 'kafka.tools.StorageTool' : cli, 'format', '-t', 'c2VjdXJpdHktaW50ZXJvcA']

@@ -83,6 +83,10 @@ async function checkClient(cluster: Cluster, client: Client, logins: Login[], ch
   }
   for (const login of logins) {
     const title = titleOf(cluster, `${name}, ${login.mechanism}`)
+    if (cluster.isKafka && name === 'librdkafka' && login.mechanism.startsWith('SCRAM')) {
+      checks.skip(title, 'Apache Kafka 4.4 refuses the SCRAM login of librdkafka 2.0')
+      continue
+    }
     const topic = topicOf(client, login)
     await checks.check(`${title}: produces and consumes`, async () => {
       assert.equal(await client.roundTrip(cluster, login, topic), VALUE)
@@ -99,7 +103,7 @@ async function checkClient(cluster: Cluster, client: Client, logins: Login[], ch
 }
 
 async function javaLogsInAgain(cluster: Cluster): Promise<void> {
-  const records = (2 * SESSION_MS) / 100
+  const records = (1.5 * SESSION_MS) / 100
   const words = `--topic alice-short --num-records ${records} --throughput 10 --record-size 10 --print-metrics`
   const output = await tool(cluster, 'kafka-producer-perf-test', words, SHORT_LOGIN)
   assert.match(output, new RegExp(`^${records} records sent`, 'm'))
@@ -115,17 +119,18 @@ async function kafkajsLogsInAgain(cluster: Cluster): Promise<void> {
   }
   const producer = kafkajsOf(cluster, SHORT_LOGIN, {
     socketFactory,
-    reauthenticationThreshold: SESSION_MS - 300
+    // Kafka allows one login in a second on a connection.
+    reauthenticationThreshold: SESSION_MS - 1100
   }).producer()
   producer.on(producer.events.REQUEST, ({ payload }) => {
     if (payload.apiName === 'SaslHandshake') counts.logins++
   })
   await producer.connect()
   try {
-    // Six further logins take longer than the first login lasts.
-    await until('six more logins than connections', 30_000, async () => {
+    // Two further logins take longer than the first login lasts.
+    await until('two more logins than connections', 30_000, async () => {
       await producer.send({ topic: 'alice-short', messages: [{ value: VALUE }] })
-      return counts.logins >= counts.opened + 6 || undefined
+      return counts.logins >= counts.opened + 2 || undefined
     })
     assert.equal(counts.closedByBroker, 0)
   } finally {
