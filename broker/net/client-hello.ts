@@ -6,7 +6,7 @@ import type { ByteStream } from './network.ts'
 /** RFC 8446, section 5.1: a record begins with its type, two bytes of version, and two bytes of length. */
 const HANDSHAKE = 0x16
 const HEAD_BYTES = 5
-const RECORD_BYTES_MAX = 16 * 1024
+export const RECORD_BYTES_MAX = 16 * 1024
 
 /** Resolves with all received bytes and leaves the stream paused, or with null if the stream has closed. Rejects with
  *  ERR_WRONG_PROTOCOL. */

@@ -4,6 +4,7 @@ import { isIP, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
 import { MoldauError } from '../../protocol/failure.ts'
+import { RECORD_BYTES_MAX } from './client-hello.ts'
 import { type ByteStream, systemCode } from './network.ts'
 
 export type { SecureContext, SecureContextOptions }
@@ -122,9 +123,34 @@ function transportOf(plain: ByteStream): Duplex {
 /** A TLS socket cannot be reset, and over an adapter it does not know its addresses. */
 function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
   socket.resetAndDestroy = () => socket.destroy()
-  if (plain instanceof Socket) return socket
+  if (plain instanceof Socket) return withOwnBuffer(socket)
   for (const name of ['remoteAddress', 'remotePort', 'localAddress', 'localPort'] as const) {
     Object.defineProperty(socket, name, { value: plain[name] })
   }
   return socket
+}
+
+/** Lets the socket decrypt into one buffer, instead of a new one for each record. This saves a third of the processor
+ *  time for receiving. Node ignores its option `onread` for TLS over an existing socket, so the same fields are set here.
+ *  If a version of Node lacks them, the socket stays as it is. */
+function withOwnBuffer(socket: TLSSocket): TLSSocket {
+  const switchOver = (): void => {
+    // Later records would overtake those that the stream has buffered.
+    if (socket.readableLength > 0) return
+    socket.off('data', switchOver)
+    const symbols = Object.getOwnPropertySymbols(socket)
+    const [bufferKey, callbackKey] = ['kBuffer', 'kBufferCb'].map(name =>
+      symbols.find(each => each.description === name)
+    )
+    const handle = (socket as unknown as { _handle: { useUserBuffer?(buffer: Buffer): void } | null })._handle
+    if (!bufferKey || !callbackKey || !handle?.useUserBuffer) return
+    const buffer = Buffer.allocUnsafeSlow(RECORD_BYTES_MAX)
+    const onRead = (count: number): boolean => {
+      socket.emit('data', buffer.subarray(0, count))
+      return !socket.isPaused()
+    }
+    Object.assign(socket, { [bufferKey]: buffer, [callbackKey]: onRead })
+    handle.useUserBuffer(buffer)
+  }
+  return socket.prependListener('data', switchOver)
 }

@@ -102,7 +102,7 @@ test('moldau start with invalid settings prints one line, exits with code 1, and
     ],
     [
       ['start', '--set', 'num.partitons=1'],
-      /^moldau: --set num\.partitons=1: unknown setting num\.partitons; did you mean num\.partitions\?\n$/
+      /^moldau: --set: unknown setting num\.partitons; did you mean num\.partitions\?\n$/
     ],
     [['start', '--set', 'log.dirs=/a,/b'], /^moldau: .*more than one directory is not supported yet\n$/]
   ]

@@ -111,14 +111,14 @@ test('a setting without effect causes one warning with the reason, unless it has
       'num.io.threads=4',
       'num.network.threads=2',
       'background.threads=10',
-      'ssl.keystore.location=/k',
-      'listener.name.plaintext.max.connections=5'
+      'ssl.provider=BC',
+      'listener.name.plaintext.max.connections.per.ip=5'
     ]
   })
   t.same(warnings, [
     'without effect: num.io.threads, num.network.threads (a single event loop does the work of these threads)',
-    'without effect: ssl.keystore.location (TLS, SASL, ACLs and delegation tokens are not supported yet)',
-    'without effect: listener.name.plaintext.max.connections (one value applies to all listeners)'
+    'without effect: ssl.provider (there is no JVM)',
+    'without effect: listener.name.plaintext.max.connections.per.ip (one value applies to all listeners)'
   ])
 })
 
@@ -129,8 +129,7 @@ test('the broker refuses to start with an unsupported setting, and the error nam
     ['metadata.log.dir=/elsewhere', /separate directory for metadata is not supported yet/],
     ['process.roles=broker', /every node has both roles/],
     ['process.roles=controller', /every node has both roles/],
-    ['authorizer.class.name=org.Acl', /ACLs are not supported yet/],
-    ['listeners=SSL://:9093', /SSL has the protocol SSL; only PLAINTEXT is supported/],
+    ['authorizer.class.name=org.Acl', /Java classes cannot be loaded/],
     ['queued.max.request.bytes=10', /must be at least socket\.request\.max\.bytes/],
     ['group.coordinator.rebalance.protocols=consumer', /classic is required/],
     ['group.min.session.timeout.ms=1800001', /must not be above group\.max/]

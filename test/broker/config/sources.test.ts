@@ -54,7 +54,7 @@ test('a settings file without known settings is refused, and quotation marks in 
     'a file without settings is accepted if there are settings elsewhere'
   )
   t.same(load('log.dirs=/data/\x24{NODE}').warnings, [
-    'f:1: log.dirs: \x24{NODE} is used literally, because placeholders are not replaced'
+    'f:1: log.dirs: \x24{NODE} is used literally, because no provider in config.providers replaces it'
   ])
   t.same(load('log.dirs="/data"').warnings, ['f:1: log.dirs: the quotation marks are part of the value'])
 })

@@ -139,7 +139,8 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
   const all = Object.entries(SCOPES).flatMap(([scope, settings]) => Object.keys(settings).map(key => `${scope}|${key}`))
   t.same(
     all.filter(id => !theirs.has(id) && !id.startsWith('broker|moldau.')),
-    [],
+    // Kafka's authorizer reads these two itself.
+    ['broker|super.users', 'broker|allow.everyone.if.no.acl.found'],
     'every setting that Kafka does not have begins with moldau.'
   )
 })

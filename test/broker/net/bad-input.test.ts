@@ -52,7 +52,6 @@ const ENDED: [what: string, bytes: Buffer, line: RegExp][] = [
   ['a negative size', int32(-2), /-2 bytes.*socket\.request\.max\.bytes/],
   ['HTTP', Buffer.from('GET / HTTP/1.1\r\nHost: here\r\n\r\n'), /uses HTTP, not Kafka's protocol/],
   ['HTTP/2', Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), /uses HTTP, not Kafka's protocol/],
-  ['TLS', Buffer.from('16030100c8010000c40303', 'hex'), /uses TLS, not Kafka's protocol/],
   ['SSH', Buffer.from('SSH-2.0-OpenSSH_9.6\r\n'), /socket\.request\.max\.bytes/]
 ]
 

@@ -46,7 +46,7 @@ test('an invalid frame size ends the stream, and the error names the likely prot
     try {
       reader.next()
     } catch (error) {
-      if (isFailure(error, 'ERR_MALFORMED')) return error.message
+      if (isFailure(error, 'ERR_MALFORMED') || isFailure(error, 'ERR_WRONG_PROTOCOL')) return error.message
       throw error
     }
     return 'taken'

@@ -11,6 +11,7 @@ import { replacementFault } from '../../../broker/security/tls/replacement.ts'
 import { Connection } from '../../../clients/connection.ts'
 import { createAuthority, type Issued, issue } from '../../../clients/secure/authority.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -68,6 +69,30 @@ test('large records pass through TLS unchanged, and requests before a close are 
   await client.close()
   await until(async () => (await world.offset('orders', LATEST)) === 2012, 'all records with acks=0')
   t.equal(await userOf(connectWith(world, CLIENT)), 'ANONYMOUS')
+})
+
+test('a throttled TLS connection is not read, and loses nothing', async t => {
+  const world = await secureWorld(t, 'SSL', SERVER)
+  await world.create('orders')
+  const setQuota = async (remove: boolean) => {
+    const entries = [
+      {
+        entity: [{ entityType: 'client-id', entityName: 'greedy' }],
+        ops: [{ key: 'producer_byte_rate', value: 1000, remove }]
+      }
+    ]
+    await (await world.client()).send(alterClientQuotas, 1, { entries })
+  }
+  await setQuota(false)
+  const client = new Connection(await tlsSocket(world), { clientId: 'greedy' })
+  const responses = Array.from({ length: 100 }, () => client.send(produce, 9, produceOf(Buffer.alloc(500_000), 1)))
+  t.ok((await responses[0]!).throttleTimeMs > 0)
+  for (let turn = 0; turn < 300; turn++) await world.metadata([])
+  t.ok(client.unsentBytes > 0)
+  await setQuota(true)
+  await Promise.all(responses)
+  t.equal(await world.offset('orders', LATEST), 100)
+  client.destroy()
 })
 
 for (const clientAuth of ['required', 'requested']) {
