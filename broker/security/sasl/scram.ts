@@ -64,7 +64,7 @@ export function scramServer(mechanism: ScramMechanism, find: FindAccount, server
     finish = async text => {
       const withoutProof = text.slice(0, Math.max(0, text.lastIndexOf(PROOF)))
       const final = fieldsOf(CLIENT_FINAL, withoutProof, mechanism)
-      // librdkafka before 2.6.1 puts its own nonce before the complete one. Kafka accepts that.
+      // librdkafka before 2.6.1 puts its own nonce before the complete one. The proof still covers this server's nonce.
       if (final.binding !== base64(header) || !final.nonce?.endsWith(nonce)) throw malformed(mechanism)
       const proof = Buffer.from(text.slice(withoutProof.length + PROOF.length), 'base64')
       // The account is read again, because the user may have been deleted since the first message.

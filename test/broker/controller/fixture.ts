@@ -66,7 +66,7 @@ export class Node {
     const stalls = new Stalls(clock)
     stalls.start()
     controller = await openController({
-      toBrokers: nodeNetwork,
+      toBrokers: network,
       catalog,
       files,
       clock,

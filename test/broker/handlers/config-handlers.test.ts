@@ -237,7 +237,8 @@ test('a broker stores an unknown setting, logs it once, and hides its value', as
     ['1', 'cleanup.policy', 'delete'],
     ['1', 'my.plugin.token', 'hush'],
     ['', 'mesage.max.bytes', '5'],
-    ['1', 'listener.name.inside.max.connections', '7']
+    ['1', 'listener.name.inside.max.connections', '7'],
+    ['1', 'listener.name.inside.max.connections.per.ip', '7']
   ] as const)
     t.match(await change(BROKER, name, [[key, SET, value]]), { errorCode: 0 }, key)
   const complaints = lines.flatMap(({ msg, complaint }) => (msg === 'setting-left-out' ? [complaint] : []))

@@ -92,7 +92,7 @@ test('a throttled TLS connection is not read, and loses nothing', async t => {
   await setQuota(true)
   await Promise.all(responses)
   t.equal(await world.offset('orders', LATEST), 100)
-  client.destroy()
+  await client.close()
 })
 
 for (const clientAuth of ['required', 'requested']) {
