@@ -193,7 +193,7 @@ export function keyOfListener(key: string): string | null {
  *  `key` itself. For a setting of one listener, it is the key without the listener. For a plug-in of tiered storage, it
  *  is remote.log.storage.system.enable. */
 export function underlyingKey(key: string): string | null {
-  if (key.startsWith('config.providers.')) return 'config.providers'
+  if (/^config\.providers\.[^.]+\.class$/.test(key)) return 'config.providers'
   return keyOfListener(key) ?? (/^(rsm|rlmm)\.config\./.test(key) ? 'remote.log.storage.system.enable' : null)
 }
 

@@ -21,6 +21,10 @@ export function keepUpCredentials(controller: Controller, { config, clock, logge
   const failed = (error: unknown): void => {
     if (!isFailure(error, 'ERR_NOT_CONTROLLER')) logger.error({ err: error }, 'credential-upkeep-failed')
   }
+  const tellMissing = (names: readonly string[]): void => {
+    const warning = `moldau.first.users does not create ${names.join(', ')}, because the cluster has other SCRAM users`
+    if (names.length > 0) logger.warn({ warning }, 'settings')
+  }
   const removeExpired = (): void => {
     timer?.cancel()
     if (!controller.isActive) return
@@ -28,7 +32,7 @@ export function keepUpCredentials(controller: Controller, { config, clock, logge
     timer = clock.after(config.get('delegation.token.expiry.check.interval.ms'), removeExpired)
   }
   controller.onActivation(() => {
-    if (firstUsers.length > 0) controller.decide(image => decideFirstUsers(image, firstUsers)).catch(failed)
+    if (firstUsers.length > 0) controller.decide(image => decideFirstUsers(image, firstUsers)).then(tellMissing, failed)
     if (config.get('delegation.token.secret.key')) removeExpired()
   })
 }

@@ -15,12 +15,19 @@ export const FILTERS_HELP = `A FILTER is
   any=*paid*        the key, the value or any header
   'value~"total":\\d{4,}'  a regular expression`
 
+/** Compiles a regular expression in which a dot also matches line ends. */
+type Compile = (expression: string) => Pick<RegExp, 'test'>
+
 /** Throws ERR_USAGE with the forms that can be used. */
 export function parseFilter(typed: string): Filter {
+  return parseFilterWith(typed, expression => new RegExp(expression, 'su'))
+}
+
+export function parseFilterWith(typed: string, compile: Compile): Filter {
   const { field = '', operator, text = '' } = FORM.exec(typed)?.groups ?? {}
   if (operator === undefined)
     throw new MoldauError('ERR_USAGE', `'${typed}' is not a filter; write key=TEXT, value=TEXT or header:NAME=TEXT`)
-  const matches = operator === '=' ? matchText(text) : matchExpression(text)
+  const matches = operator === '=' ? matchText(text) : matchExpression(text, compile)
   // A missing key or value is compared like an empty one.
   if (field === 'key') return record => matches(record.key?.toString() ?? '')
   if (field === 'value') return record => matches(record.value?.toString() ?? '')
@@ -85,10 +92,10 @@ function matchText(text: string): (value: string) => boolean {
   }
 }
 
-function matchExpression(text: string): (value: string) => boolean {
-  let expression: RegExp
+function matchExpression(text: string, compile: Compile): (value: string) => boolean {
+  let expression: ReturnType<Compile>
   try {
-    expression = new RegExp(text, 'su')
+    expression = compile(text)
   } catch (error) {
     throw new MoldauError('ERR_USAGE', (error as Error).message, { cause: error })
   }

@@ -61,6 +61,14 @@ export function secured(file: NodeFile, security: NodeSecurity): NodeFile {
     directory === null
       ? securedSettings(file.config, security)
       : new Map([['ssl.keystore.location', join(directory, basename(security.nodeFile))]])
+  // The changes are derived from values whose placeholders were replaced. Such values must not be written to the file.
+  const provided = readProperties(file.text, file.path).find(
+    ({ key, value }) => changes.has(key) && value.includes('${')
+  )
+  if (provided !== undefined) {
+    const advice = 'use --certificates-only and edit the file yourself'
+    throw new MoldauError('ERR_CONFIG', `${file.path}: ${provided.key} contains a placeholder; ${advice}`)
+  }
   return parsed({ ...file, text: editProperties(file.text, changes, HEADING) })
 }
 
@@ -110,7 +118,7 @@ function checkIsOpen({ path, text, config }: NodeFile): void {
   throw new MoldauError('ERR_CONFIG', `${path} has its own security settings, such as ${found}; ${advice}`)
 }
 
-/** The environment is not read, because the file may be meant for another machine. */
+/** Settings in the environment are not read, because the file may be meant for another machine. */
 function parsed(file: Omit<NodeFile, 'config'>): NodeFile {
   try {
     return { ...file, config: loadConfig({ file }).config }

@@ -11,13 +11,14 @@ import { readInputFile } from '../input-file.ts'
 import { generatePassword, salted } from '../remote/users.ts'
 import { CERTIFICATE_DAYS, createAuthority, type Issued, issue } from './authority.ts'
 import { javaSettings, type Login, librdkafkaSettings, MECHANISM } from './client-settings.ts'
-import { createFile, onDisk, replaceFile } from './private-files.ts'
+import { createFile, onDisk, replaceFile, writeBackup } from './private-files.ts'
 
 /** All nodes have the same subject, so that super.users need not change on running nodes when a node is added. */
 export const NODE_SUBJECT = 'CN=moldau-node'
 export const NODE_FILE = /^node-(\d+)\.pem$/
 export const AUTHORITY_FILE = 'ca.pem'
 
+const HEADING = '# moldau writes this file again at each run. Make changes in a copy.\n'
 const PASSWORD_FILE = /^(.+)\.password$/
 /** `moldau health` and the console connect to their own broker at these addresses. */
 const OWN_HOSTS = ['localhost', '127.0.0.1', '::1']
@@ -52,6 +53,11 @@ export class Secrets {
 
   get hasAuthority(): boolean {
     return existsSync(this.authorityFile)
+  }
+
+  /** Whether an earlier run has made an administrator, even if the file with the password was removed since. */
+  get hasLogin(): boolean {
+    return this.#names(/^(.+\.properties)$/).some(each => isGenerated(join(this.directory, each)))
   }
 
   get nodeIds(): number[] {
@@ -103,7 +109,10 @@ export class Secrets {
 
   /** Returns the existing administrator, or a new one that `saveLogin` has yet to write. */
   async administrator(wanted?: string): Promise<Administrator> {
-    const known = this.#names(PASSWORD_FILE)
+    // The directory may contain unrelated files, such as keystore.password.
+    const known = this.#names(PASSWORD_FILE).filter(
+      each => each === (wanted ?? 'admin') || isGenerated(join(this.directory, `${each}.properties`))
+    )
     const name = wanted ?? (known.length === 1 ? (known[0] as string) : 'admin')
     if (known.length > 0 && !known.includes(name)) {
       const advice = "name that one with --admin, and add other users with 'moldau user add'"
@@ -130,10 +139,9 @@ export class Secrets {
     servers: readonly string[]
   ): Login {
     const login = { servers, user: name, password, authorityFile: this.authorityFile }
-    const heading = '# moldau writes this file again at each run. Make changes in a copy.\n'
     if (!existsSync(passwordFile)) createFile(passwordFile, `${password}\n`)
-    replaceFile(javaFile, heading + javaSettings(login))
-    replaceFile(librdkafkaFile, heading + librdkafkaSettings(login))
+    writeGenerated(javaFile, javaSettings(login))
+    writeGenerated(librdkafkaFile, librdkafkaSettings(login))
     return login
   }
 
@@ -150,6 +158,15 @@ export class Secrets {
     const files = existsSync(this.directory) ? onDisk(this.directory, () => readdirSync(this.directory)) : []
     return files.flatMap(file => pattern.exec(file)?.[1] ?? [])
   }
+}
+
+function isGenerated(path: string): boolean {
+  return existsSync(path) && readInputFile(path, 'login').toString().startsWith(HEADING)
+}
+
+function writeGenerated(path: string, text: string): void {
+  if (existsSync(path) && !isGenerated(path)) writeBackup(path, readInputFile(path, 'login'))
+  replaceFile(path, HEADING + text)
 }
 
 function pemStore(name: string, bytes: Buffer) {

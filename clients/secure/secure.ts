@@ -60,7 +60,9 @@ export async function secure(paths: readonly string[], options: SecureOptions): 
   const secrets = secretsFor(before, options)
   const administrator = await secrets.administrator(options.admin)
   // A running cluster does not know a new password, so none is made for a cluster that is already secured.
-  const hasPassword = existsSync(administrator.passwordFile) || before.every(file => secretsDirectoryOf(file) === null)
+  const hasPassword =
+    existsSync(administrator.passwordFile) ||
+    (!secrets.hasLogin && before.every(file => secretsDirectoryOf(file) === null))
   if (!hasPassword && before.some(file => secretsDirectoryOf(file) === null)) {
     const advice = 'restore it, or make the file of a new node from a copy of a secured one'
     throw new MoldauError('ERR_CONFIG', `${administrator.passwordFile} is missing; ${advice}`)

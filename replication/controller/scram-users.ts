@@ -66,11 +66,15 @@ export function credentialFault(
   return (saltedPassword?.length ?? keyBytes) === keyBytes ? null : `the salted password must have ${keyBytes} bytes`
 }
 
-/** Creates users only in a cluster that has none, so that a restart undoes no deletion and no change of a password. */
+/** Creates users only in a cluster that has none, so that a restart undoes no deletion and no change of a password. The
+ *  response lists the users that do not exist afterwards. */
 export function decideFirstUsers(
   image: MetadataImage,
   users: readonly DraftOfType<'UserScramCredentialRecord'>[]
-): Decision<null> {
-  const created = image.scramCredentials.size === 0 ? users : []
-  return { records: created.map(user => recordFor(image)('UserScramCredentialRecord', user)), response: null }
+): Decision<string[]> {
+  const { scramCredentials } = image
+  if (scramCredentials.size === 0)
+    return { records: users.map(user => recordFor(image)('UserScramCredentialRecord', user)), response: [] }
+  const missing = users.filter(({ mechanism, name }) => !scramCredentials.has(`${mechanism} ${name}`))
+  return { records: [], response: missing.map(({ name = '' }) => name) }
 }

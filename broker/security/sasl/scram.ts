@@ -47,7 +47,7 @@ const PROOF = ',p='
 const newNonce = (): string => randomBytes(24).toString('base64url')
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
-export function scramServer(mechanism: ScramMechanism, find: FindAccount, serverNonce = newNonce()): SaslServer {
+export function scramServer(mechanism: ScramMechanism, find: FindAccount): SaslServer {
   let finish: ((text: string) => Promise<ServerStep>) | null = null
   return async message => {
     if (finish !== null) return await finish(message.toString())
@@ -59,7 +59,7 @@ export function scramServer(mechanism: ScramMechanism, find: FindAccount, server
     if (/=(?!2C|3D)|\0/.test(name)) throw malformed(mechanism)
     const account = (): Promise<ScramAccount> => find(unescapeName(name), TOKEN_EXTENSION.test(extensions))
     const { salt, iterations } = (await account()).credential
-    const nonce = first.nonce + serverNonce
+    const nonce = first.nonce + newNonce()
     const serverFirst = `r=${nonce},s=${salt.toString('base64')},i=${iterations}`
     finish = async text => {
       const withoutProof = text.slice(0, Math.max(0, text.lastIndexOf(PROOF)))
@@ -89,15 +89,11 @@ function verify(
   return { response: Buffer.from(serverFinal(mechanism, credential, transcript)), identity }
 }
 
-export function scramClient(
-  mechanism: ScramMechanism,
-  { name, password, isToken }: ScramUser,
-  nonceOf = newNonce
-): SaslClient {
+export function scramClient(mechanism: ScramMechanism, { name, password, isToken }: ScramUser): SaslClient {
   // All brokers send the same salt, so the slow derivation is needed only for the first connection.
   let salted: { readonly of: string; readonly password: Promise<Buffer> } | null = null
   return async exchange => {
-    const ownNonce = nonceOf()
+    const ownNonce = newNonce()
     const bare = `n=${escapeName(name)},r=${ownNonce}${isToken ? ',tokenauth=true' : ''}`
     const serverFirst = (await exchange(Buffer.from(`n,,${bare}`))).toString()
     const first = fieldsOf(SERVER_FIRST, serverFirst, mechanism)

@@ -3,9 +3,10 @@
 // At most once a second, the newest records are read. A busy topic grows
 // faster than a page can show, so the number of the other records is returned instead of the records.
 import type { Offset } from '../../../protocol/types.ts'
-import { allOf, type Filter, parseFilter } from '../../records/filter.ts'
+import type { Filter } from '../../records/filter.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { RecordPage, RecordView } from '../contract.ts'
+import { filterOf } from './filters.ts'
 import { boundsFor, readRanges } from './records.ts'
 
 export interface LiveQuery {
@@ -62,7 +63,7 @@ class Feed {
 
   constructor(question: Omit<LiveQuery, 'cursor'>) {
     this.#question = question
-    this.#matches = allOf((question.filters ?? []).map(parseFilter))
+    this.#matches = filterOf(question.filters)
   }
 
   async after(remote: Remote, cursor: string | undefined): Promise<RecordPage> {

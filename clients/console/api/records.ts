@@ -2,13 +2,14 @@
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { allOf, type Filter, parseFilter } from '../../records/filter.ts'
+import type { Filter } from '../../records/filter.ts'
 import { type Bounds, boundsOf, offsetsOf, parsePlace } from '../../remote/places.ts'
 import { readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { partitionOf, topicsOf } from '../../remote/topics.ts'
 import type { RecordPage, RecordView } from '../contract.ts'
 import { cursorText, parseCursor } from './cursor.ts'
+import { filterOf } from './filters.ts'
 import { LISTED_BYTES, recordView, SHOWN_BYTES } from './record-view.ts'
 import { type Order, type Range, type Read, search, sizeOf } from './search.ts'
 
@@ -32,7 +33,7 @@ const SEARCH_MS = 500
 
 /** Without `from`, the search begins with the newest records; otherwise at `from`. */
 export async function findRecords(remote: Remote, topic: string, query: RecordQuery): Promise<RecordPage> {
-  const matches = allOf((query.filters ?? []).map(parseFilter))
+  const matches = filterOf(query.filters)
   const known = query.cursor === undefined ? await firstRanges(remote, topic, query) : parseCursor(query.cursor)
   const { order, block, ranges } = known
   const endMs = performance.now() + SEARCH_MS

@@ -4,12 +4,12 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { Copy } from '../../operations/replay-copy.ts'
 import { preview, rangesOf } from '../../operations/replay-plan.ts'
 import { createLike, whenKnown } from '../../operations/topics.ts'
-import { allOf, parseFilter } from '../../records/filter.ts'
 import { parseRate } from '../../records/rate.ts'
 import { parsePlace } from '../../remote/places.ts'
 import { type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { Replay, ReplayRequest } from '../contract.ts'
 import type { Cluster } from './cluster.ts'
+import { filterOf } from './filters.ts'
 import { type Replays, rangeOf } from './replays.ts'
 import { type Route, route } from './route.ts'
 
@@ -63,7 +63,7 @@ function viewOf(replays: Replays, id: string): Replay {
 async function start(request: ReplayRequest, cluster: Cluster): Promise<Replay> {
   const { replays } = cluster
   const { topic: name, into, filters = [], partitions, rate, to } = request
-  const matches = allOf(filters.map(parseFilter))
+  const matches = filterOf(filters)
   const limit = rate === undefined ? null : parseRate(rate)
   const remote = await cluster.another()
   let isHandedOver = false

@@ -5,6 +5,7 @@ import { format } from '../../../broker/startup/format.ts'
 import {
   connectWith,
   keyStoreOf,
+  linesOf,
   ofBroker,
   PLAIN_MODULE,
   passwordLogin,
@@ -112,8 +113,9 @@ test('format --add-scram creates the first users, and moldau.first.users does no
     const world = await secureWorld(t, 'SASL_PLAINTEXT', {
       ...SCRAM,
       'log.dirs': directory,
-      'moldau.first.users': 'SCRAM-SHA-256=[name=a,password=3]'
+      'moldau.first.users': 'SCRAM-SHA-256=[name=a,password=3];SCRAM-SHA-256=[name=b,password=4]'
     })
     t.equal(await userOf(connectWith(world, passwordLogin('SCRAM-SHA-256', 'a', '1,];2'))), 'a')
+    t.match(linesOf(world, 'settings'), [{ warning: /does not create b,/ }])
   })
 })

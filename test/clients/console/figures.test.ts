@@ -1,6 +1,7 @@
 // What the console computes from counters, positions and settings.
 import { test } from 'tap'
 import { deletionOf } from '../../../clients/console/api/deletion.ts'
+import { filterOf } from '../../../clients/console/api/filters.ts'
 import { groupFindings } from '../../../clients/console/api/group-findings.ts'
 import { Lags } from '../../../clients/console/api/lags.ts'
 import { rebalancesOf } from '../../../clients/console/api/rebalances.ts'
@@ -146,6 +147,9 @@ test('filters find fields of JSON values, and texts anywhere in a record', t => 
     t.equal(parseFilter(filter)(order), false, filter)
   }
   t.equal(parseFilter('value.customer=7')(record('no JSON 7')), false)
+  t.equal(filterOf(['value~a.\\d{2,}'])(record('- a\n12 -')), true)
+  t.equal(filterOf(['value~^(.+)+!$'])(record('a'.repeat(200))), false, 'with backtracking, this search would not end')
+  t.throws(() => filterOf(['value~(']), { code: 'ERR_USAGE' })
   t.end()
 })
 

@@ -150,3 +150,18 @@ test('nothing is written if one file cannot be secured, and certificates alone c
   t.same(readdirSync('moldau-secrets'), ['.gitignore', 'ca.key', 'ca.pem', 'node-1.pem'])
   t.equal(read('one'), node(1))
 })
+
+test("a user's own files, an earlier login and placeholders are not lost", async t => {
+  enter(t, {
+    one: node(1),
+    two: node(2),
+    three: `${node(3)}super.users=\x24{env:USERS}`,
+    'admin.properties': 'own',
+    'keystore.password': 'other'
+  })
+  t.equal((await secure(['one'], { dir: '.' })).administrator.name, 'admin')
+  t.equal(read('admin.properties.backup'), 'own')
+  await t.rejects(secure(['three'], { dir: '.' }), /super.users contains a placeholder/)
+  rmSync('admin.password')
+  await t.rejects(secure(['two'], { dir: '.' }), /admin.password is missing/)
+})
