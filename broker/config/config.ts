@@ -125,7 +125,7 @@ export class BrokerConfig {
     return copy
   }
 
-  /** The names of all given settings that have a listener's prefix and an effect. */
+  /** The given keys that begin with `listener.name.NAME.` and name a setting that can differ between listeners. */
   get prefixedKeys(): string[] {
     return [...new Set([...this.#given.keys(), ...this.#ofBroker.keys(), ...this.#ofCluster.keys()])].filter(isPrefixed)
   }

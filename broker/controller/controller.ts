@@ -322,9 +322,8 @@ export class Controller implements MachineState<MetadataRecord> {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
         this.#sessions.reportedDisk(brokerId, isFull(image.brokers.get(brokerId), request.fullLogDirs))
       }
-      // A broker that shuts down may exit when the other brokers have read the metadata up to this offset. It is the
-      // offset of the record that starts the shutdown. If an earlier controller wrote that record, the last offset of
-      // the log is used instead.
+      // The last offset of the log, including the records of this decision. A broker in controlled shutdown may exit
+      // once the other active brokers have read the metadata up to this offset.
       const lastOffset = this.metadataLog.logEndOffset + decision.records.length - 1
       if (isInControlledShutdown) this.#sessions.shutdownBegan(brokerId, lastOffset)
       if (shouldShutDown) this.#sessions.remove(brokerId)

@@ -54,7 +54,7 @@ export class Catalog {
   readonly #logs = new Map<string, Log>()
   /** Partition directories found at startup whose logs are not open yet. */
   readonly #unclaimed: Set<string>
-  /** `-delete` directories of an earlier process. They are deleted when all partitions of this broker are known. */
+  /** Directories that an earlier run renamed to `*-delete`. They are removed once the broker knows its partitions. */
   readonly #leftovers: string[]
   /** Logs that could not be opened, with the error. Their files are left unchanged. */
   readonly #refused = new Map<string, unknown>()

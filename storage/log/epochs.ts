@@ -14,7 +14,7 @@ export interface EpochEnd {
   readonly endOffset: Offset
 }
 
-/** The result for an unknown epoch. Responses contain it too (UNDEFINED_EPOCH, UNDEFINED_EPOCH_OFFSET). */
+/** The result for an unknown epoch. The values are UNDEFINED_EPOCH and UNDEFINED_EPOCH_OFFSET of Kafka's protocol. */
 export const UNDEFINED_EPOCH_END: EpochEnd = { leaderEpoch: -1, endOffset: -1 }
 
 const VERSION = '0'

@@ -271,7 +271,7 @@ export class LogWriter {
   flush(): Promise<Offset> {
     this.write()
     if (this.#failure) return Promise.reject(offline(this.#failure))
-    // Queued data may still wait until the directory exists, or until a descriptor is free.
+    // Data stays queued while the directory is missing or no descriptor is free. That data needs a sync too.
     const isDirty = this.#dirty.size > 0 || this.#isDirectoryDirty || this.#runs.length > 0
     if (!isDirty && !this.#syncs.isRunning) return Promise.resolve(this.#durableEnd)
     return new Promise((resolve, reject) => {

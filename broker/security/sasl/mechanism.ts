@@ -44,8 +44,8 @@ export function isSameSecret(one: Buffer | string, other: Buffer | string): bool
   return timingSafeEqual(digest(one), digest(other))
 }
 
-/** The reason for the log. An unknown name is left out, because it may be a password that was typed into the wrong
- *  field. */
+/** Returns the text to log for a failed login. An unknown user name is left out, because it may be a password that was
+ *  typed into the wrong field. */
 export function wrongCredentials(knownUser: string | null): string {
   return knownUser === null ? 'unknown user' : `wrong password for ${knownUser}`
 }

@@ -3,7 +3,7 @@ import type { Finding } from '../../operations/checks/finding.ts'
 import { ageText } from '../../operations/quantities.ts'
 import type { GroupLag, Lags } from './lags.ts'
 
-/** A group that is less behind is not reported. */
+/** A group is reported only if it lags by more than this time. */
 const TOLERATED_MS = 60_000
 const REPORTED_MAX = 5
 

@@ -1,4 +1,4 @@
-// /api/groups: the list, one group with its members, positions and rebalances, and a seek.
+// The routes under /api/groups: list the groups, describe a group, move its offsets, or delete it.
 import { Type } from 'typebox'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'

@@ -205,7 +205,7 @@ async function givePassword(cluster: Cluster, name: string, chosen: string | und
 function checkedAcl(acl: Acl): Acl {
   const { host, resourceName, patternType } = acl
   if (host !== WILDCARD && rangeOf(host) === null) {
-    throw new MoldauError('ERR_USAGE', `'${host}' is no IP address and no range such as 10.0.0.0/8`)
+    throw new MoldauError('ERR_USAGE', `'${host}' is not an IP address or a range such as 10.0.0.0/8`)
   }
   if (resourceName.includes(WILDCARD) && (resourceName !== WILDCARD || patternType === 'PREFIXED')) {
     throw new MoldauError(

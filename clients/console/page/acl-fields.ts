@@ -33,7 +33,7 @@ export function operationText(operation: string): string {
 interface SubjectProps {
   readonly subject: Subject
   readonly set: (subject: Subject) => void
-  /** An ACL may name many users, addresses and resources. A check names one of each. */
+  /** True in the form for an ACL, which offers wildcards, address ranges and prefixes. */
   readonly isPattern?: boolean
 }
 

@@ -1,4 +1,4 @@
-// Parts that several pages use: notices, tables, dialogs, the command that does the same as an action.
+// Parts that several pages use: notices, tables, dialogs, and a box that shows the equivalent `moldau` command.
 
 import { html } from 'htm/preact'
 import type { ComponentChildren } from 'preact'

@@ -64,7 +64,7 @@ export class Group {
     this.#positions.set(partition, position)
   }
 
-  /** Called before a request for committed offsets. */
+  /** Returns what is known about the committed offset before a request. `told` checks the response against it. */
   known(partition: number): Known {
     const position = this.positionOf(partition)
     return { position, since: position.atLeast }

@@ -234,7 +234,7 @@ test('the coordinator writes snapshots periodically, with committed data only', 
   t.match(world.snapshots.entries.get('groups/0'), { endOffset: 1_000 })
 })
 
-test('after a disk failure, group requests and the stop of the broker do not wait for a snapshot', async t => {
+test('after a disk failure, the coordinator refuses requests and closes without waiting for a snapshot', async t => {
   const world = await worldOn([])
   const [log] = world.logs
   if (!log) return

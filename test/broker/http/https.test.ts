@@ -100,7 +100,7 @@ test('beside an open listener for clients, a caller without credentials has the 
   t.match(await get({}), { status: 503 })
 })
 
-test('a listener name without TLS is an error, and passwords without TLS cause a warning', async t => {
+test('moldau.http.tls.listener must name a TLS listener, and passwords over plain HTTP cause a warning', async t => {
   const { settings } = await securedSettings(t)
   const configOf = (...more: string[]) => loadConfig({ set: [...settings, ...more] }).config
   t.throws(() => tlsListenerOf(configOf('moldau.http.tls.listener=OTHER')), /this broker has CLIENT, BROKER/)

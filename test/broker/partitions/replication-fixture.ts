@@ -21,6 +21,7 @@ import type { Partition } from '../../../broker/partitions/partition.ts'
 import { Partitions } from '../../../broker/partitions/partitions.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
+import { Authorizer } from '../../../broker/security/acls/authorizer.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { completed } from '../../../protocol/frame.ts'
 import { alterPartition } from '../../../protocol/messages/alter-partition.ts'
@@ -135,7 +136,7 @@ export class Node {
       fetchSessions,
       wokenFetches
     }
-    this.services = { ...parts, measures: new Measures() } as unknown as Services
+    this.services = { ...parts, measures: new Measures(), authorizer: new Authorizer(parts) } as unknown as Services
     this.isUp = true
     this.hear()
     await this.partitions.settled()

@@ -11,7 +11,7 @@ function listener(own: Uuid | null = null) {
   return { cluster: new NamedCluster({ own: () => own, voters: [1, 2, 3], logger }), lines }
 }
 
-test('a node without a cluster id uses the id that another voter reports, until that voter stops reporting it', t => {
+test('a node without a cluster id adopts one from another voter, and drops it if that voter withdraws it', t => {
   const { cluster, lines } = listener()
   t.same([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], [null, null, false])
   cluster.hear(1, 'a')

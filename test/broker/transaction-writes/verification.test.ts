@@ -28,7 +28,7 @@ function verdictsWith(
   return verdicts
 }
 
-test('a marker refuses the waiting writes of the transaction that it ends', async t => {
+test('writes that wait for verification are refused when a marker ends their transaction', async t => {
   const after = (producerEpoch: number, transactionVersion: number, producerId = 1) =>
     verdictsWith((verification, partition) => {
       verification.onMarker(partition, {

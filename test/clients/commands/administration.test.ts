@@ -157,7 +157,7 @@ test('the completion script for bash offers commands and options', async t => {
 
 const withoutZsh = spawnSync('zsh', ['--version']).status !== 0 && 'zsh is not installed'
 
-test('the completion script for zsh offers the commands below the typed one', { skip: withoutZsh }, async t => {
+test('the completion script for zsh offers the subcommands of the typed command', { skip: withoutZsh }, async t => {
   const { out } = await runnerFor('localhost:1')('completion', 'zsh')
   const script = `compdef() { : }; compadd() { print -l "$@" }\n${out}\nwords=(moldau transaction a); CURRENT=3; _moldau`
   const { stdout, stderr } = spawnSync('zsh', ['-fc', script], { encoding: 'utf8' })

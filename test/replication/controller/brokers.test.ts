@@ -169,7 +169,7 @@ test('an unregistered broker leaves all in-sync sets and loses its leaderships',
   t.equal(errorName(run(on, decideUnregisterBroker(on.image, 1, on.rules)).errorCode), 'BROKER_ID_NOT_REGISTERED')
 })
 
-test('an unregistered broker returns with a new disk, and leads only partitions with no other replica', async t => {
+test('if a broker is unregistered and returns with a new disk, it leads only partitions with no other replica', async t => {
   const on = withTopic([1, 2], [1])
   run(on, decideUnregisterBroker(on.image, 1, on.rules))
   t.equal(partition(on).leader, -1)
