@@ -140,7 +140,7 @@ test('startBroker names an invalid setting in its error, and leaves no files', a
   await new Promise(resolve => server.once('listening', resolve))
   const { port } = server.address() as { port: number }
   const unknown = {
-    message: /^settings numpartitions=3: unknown setting numpartitions; did you mean num\.partitions\?$/
+    message: /^settings: unknown setting numpartitions; did you mean num\.partitions\?$/
   }
   const wrong = { message: /^settings: num\.partitions=x: not a whole number/ }
   const starts: ((options: { settings: Record<string, string | number> }) => Promise<unknown>)[] = [
