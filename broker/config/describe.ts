@@ -40,6 +40,9 @@ const SOURCE_OF: Readonly<Record<Origin, number>> = {
   default: ConfigSource.DEFAULT
 }
 
+/** In Kafka these belong to the authorizer, so a broker lists them only if they are set. */
+const OF_AUTHORIZER = ['super.users', 'allow.everyone.if.no.acl.found']
+
 export interface Synonym {
   readonly name: string
   readonly value: string | null
@@ -72,7 +75,7 @@ export function describeTopic(config: BrokerConfig, own: ReadonlyMap<string, str
 /** All settings of this broker. */
 export function describeBroker(config: BrokerConfig): DescribedConfig[] {
   const broker = Object.keys(SCOPES.broker)
-    .filter(name => !settingOf('broker', name)?.internal || config.isGiven(name))
+    .filter(name => config.isGiven(name) || !(settingOf('broker', name)?.internal || OF_AUTHORIZER.includes(name)))
     .map(name => described('broker', name, config.textOf(name), synonymsIn(config, brokerNames(name))))
   const throttles = shownKeys('broker quota', config.throttles).flatMap(name => {
     const own = ownSynonym(name, config.throttles, ConfigSource.DYNAMIC_BROKER)
