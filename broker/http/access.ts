@@ -1,4 +1,4 @@
-// Finds out who sends an HTTP request, and what that caller may describe. The users and the ACLs are those of the Kafka
+// Identifies the caller of an HTTP request, and what it may describe. The users and the ACLs are those of the Kafka
 // listeners.
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { CLUSTER_NAME } from '../../protocol/acls.ts'

@@ -1,4 +1,4 @@
-// Counts for /metrics how often and how long each kind of quota has throttled, and logs who was throttled. The counters
+// Counts for /metrics how often and how long each kind of quota has throttled, and logs the throttled client. The counters
 // have no client names, because clients could then create any number of time series.
 import { ADDRESS_QUOTA, CLIENT_QUOTAS } from '../../replication/controller/client-quotas.ts'
 import type { Clock } from '../runtime/clock.ts'

@@ -81,7 +81,7 @@ async function add(name: string, flags: AddFlags): Promise<void> {
     if (exists && !flags.replace) {
       throw new MoldauError('ERR_REQUEST_FAILED', `the user ${name} exists; --replace gives it a new password`)
     }
-    // The file is written first: if that fails, no user is left with a password that nobody knows.
+    // The file is written first: if that fails, no user is created whose password is lost.
     if (save !== undefined) createFile(save, await loginText(remote, properties, scramJaas(name, password), mechanism))
     await setPassword(remote, name, password, { mechanisms, iterations }).catch(error => {
       if (save !== undefined) rmSync(save)

@@ -1,4 +1,4 @@
-// /api/session: who the caller is, logging in, and logging out. The broker's own thread answers these requests, so a
+// /api/session: returns the caller, logs in, and logs out. The broker's own thread answers these requests, so a
 // caller without a login never starts the thread of the console.
 import type { FastifyInstance } from 'fastify'
 import type { Credentials } from '../../broker/http/credentials.ts'

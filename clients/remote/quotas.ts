@@ -6,7 +6,7 @@ import { type Remote, ResponseError } from './remote.ts'
 
 const ENTITY_TYPES = ['user', 'client-id', 'ip'] as const
 
-/** Whom a quota limits. Null stands for the default of the type. An address cannot be combined with another type. */
+/** The entity of a quota. Null stands for the default of the type. An address cannot be combined with another type. */
 export type QuotaEntity = { readonly [type in (typeof ENTITY_TYPES)[number]]?: string | null }
 
 export interface Quota {

@@ -11,7 +11,7 @@ import { type Decision, DONE, grouped, type Outcome, RECORDS_MAX, recordFor, ref
 type Request = RequestOf<typeof alterClientQuotas>
 type Entry = Request['entries'][number]
 
-/** To whom a quota applies. A null name stands for the default of its entity type. */
+/** The entity to which a quota applies. A null name stands for the default of its entity type. */
 export type QuotaEntity = Entry['entity']
 
 export interface AlteredEntity extends Outcome {

@@ -3,7 +3,7 @@
 import { type Acl, AclPattern, EVERY_USER, WILDCARD } from '../../../protocol/acls.ts'
 import { type AddressRange, addressOf, rangeOf } from '../../../protocol/address-ranges.ts'
 
-/** Who sends a request, and from which address. */
+/** The principal and the address of a request. */
 export interface Requester {
   readonly principal: string
   readonly clientHost: string

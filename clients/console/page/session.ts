@@ -1,4 +1,4 @@
-// Who uses the page. The broker is asked at the start, and again when a session has begun or ended.
+// The user of the page. It is fetched at the start, and again when a session has begun or ended.
 import { createContext } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { Session } from '../security-contract.ts'

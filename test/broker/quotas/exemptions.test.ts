@@ -41,7 +41,7 @@ test('requests between brokers are exempt only if the sender has ClusterAction',
   t.same(exemptUsers(vote, {}, { listener: 'controller' }), ['broker'])
 })
 
-test('requests of clients are not exempt, whoever sends them', async t => {
+test('requests of clients are not exempt for any principal', async t => {
   for (const replicaId of [-2, -1, 1, 3]) t.same(exemptUsers(fetch, fetchOf(replicaId)), [])
   t.same(exemptUsers(produce, {}), [])
   t.same(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 3 }), [])
