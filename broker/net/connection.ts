@@ -267,7 +267,7 @@ export class Connection {
   }
 
   #beginNextDeferred(): void {
-    if (this.#outlet.unsentBytes < MAX_UNSENT_BYTES) this.#deferred.beginNext()
+    if (!this.#deferred.isEmpty && this.#outlet.unsentBytes < MAX_UNSENT_BYTES) this.#deferred.beginNext()
   }
 
   #answered(slot: Slot, buffers: readonly Buffer[] | null, failure: Error | null): void {

@@ -23,6 +23,10 @@ export class DeferredQueue {
     this.#onBegun = onBegun
   }
 
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0
+  }
+
   add(slot: Slot, request: DeferredRequest): void {
     this.#waiting.push({ slot, request })
   }

@@ -107,7 +107,8 @@ export class Exchange {
 
   /** Sends any bytes. */
   write(bytes: Buffer | readonly Buffer[]): void {
-    this.#whenLoggedIn(() => this.#write(bytes))
+    if (this.#o.login === undefined) this.#write(bytes)
+    else this.#whenLoggedIn(() => this.#write(bytes))
   }
 
   #whenLoggedIn(write: () => void): void {
