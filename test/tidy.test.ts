@@ -86,7 +86,7 @@ const layers: Rule = tree =>
 const STORAGE_PARTS = ['files', 'log', 'cleaner', 'catalog']
 const BROKER_PARTS = [
   ...['version.ts', 'runtime', 'memory', 'net', 'config', 'security', 'quotas', 'quorum', 'partitions', 'membership'],
-  ...['controller', 'coordination', 'groups', 'transactions', 'transaction-writes', 'fetch'],
+  ...['controller', 'coordination', 'share-state', 'groups', 'transactions', 'transaction-writes', 'fetch', 'shares'],
   ...['handlers', 'startup', 'broker.ts', 'http', 'start.ts']
 ]
 
@@ -142,12 +142,13 @@ const rooms: Rule = tree =>
         .map(({ from }) => `${path} imports ${from}`)
     )
 
-/** The code of groups, transactions and shares performs no I/O. So it may import only protocol/ and its own folder. The
+/** The code of groups, transactions and share partitions performs no I/O. So it may import only protocol/ and its own folder. The
  *  files that connect this code with the broker are excepted. */
 const pureMachines: Rule = tree =>
   sources(tree)
     .filter(
-      ([path]) => /^broker\/(groups|transactions|shares)\//.test(path) && !/\/(shard|coordinator|setup)\.ts$/.test(path)
+      ([path]) =>
+        /^broker\/(groups|transactions|shares\/window)\//.test(path) && !/\/(shard|coordinator|setup)\.ts$/.test(path)
     )
     .flatMap(([path, text]) =>
       importsOf(text)
@@ -161,7 +162,7 @@ const noHiddenTime: Rule = tree =>
   sources(tree)
     .filter(
       ([path]) =>
-        /^(protocol|storage|replication|broker\/(coordination|groups|transactions))\//.test(path) &&
+        /^(protocol|storage|replication|broker\/(coordination|groups|transactions|share-state|shares))\//.test(path) &&
         path !== 'storage/files/files-node.ts'
     )
     .flatMap(([path, text]) =>

@@ -1,16 +1,20 @@
 // The consumer group protocol (KIP-848). Names, types, defaults and bounds are Kafka's.
-import { boolean, ignoredRows, int, LATER, list, text } from './setting.ts'
+import { boolean, int, LATER, list, text } from './setting.ts'
 
-export const consumerGroupsSettings = ignoredRows(LATER.consumer, {
+export const consumerGroupsSettings = {
   'group.consumer.assignment.interval.ms': int(1000, 'The minimum time between two assignments of one group.', {
     update: 'cluster-wide',
     min: 0
   }),
   'group.consumer.assignor.offload.enable': boolean(true, 'Whether assignors run on their own thread.', {
+    ignored: LATER.threads,
     update: 'cluster-wide',
     internal: true
   }),
-  'group.consumer.assignors': list('uniform,range', 'The assignors, starting with the default one.'),
+  'group.consumer.assignors': list('uniform,range', 'The assignors, starting with the default one.', {
+    oneOf: ['uniform', 'range'],
+    pattern: { like: /./, says: 'a list of uniform, range' }
+  }),
   'group.consumer.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
   'group.consumer.max.assignment.interval.ms': int(15000, 'The longest assignment interval that a group may set.', {
     min: 0
@@ -41,4 +45,4 @@ export const consumerGroupsSettings = ignoredRows(LATER.consumer, {
   'group.consumer.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', {
     min: 1
   })
-})
+}

@@ -43,13 +43,25 @@ function sessionComplaint(kind: string, overrides: ReadonlyMap<string, string>, 
   return `${keys[0]} (${session}) must be above ${keys[1]} (${heartbeat})`
 }
 
+/** The bounds of the broker may have changed since the group's value was accepted. */
+export function withinBounds(key: string, value: number, broker: BrokerTexts): number {
+  const { least, most } = boundsOf(key, broker)
+  return Math.min(Math.max(value, least?.value ?? value), most?.value ?? Infinity)
+}
+
 function beyondBounds(key: string, value: number, broker: BrokerTexts): string | null {
-  const [, kind, rest] = /^(consumer|share|streams)\.(.+)$/.exec(key) ?? []
-  const least = boundOf(`group.${kind}.min.${rest}`, broker)
+  const { least, most } = boundsOf(key, broker)
   if (least !== null && value < least.value) return `${key}=${value}: must be at least ${least.key} (${least.value})`
-  const most = boundOf(ODD_BOUNDS[key] ?? `group.${kind}.max.${rest}`, broker)
   if (most !== null && value > most.value) return `${key}=${value}: must be at most ${most.key} (${most.value})`
   return null
+}
+
+function boundsOf(key: string, broker: BrokerTexts): Record<'least' | 'most', ReturnType<typeof boundOf>> {
+  const [, kind, rest] = /^(consumer|share|streams)\.(.+)$/.exec(key) ?? []
+  return {
+    least: boundOf(`group.${kind}.min.${rest}`, broker),
+    most: boundOf(ODD_BOUNDS[key] ?? `group.${kind}.max.${rest}`, broker)
+  }
 }
 
 function boundOf(key: string, broker: BrokerTexts): { key: string; value: number } | null {

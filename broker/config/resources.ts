@@ -3,87 +3,93 @@
 import { boolean, ignoredRows, int, LATER, list, long, NEVER, text, word } from './setting.ts'
 
 export const groupSettings = {
-  ...ignoredRows(LATER.consumer, {
-    'consumer.assignor.offload.enable': boolean(true, 'Whether the assignor runs on its own thread.', {
-      internal: true
-    }),
-    'consumer.assignment.interval.ms': int(1000, 'The minimum time between two assignments.', { min: 0 }),
-    'consumer.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
-    'consumer.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', { min: 1 })
+  'consumer.assignor.offload.enable': boolean(true, 'Whether the assignor runs on its own thread.', {
+    ignored: LATER.threads,
+    internal: true
   }),
-  ...ignoredRows(LATER.share, {
-    'errors.deadletterqueue.copy.record.enable': boolean(
-      false,
-      'Whether records in the dead-letter topic contain the key and the value of the original record.'
-    ),
-    'errors.deadletterqueue.topic.name': text(
-      '',
-      'The topic for records that the group could not process; empty: none (KIP-1191).',
-      {
-        pattern: { like: /^(?!__)/, says: 'the name of a topic that does not begin with __' }
-      }
-    ),
-    'share.assignor.offload.enable': boolean(true, 'Whether the assignor runs on its own thread.', { internal: true }),
-    'share.assignment.interval.ms': int(1000, 'The minimum time between two assignments.', { min: 0 }),
-    'share.auto.offset.reset': text(
-      'latest',
-      'Where a new share group starts to read: earliest, latest, or by_duration: followed by an ISO 8601 duration.',
-      {
-        pattern: {
-          like: /^(latest|earliest|by_duration:P(?=[\dT])(\d+D)?(T(?=\d)(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?)$/i,
-          says: 'latest, earliest, or by_duration:PnDTnHnMn.nS'
-        }
-      }
-    ),
-    'share.delivery.count.limit': int(5, 'The maximum number of deliveries of a record.', { min: 2 }),
-    'share.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
-    'share.isolation.level': word(
-      'read_uncommitted',
-      ['read_committed', 'read_uncommitted'],
-      'Whether records of open and aborted transactions are delivered.'
-    ),
-    'share.partition.max.record.locks': int(2000, 'The maximum number of locked records in one partition.', {
-      min: 100
-    }),
-    'share.record.lock.duration.ms': int(30000, 'How long a delivered record stays locked.', { min: 1000 }),
-    'share.renew.acknowledge.enable': boolean(true, 'Whether consumers may renew the lock of a record.'),
-    'share.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', { min: 1 })
+  'consumer.assignment.interval.ms': int(1000, 'The minimum time between two assignments.', { min: 0 }),
+  'consumer.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
+  'consumer.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', { min: 1 }),
+  'errors.deadletterqueue.copy.record.enable': boolean(
+    false,
+    'Whether records in the dead-letter topic contain the key and the value of the original record.'
+  ),
+  'errors.deadletterqueue.topic.name': text(
+    '',
+    'The topic for records that the group could not process; empty: none (KIP-1191).',
+    {
+      pattern: { like: /^(?!__)/, says: 'the name of a topic that does not begin with __' }
+    }
+  ),
+  'moldau.share.not.before.enable': boolean(
+    false,
+    'Whether a record with the header moldau.not.before is held back until that time.'
+  ),
+  'moldau.share.retry.backoff.ms': int(
+    0,
+    'The pause before the second delivery of a record. It doubles with each further delivery; 0: no pause.',
+    { min: 0 }
+  ),
+  'moldau.share.retry.backoff.max.ms': int(900000, 'The longest pause between two deliveries of a record.', { min: 0 }),
+  'share.assignor.offload.enable': boolean(true, 'Whether the assignor runs on its own thread.', {
+    ignored: LATER.threads,
+    internal: true
   }),
-  ...ignoredRows(LATER.streams, {
-    'streams.acceptable.recovery.lag': long(
-      10000,
-      "A member can run a task if its copy of the task's state lacks at most this many records.",
-      {
-        min: 0,
-        internal: true
+  'share.assignment.interval.ms': int(1000, 'The minimum time between two assignments.', { min: 0 }),
+  'share.auto.offset.reset': text(
+    'latest',
+    'Where a new share group starts to read: earliest, latest, or by_duration: followed by an ISO 8601 duration.',
+    {
+      pattern: {
+        like: /^(latest|earliest|by_duration:P(?=[\dT])(\d+D)?(T(?=\d)(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?)$/i,
+        says: 'latest, earliest, or by_duration:PnDTnHnMn.nS'
       }
-    ),
-    'streams.assignor.name': text(null, 'The assignor; default: the first in group.streams.assignors (KIP-1357).'),
-    'streams.assignor.offload.enable': boolean(true, 'Whether the assignor runs on its own thread.', {
+    }
+  ),
+  'share.delivery.count.limit': int(5, 'The maximum number of deliveries of a record.', { min: 2 }),
+  'share.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
+  'share.isolation.level': word(
+    'read_uncommitted',
+    ['read_committed', 'read_uncommitted'],
+    'Whether records of open and aborted transactions are delivered.'
+  ),
+  'share.partition.max.record.locks': int(2000, 'The maximum number of locked records in one partition.', {
+    min: 100
+  }),
+  'share.record.lock.duration.ms': int(30000, 'How long a delivered record stays locked.', { min: 1000 }),
+  'share.renew.acknowledge.enable': boolean(true, 'Whether consumers may renew the lock of a record.'),
+  'share.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', { min: 1 }),
+  'streams.acceptable.recovery.lag': long(
+    10000,
+    "A member can run a task if its copy of the task's state lacks at most this many records.",
+    {
+      min: 0,
       internal: true
-    }),
-    'streams.assignment.interval.ms': int(1000, 'The minimum time between two assignments.', { min: 0 }),
-    'streams.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
-    'streams.initial.rebalance.delay.ms': int(
-      3000,
-      'How long an empty group waits for more members before its first assignment.',
-      { min: 0 }
-    ),
-    'streams.num.standby.replicas': int(0, 'The number of standby copies of each task.', { min: 0 }),
-    'streams.num.warmup.replicas': int(
-      2,
-      'The maximum number of warm-up copies. With such a copy, a member prepares to take over a task.',
-      {
-        min: 0,
-        internal: true
-      }
-    ),
-    'streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),
-    'streams.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', { min: 1 }),
-    'streams.task.offset.interval.ms': int(60000, 'How often members report the offsets of their tasks.', {
-      min: 1,
-      internal: true
-    })
+    }
+  ),
+  'streams.assignor.name': text(null, 'The assignor; default: the first in group.streams.assignors (KIP-1357).'),
+  'streams.assignor.offload.enable': boolean(true, 'Whether the assignor runs on its own thread.', {
+    ignored: LATER.threads,
+    internal: true
+  }),
+  'streams.assignment.interval.ms': int(1000, 'The minimum time between two assignments.', { min: 0 }),
+  'streams.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
+  'streams.initial.rebalance.delay.ms': int(
+    3000,
+    'How long an empty group waits for more members before its first assignment.',
+    { min: 0 }
+  ),
+  'streams.num.standby.replicas': int(0, 'The number of standby copies of each task.', { min: 0 }),
+  'streams.num.warmup.replicas': int(
+    2,
+    'The maximum number of warm-up copies. With such a copy, a member prepares to take over a task.',
+    { ignored: LATER.warmup, min: 0, internal: true }
+  ),
+  'streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),
+  'streams.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', { min: 1 }),
+  'streams.task.offset.interval.ms': int(60000, 'How often members report the offsets of their tasks.', {
+    min: 1,
+    internal: true
   })
 }
 

@@ -44,8 +44,7 @@ export interface Setting<V = unknown> {
 export const NEVER = '9223372036854775807'
 /** Reasons that many settings without effect have in common. */
 export const LATER = {
-  consumer: 'the consumer group protocol (KIP-848) is not supported yet',
-  streams: 'streams groups (KIP-1071) are not supported yet',
+  warmup: 'warm-up tasks are never assigned, as in Kafka 4.4',
   share: 'share groups (KIP-932) are not supported yet',
   quotas: 'replication is not throttled',
   tiered: 'tiered storage is not supported',

@@ -1,7 +1,7 @@
 // Streams groups (KIP-1071). Names, types, defaults and bounds are Kafka's.
-import { boolean, className, ignoredRows, int, LATER, list, long } from './setting.ts'
+import { boolean, className, int, LATER, list, long } from './setting.ts'
 
-export const streamsGroupsSettings = ignoredRows(LATER.streams, {
+export const streamsGroupsSettings = {
   'group.streams.acceptable.recovery.lag': long(
     10000,
     "A member can run a task if its copy of the task's state lacks at most this many records.",
@@ -15,10 +15,13 @@ export const streamsGroupsSettings = ignoredRows(LATER.streams, {
     min: 0
   }),
   'group.streams.assignor.offload.enable': boolean(true, 'Whether assignors run on their own thread.', {
+    ignored: LATER.threads,
     update: 'cluster-wide',
     internal: true
   }),
-  'group.streams.assignors': list('sticky', 'The assignors, starting with the default one (KIP-1357).'),
+  'group.streams.assignors': list('sticky', 'The assignors, starting with the default one (KIP-1357).', {
+    oneOf: ['sticky']
+  }),
   'group.streams.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
   'group.streams.initial.rebalance.delay.ms': int(
     3000,
@@ -61,10 +64,7 @@ export const streamsGroupsSettings = ignoredRows(LATER.streams, {
   'group.streams.num.warmup.replicas': int(
     2,
     'The maximum number of warm-up copies. With such a copy, a member prepares to take over a task.',
-    {
-      min: 0,
-      internal: true
-    }
+    { ignored: LATER.warmup, min: 0, internal: true }
   ),
   'group.streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),
   'group.streams.session.timeout.ms': int(45000, 'A member is removed if it sends no heartbeat for this long.', {
@@ -76,6 +76,7 @@ export const streamsGroupsSettings = ignoredRows(LATER.streams, {
   }),
   'group.streams.topology.description.plugin.class': className(
     null,
-    'A Java class that stores descriptions of topologies (KIP-1331).'
+    'A Java class that stores descriptions of topologies (KIP-1331).',
+    { ignored: LATER.jvm }
   )
-})
+}

@@ -1,6 +1,7 @@
 // ConsumerGroupDescribe, API key 69 (KIP-848). Version 1 adds the type of members (KIP-1099).
 
 import { api, array, bool, i8, i16, i32, struct, text, uuid } from '../schema.ts'
+import { groupHistory } from './describe-groups.ts'
 
 const topicPartitions = {
   topicId: uuid,
@@ -21,7 +22,8 @@ export const consumerGroupDescribe = api({
   listeners: ['broker'],
   request: {
     groupIds: array(text),
-    includeAuthorizedOperations: bool
+    includeAuthorizedOperations: bool,
+    includeHistory: bool.tag(1000, 0)
   },
   response: {
     throttleTimeMs: i32,
@@ -46,7 +48,8 @@ export const consumerGroupDescribe = api({
         targetAssignment: struct(assignment),
         memberType: i8.since(1).default(-1)
       }),
-      authorizedOperations: i32.default(-2147483648)
+      authorizedOperations: i32.default(-2147483648),
+      history: groupHistory.tag(1000, 0)
     })
   }
 })

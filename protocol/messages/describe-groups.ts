@@ -3,6 +3,15 @@
 
 import { api, array, bool, bytes, i16, i32, i64, text } from '../schema.ts'
 
+/** The latest state changes of a group, the oldest first. Only moldau has this field. The coordinator keeps the changes
+ *  in memory, so the list begins when this broker became the coordinator. */
+export const groupHistory = array({
+  atMs: i64,
+  generationId: i32,
+  state: text,
+  reason: text
+})
+
 /** Describes classic groups and their members. */
 export const describeGroups = api({
   key: 15,
@@ -34,14 +43,7 @@ export const describeGroups = api({
         memberAssignment: bytes
       }),
       authorizedOperations: i32.since(3).default(-2147483648),
-      /** The latest state changes, the oldest first. The coordinator keeps them only in memory, so the list begins when
-       *  this broker became the coordinator. */
-      history: array({
-        atMs: i64,
-        generationId: i32,
-        state: text,
-        reason: text
-      }).tag(1000, 5)
+      history: groupHistory.tag(1000, 5)
     })
   }
 })

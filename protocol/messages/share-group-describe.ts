@@ -1,6 +1,7 @@
 // ShareGroupDescribe, API key 77 (KIP-932).
 
 import { api, array, bool, i16, i32, struct, text, uuid } from '../schema.ts'
+import { groupHistory } from './describe-groups.ts'
 
 const topicPartitions = {
   topicId: uuid,
@@ -21,7 +22,8 @@ export const shareGroupDescribe = api({
   listeners: ['broker'],
   request: {
     groupIds: array(text),
-    includeAuthorizedOperations: bool
+    includeAuthorizedOperations: bool,
+    includeHistory: bool.tag(1000, 1)
   },
   response: {
     throttleTimeMs: i32,
@@ -42,7 +44,8 @@ export const shareGroupDescribe = api({
         subscribedTopicNames: array(text),
         assignment: struct(assignment)
       }),
-      authorizedOperations: i32.default(-2147483648)
+      authorizedOperations: i32.default(-2147483648),
+      history: groupHistory.tag(1000, 1)
     })
   }
 })

@@ -2,6 +2,7 @@
 // assignor (KIP-1357).
 
 import { api, array, bool, i8, i16, i32, i64, struct, text, u16 } from '../schema.ts'
+import { groupHistory } from './describe-groups.ts'
 import { topologyDescription } from './streams-topology.ts'
 
 const keyValue = {
@@ -48,7 +49,8 @@ export const streamsGroupDescribe = api({
   request: {
     groupIds: array(text),
     includeAuthorizedOperations: bool,
-    includeTopologyDescription: bool.since(1)
+    includeTopologyDescription: bool.since(1),
+    includeHistory: bool.tag(1000, 0)
   },
   response: {
     throttleTimeMs: i32,
@@ -93,7 +95,8 @@ export const streamsGroupDescribe = api({
       authorizedOperations: i32.default(-2147483648),
       topologyDescription: struct(topologyDescription).since(1).orNull().default(null),
       topologyDescriptionStatus: i8.since(1),
-      assignorName: text.since(1).orNull().default(null)
+      assignorName: text.since(1).orNull().default(null),
+      history: groupHistory.tag(1000, 0)
     })
   }
 })

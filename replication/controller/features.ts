@@ -18,8 +18,9 @@ export interface Feature {
 const METADATA_VERSION_MIN = 7
 export const METADATA_VERSION = 33
 export const TRANSACTION_VERSION = 'transaction.version'
-/** A release of moldau that does not support this metadata.version has no transactions. */
-const LEVEL_WITH_TRANSACTIONS = 33
+/** A release of moldau that does not support this metadata.version has none of the LATER_FEATURES. */
+const LEVEL_OF_LATER_FEATURES = 33
+const LATER_FEATURES = [TRANSACTION_VERSION, 'group.version', 'share.version', 'streams.version']
 
 export const FEATURES: readonly Feature[] = [
   {
@@ -30,10 +31,10 @@ export const FEATURES: readonly Feature[] = [
   },
   { name: 'kraft.version', minVersion: 0, maxVersion: 0, initial: 0 },
   { name: 'eligible.leader.replicas.version', minVersion: 0, maxVersion: 1, initial: 1 },
-  { name: 'group.version', minVersion: 0, maxVersion: 0, initial: 0 },
+  { name: 'group.version', minVersion: 0, maxVersion: 1, initial: 1 },
   { name: TRANSACTION_VERSION, minVersion: 0, maxVersion: 2, initial: 2 },
-  { name: 'share.version', minVersion: 0, maxVersion: 0, initial: 0 },
-  { name: 'streams.version', minVersion: 0, maxVersion: 0, initial: 0 }
+  { name: 'share.version', minVersion: 0, maxVersion: 2, initial: 2 },
+  { name: 'streams.version', minVersion: 0, maxVersion: 1, initial: 1 }
 ]
 
 /** Checks a feature level of the cluster. `range` contains the levels that a node supports. Returns the error, or null
@@ -77,9 +78,9 @@ export function transactionsFault(image: MetadataImage): string | null {
 /** Returns the first records of a cluster that has a voter whose highest metadata.version is `metadataVersion`. */
 export function upToLevel(records: readonly MetadataRecord[], metadataVersion: number): MetadataRecord[] {
   const isSupported = (entry: MetadataRecord): boolean =>
-    metadataVersion >= LEVEL_WITH_TRANSACTIONS ||
+    metadataVersion >= LEVEL_OF_LATER_FEATURES ||
     entry.type !== 'FeatureLevelRecord' ||
-    entry.record.name !== TRANSACTION_VERSION
+    !LATER_FEATURES.includes(entry.record.name)
   return records.filter(isSupported).map(entry => {
     const isTooHigh =
       entry.type === 'FeatureLevelRecord' &&
