@@ -227,7 +227,7 @@ async function leave({ config }: Parts, listeners: Listeners, running: Running):
   // `listeners.close` waits until all requests are answered. Some of them wait in a coordinator for other members or
   // for markers, so the coordinators answer these now.
   const drained = listeners.close()
-  await Promise.all([groups.close(), transactions.close()])
+  await Promise.all([running.shares.close(), groups.close(), transactions.close()])
   await drained
   if (!hasOthers) await registration.stop()
 }

@@ -15,6 +15,8 @@ import { apiVersionsOf } from './api-versions.ts'
 import { onBeginQuorumEpoch } from './begin-quorum-epoch.ts'
 import { onBrokerHeartbeat } from './broker-heartbeat.ts'
 import { onBrokerRegistration } from './broker-registration.ts'
+import { onConsumerGroupDescribe } from './consumer-group-describe.ts'
+import { onConsumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
 import { onControllerRegistration } from './controller-registration.ts'
 import { onCreatePartitions } from './create-partitions.ts'
 import { onCreateTopics } from './create-topics.ts'
@@ -65,6 +67,10 @@ import { onProduce } from './produce.ts'
 import { onPushTelemetry } from './push-telemetry.ts'
 import { withRights } from './rights/index.ts'
 import { onSaslAuthenticate, onSaslHandshake } from './sasl.ts'
+import { onShareAcknowledge } from './share-acknowledge.ts'
+import { onShareFetch } from './share-fetch.ts'
+import { onStreamsGroupDescribe } from './streams-group-describe.ts'
+import { onStreamsGroupHeartbeat } from './streams-group-heartbeat.ts'
 import { onSyncGroup } from './sync-group.ts'
 import { onTxnOffsetCommit } from './txn-offset-commit.ts'
 import { onUnregisterBroker } from './unregister-broker.ts'
@@ -146,7 +152,13 @@ const UNGUARDED = [
   onDescribeUserScramCredentials,
   onAlterUserScramCredentials,
   onDescribeTransactions,
-  onListTransactions
+  onListTransactions,
+  onShareFetch,
+  onShareAcknowledge,
+  onConsumerGroupHeartbeat,
+  onConsumerGroupDescribe,
+  onStreamsGroupHeartbeat,
+  onStreamsGroupDescribe
 ] as unknown as readonly Handler[]
 
 export const HANDLERS: readonly Handler[] = UNGUARDED.map(each => withRights(each))

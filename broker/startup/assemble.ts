@@ -30,6 +30,8 @@ import { Stalls } from '../runtime/stalls.ts'
 import { Authorizer } from '../security/acls/authorizer.ts'
 import type { FirstUser } from '../security/first-users.ts'
 import type { Security } from '../security/security.ts'
+import type { Persister } from '../share-state/persister.ts'
+import { type Shares, setUpShares } from '../shares/setup.ts'
 import { setUpTransactions, type Transactions } from '../transaction-writes/setup.ts'
 
 export interface AssemblyOptions {
@@ -55,6 +57,7 @@ export interface Running {
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
+  readonly shares: Shares
   readonly registration: Registration
   readonly channel: Channel
   readonly stalls: Stalls
@@ -65,7 +68,7 @@ export async function assemble(
   catalog: Catalog,
   bound: readonly BoundListener[]
 ): Promise<Running> {
-  const { config, clock, dataClock, random, logger, files, security, onFatal } = o
+  const { config, clock, random, logger, files, security, onFatal } = o
   const toBrokers = security.networkFor(config.interBrokerListener)
   const toControllers = security.networkFor(config.controllerListener)
   const { nodeId } = config
@@ -114,14 +117,26 @@ export async function assemble(
   const producerIds = new ProducerIds(() =>
     channel.allocateProducerIds({ brokerId: nodeId, brokerEpoch: registration.brokerEpoch })
   )
-  const awakeMs = (): number => dataClock.monotonicMs() - stalls.totalMs
-  const coordination = { ...o, network: toBrokers, metadata, partitions, awakeMs, snapshots: catalog.snapshots }
-  const groups = coordinateGroups({ ...coordination, clock: dataClock })
-  const transactions = setUpTransactions({ ...coordination, groups, producerIds })
+  const base = { catalog, controller, channel, partitions, stalls, measures, producerIds }
+  const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, { catalog, controller, channel }, identity)
-  const parts = { catalog, controller, channel, partitions, groups, transactions }
-  return { ...parts, services: servicesOf(o, { ...parts, measures, producerIds }), registration, stalls }
+  return { ...parts, services: servicesOf(o, parts), registration }
+}
+
+/** The coordinators, and the parts of a partition leader that work with them. */
+function coordinatorsOf(
+  o: AssemblyOptions,
+  base: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions' | 'stalls'> &
+    Pick<Services, 'measures' | 'producerIds'>
+) {
+  const { catalog, controller, stalls } = base
+  const awakeMs = (): number => o.dataClock.monotonicMs() - stalls.totalMs
+  const coordination = { ...o, ...base, metadata: controller.metadata, awakeMs, snapshots: catalog.snapshots }
+  const withPersister = { ...coordination, persister: {} as Persister }
+  const groups = coordinateGroups({ ...withPersister, clock: o.dataClock })
+  const transactions = setUpTransactions({ ...coordination, groups })
+  return { groups, transactions, shares: setUpShares(withPersister) }
 }
 
 function registrationOf(
@@ -179,6 +194,7 @@ function servicesOf(
       () => 1 + random.below(2 ** 31 - 1)
     ),
     groups,
+    shares: parts.shares,
     ...transactions.services,
     producerIds,
     wokenFetches: new WokenFetches(clock),

@@ -18,6 +18,7 @@ import {
   refuseReassignments,
   refuseUserList
 } from './cluster.ts'
+import { guardConsumerGroupDescribe, guardConsumerGroupHeartbeat } from './consumer-groups.ts'
 import {
   guardDeleteGroups,
   guardDescribeGroups,
@@ -36,6 +37,8 @@ import {
   guardListOffsets,
   guardProduce
 } from './records.ts'
+import { guardShareAcknowledge, guardShareFetch } from './share-records.ts'
+import { guardStreamsGroupDescribe, guardStreamsGroupHeartbeat } from './streams-groups.ts'
 import {
   guardCreatePartitions,
   guardCreateTopics,
@@ -143,6 +146,25 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
     all: on('CLUSTER', 'DESCRIBE', 'to see all groups')
   }),
   DeleteGroups: row(guardDeleteGroups, { group: on('GROUP', 'DELETE') }),
+
+  ShareFetch: row(guardShareFetch, { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') }),
+  ShareAcknowledge: row(guardShareAcknowledge, { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') }),
+  ConsumerGroupHeartbeat: row(guardConsumerGroupHeartbeat, {
+    group: on('GROUP', 'READ'),
+    topic: on('TOPIC', 'DESCRIBE')
+  }),
+  ConsumerGroupDescribe: row(guardConsumerGroupDescribe, {
+    group: on('GROUP', 'DESCRIBE'),
+    topic: on('TOPIC', 'DESCRIBE')
+  }),
+  StreamsGroupHeartbeat: row(guardStreamsGroupHeartbeat, {
+    group: on('GROUP', 'READ'),
+    topic: on('TOPIC', 'DESCRIBE')
+  }),
+  StreamsGroupDescribe: row(guardStreamsGroupDescribe, {
+    group: on('GROUP', 'DESCRIBE'),
+    topic: on('TOPIC', 'DESCRIBE')
+  }),
 
   InitProducerId: row(guardInitProducerId, {
     transaction: on('TRANSACTIONAL_ID', 'WRITE', 'for a transactional producer'),
