@@ -1,8 +1,54 @@
 // ListOffsets, API key 2. Version 4 adds leader epochs (KIP-320), version 7 the offset of the largest timestamp
 // (KIP-734), version 8 the local log start (KIP-405), version 9 the last tiered offset (KIP-1005), version 10 a
-// time-out for remote storage, version 11 the earliest offset not yet uploaded (KIP-1023).
+// time-out for remote storage, version 11 the earliest offset not yet uploaded (KIP-1023). Fields with tag
+// 1000 are moldau's own. Kafka skips them.
 
 import { api, array, i8, i16, i32, i64, text } from '../schema.ts'
+
+/** The state of a share group in one partition, as the leader of the partition has it. */
+const sharePartitions = array({
+  /** If this is not 0, the other fields have no meaning. */
+  errorCode: i16,
+  /** All earlier records are finished. -1 if the group has not begun to read the partition. */
+  startOffset: i64.default(-1),
+  /** The leader has not examined the records from this offset on. They count as waiting. */
+  endOffset: i64.default(-1),
+  // The current number of offsets in each state.
+  waiting: i64,
+  delayed: i64,
+  acquired: i64,
+  archiving: i64,
+  /** When the first delayed record is due, or -1. */
+  nextDueMs: i64.default(-1),
+  /** Why dead letters cannot be written. Empty if there is no problem. */
+  deadLetterFault: text,
+  /** The leader keeps the following totals only in memory, and has counted them since this time. */
+  countedSinceMs: i64,
+  accepted: i64,
+  released: i64,
+  rejected: i64,
+  /** Locks that ended without an acknowledgement, by a time-out or with their session. */
+  expired: i64,
+  /** Records that have reached the limit of deliveries. */
+  exhausted: i64,
+  deadLettered: i64,
+  /** The unfinished records below `endOffset`, in ascending order: the first 250 ranges of each state. */
+  ranges: array({
+    firstOffset: i64,
+    lastOffset: i64,
+    /** waiting, delayed, acquired, or archiving (waiting for the dead-letter topic). */
+    state: text,
+    deliveryCount: i16,
+    // Only for acquired records.
+    memberId: text,
+    heldMs: i64,
+    lockLeftMs: i64,
+    /** Only for delayed records: when the first record of the range is due. */
+    notBeforeMs: i64.default(-1),
+    /** Only for archiving records: rejected or exhausted. */
+    cause: text
+  })
+})
 
 /** Asks for the offset at a timestamp, or at either end of a log. */
 export const listOffsets = api({
@@ -22,7 +68,9 @@ export const listOffsets = api({
         timestamp: i64
       })
     }),
-    timeoutMs: i32.since(10)
+    timeoutMs: i32.since(10),
+    /** Asks for the state of this share group in each partition. */
+    shareGroupId: text.tag(1000, 6)
   },
   response: {
     throttleTimeMs: i32.since(2),
@@ -33,7 +81,9 @@ export const listOffsets = api({
         errorCode: i16,
         timestamp: i64.default(-1),
         offset: i64.default(-1),
-        leaderEpoch: i32.since(4).default(-1)
+        leaderEpoch: i32.since(4).default(-1),
+        /** One entry if the request has a `shareGroupId` and the partition has no error. */
+        sharePartitions: sharePartitions.tag(1000, 6)
       })
     })
   }
