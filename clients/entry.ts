@@ -6,6 +6,7 @@ import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { runInThisContext, Script } from 'node:vm'
 import type * as library from './index.ts'
+import { queue as uncompiledQueue } from './queue/queue.ts'
 
 type Library = typeof library
 type Run = (load: NodeJS.Require, file: string, onLibrary: (loaded: Library) => void) => void
@@ -37,5 +38,6 @@ function loadCompiled(): Library | null {
 const compiled = loadCompiled()
 const load = async (): Promise<Library> => compiled ?? (await import('./index.ts'))
 
+export const queue: Library['queue'] = compiled?.queue ?? uncompiledQueue
 export const startBroker: Library['startBroker'] = async options => (await load()).startBroker(options)
 export const startCluster: Library['startCluster'] = async options => (await load()).startCluster(options)

@@ -13,8 +13,12 @@ import { accessTo, type Inspection, inspectionOf } from './in-process/records.ts
 import { RequestFaults } from './in-process/request-faults.ts'
 
 export { type RunningCluster, type StartClusterOptions, startCluster } from './in-process/cluster.ts'
-export type { Inspection, TopicRecord } from './in-process/records.ts'
+export type { Inspection } from './in-process/records.ts'
 export type { FaultOptions } from './in-process/request-faults.ts'
+export type { Job, Queue } from './queue/job.ts'
+export type { QueueOptions } from './queue/options.ts'
+export { queue } from './queue/queue.ts'
+export type { TopicRecord } from './records/topic-record.ts'
 
 export interface StartBrokerOptions {
   /** stop() keeps a directory that is given here. Without one, the broker uses a temporary directory, which stop()

@@ -8,8 +8,9 @@ import type { Network } from '../../broker/net/network.ts'
 import { clientNetwork } from '../../broker/security/client-network.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { readInputFile } from '../input-file.ts'
-import { parseAddresses } from '../remote/addresses.ts'
+import { BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../remote/addresses.ts'
 import { Remote, type RemoteOptions } from '../remote/remote.ts'
+import { timeLimits } from '../remote/time-limits.ts'
 import { listenerProblem } from '../remote/what-answers.ts'
 import { endWithReader, note } from './print.ts'
 
@@ -25,13 +26,14 @@ export interface OutputFlags {
 /** Settings of Kafka's clients, by name. */
 export type ClientProperties = ReadonlyMap<string, string>
 
-const DEFAULT_BOOTSTRAP = 'localhost:9092'
-const VARIABLE = 'MOLDAU_BOOTSTRAP'
 const SERVERS = 'bootstrap.servers'
 
 export function withConnection(command: Command): Command {
   return command
-    .option('-b, --bootstrap <HOST:PORT>', `a broker of the cluster (default: $${VARIABLE}, or ${DEFAULT_BOOTSTRAP})`)
+    .option(
+      '-b, --bootstrap <HOST:PORT>',
+      `a broker of the cluster (default: $${BOOTSTRAP_VARIABLE}, or ${DEFAULT_BOOTSTRAP})`
+    )
     .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers and security.protocol")
 }
 
@@ -79,8 +81,8 @@ function bootstrapOf({ bootstrap, config }: ConnectionFlags, properties: ClientP
   if (bootstrap !== undefined) return parseAddresses(bootstrap, '--bootstrap')
   const listed = properties.get(SERVERS)
   if (listed !== undefined) return parseAddresses(listed, `${SERVERS} in ${config}`)
-  const fromEnvironment = process.env[VARIABLE]
-  if (fromEnvironment) return parseAddresses(fromEnvironment, VARIABLE)
+  const fromEnvironment = process.env[BOOTSTRAP_VARIABLE]
+  if (fromEnvironment) return parseAddresses(fromEnvironment, BOOTSTRAP_VARIABLE)
   if (config === undefined) return parseAddresses(DEFAULT_BOOTSTRAP, 'default')
   const similar = [...properties.keys()].find(key => editDistance(key.toLowerCase(), SERVERS) <= 4)
   const found = similar === undefined ? '' : `, but ${similar}`
@@ -97,20 +99,5 @@ async function networkOf(properties: ClientProperties, path: string | undefined)
     return await clientNetwork(properties)
   } catch (error) {
     throw isFailure(error, 'ERR_CONFIG') ? new MoldauError('ERR_CONFIG', `${path}: ${error.message}`) : error
-  }
-}
-
-function timeLimits(properties: ClientProperties, path: string | undefined) {
-  const read = (name: string): number | undefined => {
-    const text = properties.get(name)
-    if (text === undefined) return undefined
-    if (/^\d{1,9}$/.test(text)) return Number(text)
-    throw new MoldauError('ERR_CONFIG', `${path}: ${name}=${text} is not a number of milliseconds`)
-  }
-  const requestTimeoutMs = read('request.timeout.ms')
-  const apiTimeoutMs = read('default.api.timeout.ms')
-  return {
-    ...(requestTimeoutMs === undefined ? {} : { requestTimeoutMs }),
-    ...(apiTimeoutMs === undefined ? {} : { apiTimeoutMs })
   }
 }

@@ -8,23 +8,13 @@ import { clientNetwork } from '../../broker/security/client-network.ts'
 import type { Properties } from '../../broker/security/properties.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
-import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import { type TopicRecord, topicRecord } from '../records/topic-record.ts'
 import { committedOffsets, groupInfo } from '../remote/groups.ts'
 import { boundsOf } from '../remote/places.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
 import { Remote, ResponseError } from '../remote/remote.ts'
 import { topicsOf } from '../remote/topics.ts'
-
-export interface TopicRecord {
-  readonly partition: number
-  readonly offset: Offset
-  readonly timestamp: Date
-  readonly key: Buffer | null
-  readonly value: Buffer | null
-  readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
-  /** The value as text; '' if it is null. */
-  readonly text: string
-}
 
 export interface Inspection {
   /** All records of a topic, by partition and offset. */
@@ -95,10 +85,7 @@ async function recordsOf(remote: Remote, name: string): Promise<readonly TopicRe
   const spans = bounds.map(({ partition, start, end }) => ({ topic: name, partition, from: start, to: end }))
   const found: TopicRecord[] = []
   for await (const { partition, records } of readSpans(remote, spans)) {
-    for (const { offset, timestamp, key, value, headers } of records) {
-      const text = value === null ? '' : value.toString()
-      found.push({ partition, offset, timestamp: new Date(timestamp), key, value, headers, text })
-    }
+    for (const record of records) found.push(topicRecord(partition, record))
   }
   return found.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
 }

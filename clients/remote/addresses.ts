@@ -2,6 +2,8 @@
 import type { Address } from '../../broker/net/network.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
+export const DEFAULT_BOOTSTRAP = 'localhost:9092'
+export const BOOTSTRAP_VARIABLE = 'MOLDAU_BOOTSTRAP'
 const DEFAULT_PORT = 9092
 const ADDRESS =
   /^(?:(?<scheme>[a-z][\w+.-]*):\/\/)?(?:\[(?<v6>[\da-f:.%\w]+)\]|(?<host>[^:\s/[\]]+))(?::(?<port>\d{1,5}))?\/?$/i

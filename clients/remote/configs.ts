@@ -15,6 +15,7 @@ export interface Resource {
 }
 
 export const ofTopic = (name: string): Resource => ({ type: 'topic', name })
+export const ofGroup = (name: string): Resource => ({ type: 'group', name })
 
 export interface RemoteSetting {
   readonly name: string

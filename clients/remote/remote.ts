@@ -26,6 +26,10 @@ export interface RemoteOptions {
   readonly network?: Network
   /** Called once for each reason for which an operation has been repeated for WAIT_NOTED_MS. */
   readonly onWait?: (reason: string) => void
+  /** Closes the client, even while it connects. */
+  readonly signal?: AbortSignal
+  /** Where the user gives security settings, for the message about a missing login. */
+  readonly securityOrigin?: string
 }
 
 export type ClusterMetadata = ResponseOf<typeof metadata>
@@ -65,9 +69,13 @@ export class Remote {
   /** The coordinator of each group, by group id. */
   readonly #coordinators = new Map<string, BrokerId>()
   readonly #notedReasons = new Set<string>()
+  /** The running search for a broker that responds, and the node that it tried last. */
+  #search: Promise<void> | null = null
+  #candidate: Node | null = null
 
   private constructor(options: RemoteOptions) {
     this.#o = options
+    options.signal?.addEventListener('abort', () => this.close(), { once: true })
   }
 
   /** Connects to the first address at which a broker responds. If none does, rejects with one line about each
@@ -84,6 +92,7 @@ export class Remote {
   }
 
   close(): void {
+    this.#candidate?.link.close()
     for (const { link } of this.#nodes.values()) link.close()
     this.#bootstrap?.link.close()
   }
@@ -185,7 +194,8 @@ export class Remote {
   async #checkNoLoginIsMissing(): Promise<void> {
     const mechanisms = await missingLogin(this.network, this.address)
     if (mechanisms === null) return
-    const advice = 'give --config FILE with security.protocol=SASL_SSL or SASL_PLAINTEXT, and sasl.jaas.config'
+    const { securityOrigin = '--config FILE' } = this.#o
+    const advice = `give ${securityOrigin} with security.protocol=SASL_SSL or SASL_PLAINTEXT, and sasl.jaas.config`
     const message = `${addressText(this.address)} requires a login with ${mechanisms.join(' or ')}; ${advice}`
     throw new MoldauError('ERR_AUTHENTICATION', message)
   }
@@ -213,6 +223,7 @@ export class Remote {
   }
 
   #nodeAt(address: Address): Node {
+    if (this.#o.signal?.aborted) throw new MoldauError('ERR_CLOSED', 'the client was closed')
     const link = new PeerLink({
       network: this.network,
       clock: systemClock,
@@ -223,20 +234,31 @@ export class Remote {
     return { address, link, versions: null }
   }
 
-  async #open(): Promise<void> {
-    this.#bootstrap?.link.close()
+  /** Requests that fail at the same time share one search, so that only one new connection is opened. */
+  #open(): Promise<void> {
+    this.#search ??= this.#findBootstrap().finally(() => {
+      this.#search = null
+    })
+    return this.#search
+  }
+
+  async #findBootstrap(): Promise<void> {
     const problems: string[] = []
     let refusal: MoldauError | undefined
     const advertised = [...this.#nodes.values()].map(each => each.address)
-    for (const address of [...this.#o.addresses, ...advertised]) {
+    const addresses = new Map([...this.#o.addresses, ...advertised].map(each => [addressText(each), each]))
+    for (const address of addresses.values()) {
       const node = this.#nodeAt(address)
+      this.#candidate = node
       try {
         await versionsOf(node)
+        // The previous link stays usable until now, so that a request after a failed search starts another search.
+        this.#bootstrap?.link.close()
         this.#bootstrap = node
         return
       } catch (error) {
         node.link.close()
-        if (!isFailure(error)) throw error
+        if (!isFailure(error) || error.code === 'ERR_CLOSED') throw error
         // The next address is still tried, because only this broker's certificate may have expired.
         if (error.code === 'ERR_AUTHENTICATION') refusal ??= error
         else problems.push(`${addressText(address)}: ${listenerProblem(await whatAnswers(address))}`)
@@ -286,6 +308,10 @@ export class ResponseError extends MoldauError {
     super('ERR_REQUEST_FAILED', `${what}: ${denial || message || errorMessage(errorCode)} (${errorName(errorCode)})`)
     this.errorCode = errorCode
   }
+}
+
+export function hasErrorCode(error: unknown, errorCode: number): boolean {
+  return error instanceof ResponseError && error.errorCode === errorCode
 }
 
 function versionsOf(node: Node): NonNullable<Node['versions']> {

@@ -1,0 +1,56 @@
+// Decides which leaders a worker asks for records, for how many, and how long each leader may wait for records.
+//
+// A fetched record is locked and has used one of its deliveries. So all fetches in flight together never ask for more
+// records than the worker can begin at once. A leader handles the requests of a session one after another, so a fetch
+// never waits at a leader to which the worker may have to send an acknowledgement.
+
+export interface LeaderState {
+  /** The number of records that the fetch in flight asks for, or 0. */
+  readonly requested: number
+  /** True while a request of any kind is in flight. */
+  readonly isBusy: boolean
+  readonly hasLocks: boolean
+  /** The number of consecutive fetches that returned no records. */
+  readonly emptyFetches: number
+  /** The earliest time of the next fetch. */
+  readonly fetchDueMs: number
+}
+
+export interface PlannedFetch<L> {
+  readonly leader: L
+  readonly maxRecords: number
+  readonly maxWaitMs: number
+}
+
+/** A stop waits for the fetches in flight, so this time also limits the stop of an idle worker. */
+export const LONG_POLL_MS = 500
+const PAUSE_MAX_MS = 200
+
+/** The minimum time from the start of a fetch to the start of the next fetch from the same leader. */
+export function fetchIntervalMs(emptyFetches: number): number {
+  return emptyFetches === 0 ? 0 : Math.min(PAUSE_MAX_MS, 2 ** emptyFetches)
+}
+
+/** `wanted` is the number of jobs that the worker can begin now. */
+export function planFetches<L extends LeaderState>(
+  leaders: readonly L[],
+  wanted: number,
+  nowMs: number
+): readonly PlannedFetch<L>[] {
+  let free = wanted - leaders.reduce((sum, each) => sum + each.requested, 0)
+  // A waiting fetch keeps its part of `wanted`. That is harmless only if no leader has records and each gets a part.
+  const mayWait = wanted >= leaders.length && leaders.every(each => each.emptyFetches > 0)
+  const due = leaders
+    .filter(each => !each.isBusy && each.fetchDueMs <= nowMs)
+    .sort((a, b) => a.fetchDueMs - b.fetchDueMs)
+  const planned: PlannedFetch<L>[] = []
+  for (const [index, leader] of due.entries()) {
+    if (free <= 0) break
+    const waits = mayWait && !leader.hasLocks
+    const part = waits ? Math.floor(wanted / leaders.length) : Math.ceil(free / (due.length - index))
+    const maxRecords = Math.min(free, part)
+    planned.push({ leader, maxRecords, maxWaitMs: waits ? LONG_POLL_MS : 0 })
+    free -= maxRecords
+  }
+  return planned
+}

@@ -1,0 +1,93 @@
+// The locks that a worker has at one leader. Decides which acknowledgements and renewals the next request contains, and
+// what the leader's response means for each lock. Performs no I/O.
+import { ErrorCode, errorMessage, errorName, isRetriable } from '../../protocol/errors.ts'
+import { groupedBy } from '../remote/grouped.ts'
+import type { Lock, SharePartition } from './lock.ts'
+
+export interface Acknowledgements {
+  readonly isRenewal: boolean
+  /** The locks of each partition, by ascending offset. */
+  readonly partitions: readonly { readonly source: SharePartition; readonly locks: readonly Lock[] }[]
+}
+
+export interface PartitionResult {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+export const RETRY_MS = 200
+/** Errors after which the broker has no locks for the partition. */
+const NOT_LEADER: readonly number[] = [
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID
+]
+
+export const partitionKey = (topicId: string, partition: number): string => `${topicId}:${partition}`
+export const sourceKey = ({ topicId, partition }: SharePartition): string => partitionKey(topicId, partition)
+const lockKey = ({ source, range }: Lock): string => `${sourceKey(source)}:${range.firstOffset}`
+
+export class HeldLocks {
+  readonly #locks = new Map<string, Lock>()
+
+  get all(): readonly Lock[] {
+    return [...this.#locks.values()]
+  }
+
+  get size(): number {
+    return this.#locks.size
+  }
+
+  add(lock: Lock): void {
+    // An acknowledgement names only the offset, so that of the earlier job would settle the new delivery.
+    this.#locks.get(lockKey(lock))?.lose('the broker has delivered the record again')
+    this.#locks.set(lockKey(lock), lock)
+  }
+
+  lose(locks: readonly Lock[], reason: string): void {
+    for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.lose(reason)
+  }
+
+  /** The worker cannot leave this check to the leader: a leader confirms every acknowledgement of a record that is
+   *  before the start offset, even if another worker has finished the record. */
+  expire(nowMs: number): void {
+    const expired = this.all.filter(each => each.expiresMs <= nowMs)
+    this.lose(expired, 'share.record.lock.duration.ms has passed without a renewal')
+  }
+
+  /** The contents of the next request, or null if nothing is due. Renewals go first, because they have a deadline. */
+  due(nowMs: number): Acknowledgements | null {
+    const due = this.all.filter(each => each.dueMs <= nowMs)
+    if (due.length === 0) return null
+    const renewals = due.filter(each => each.outcome === null)
+    const isRenewal = renewals.length > 0
+    const chosen = (isRenewal ? renewals : due).sort((a, b) => a.range.firstOffset - b.range.firstOffset)
+    const partitions = [...groupedBy(chosen, each => sourceKey(each.source)).values()].map(locks => {
+      const alone = locks.find(each => each.isSentAlone)
+      return { source: locks[0].source, locks: alone === undefined ? locks : [alone] }
+    })
+    return { isRenewal, partitions }
+  }
+
+  confirm(locks: readonly Lock[]): void {
+    for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.confirm()
+  }
+
+  /** Handles the error with which the leader has refused the locks of one partition. */
+  refused(locks: readonly Lock[], isRenewal: boolean, result: PartitionResult, nowMs: number): void {
+    const { errorCode } = result
+    const isWrongState = errorCode === ErrorCode.INVALID_RECORD_STATE
+    if (isWrongState && locks.length > 1) {
+      // One lost lock makes the leader refuse all locks of the partition, and the response does not say which it is.
+      for (const lock of locks) lock.isSentAlone = true
+    } else if (isWrongState && isRenewal) {
+      // A group that forbids renewals causes the same error as a lost lock. Its locks stay valid until they expire.
+      for (const lock of locks) if (lock.outcome === null) lock.dueMs = lock.expiresMs
+    } else if (isRetriable(errorCode) && !NOT_LEADER.includes(errorCode)) {
+      for (const lock of locks) lock.dueMs = nowMs + RETRY_MS
+    } else {
+      this.lose(locks, `${result.errorMessage || errorMessage(errorCode)} (${errorName(errorCode)})`)
+    }
+  }
+}

@@ -1,0 +1,28 @@
+// Chooses the failures of requests that a worker reports. A change of a leader or coordinator causes failures for a
+// moment, which need no attention. If failures continue, each message is reported once.
+
+const REPORTED_AFTER_MS = 3000
+/** Longer than the default time limit of a request, so that repeated time-outs count as one series of failures. */
+const SERIES_ENDS_AFTER_MS = 15_000
+const MESSAGES_MAX = 100
+
+interface Series {
+  readonly firstMs: number
+  lastMs: number
+  isReported: boolean
+}
+
+export class LastingFailures {
+  readonly #series = new Map<string, Series>()
+
+  /** Counts a failure, and returns true if the worker should report it. */
+  add(message: string, nowMs: number): boolean {
+    for (const [key, { lastMs }] of this.#series) if (nowMs - lastMs > SERIES_ENDS_AFTER_MS) this.#series.delete(key)
+    const series = this.#series.get(message) ?? { firstMs: nowMs, lastMs: nowMs, isReported: false }
+    if (this.#series.size < MESSAGES_MAX) this.#series.set(message, series)
+    series.lastMs = nowMs
+    if (series.isReported || nowMs - series.firstMs < REPORTED_AFTER_MS) return false
+    series.isReported = true
+    return true
+  }
+}

@@ -1,0 +1,111 @@
+// The worker's view of a lock that a partition leader holds for it, from the fetch until the acknowledgement is
+// confirmed or the lock is lost.
+import { MoldauError } from '../../protocol/failure.ts'
+import type { LogRecord } from '../../protocol/records/records.ts'
+import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
+import { topicRecord } from '../records/topic-record.ts'
+import type { Job } from './job.ts'
+import { usageError } from './options.ts'
+
+export interface SharePartition extends TopicPartition {
+  readonly topicId: Uuid
+}
+
+/** A gap is a range of offsets without records for the application. */
+export type Outcome = 'accept' | 'release' | 'reject' | 'gap'
+
+export interface OffsetRange {
+  readonly firstOffset: Offset
+  readonly lastOffset: Offset
+}
+
+export interface Delivery {
+  readonly job: Job
+  readonly lock: Lock
+}
+
+/** A lock is renewed after this part of its duration, which leaves time to repeat a failed renewal. */
+const RENEW_AFTER = 1 / 3
+
+export class Lock {
+  readonly source: SharePartition
+  readonly range: OffsetRange
+  /** Resolves with null when the leader has confirmed the outcome, and with an error when the lock is lost. */
+  readonly ended: Promise<MoldauError | null>
+  /** When the next request for this lock is due: its renewal, or its acknowledgement if it has an outcome. */
+  dueMs = 0
+  expiresMs = 0
+  /** True if a request may contain no other lock of the same partition. */
+  isSentAlone = false
+  readonly #lost = new AbortController()
+  readonly #onSettled: () => void
+  #outcome: Outcome | null = null
+  #end!: (error: MoldauError | null) => void
+
+  constructor(source: SharePartition, range: OffsetRange, onSettled: () => void) {
+    this.source = source
+    this.range = range
+    this.#onSettled = onSettled
+    this.ended = new Promise(resolve => {
+      this.#end = resolve
+    })
+  }
+
+  get outcome(): Outcome | null {
+    return this.#outcome
+  }
+
+  /** True while the worker has the lock and has chosen no outcome. */
+  get isOpen(): boolean {
+    return this.#outcome === null && !this.#lost.signal.aborted
+  }
+
+  get title(): string {
+    return `topic ${this.source.topic}, partition ${this.source.partition}, offset ${this.range.firstOffset}`
+  }
+
+  /** Called when the leader has granted or renewed the lock. */
+  extend(nowMs: number, durationMs: number): void {
+    this.expiresMs = nowMs + durationMs
+    if (this.#outcome === null) this.dueMs = nowMs + durationMs * RENEW_AFTER
+  }
+
+  /** Chooses the outcome, unless the lock has one or is lost. */
+  settle(outcome: Outcome): void {
+    if (!this.isOpen) return
+    this.#outcome = outcome
+    this.dueMs = 0
+    this.#onSettled()
+  }
+
+  confirm(): void {
+    this.#end(null)
+  }
+
+  lose(reason: string): void {
+    const message = `${this.title}: the lock is lost, and the record may be delivered again: ${reason}`
+    const error = new MoldauError('ERR_LOCK_LOST', message)
+    this.#end(error)
+    this.#lost.abort(error)
+  }
+
+  jobFor(record: LogRecord, deliveryCount: number): Job {
+    return {
+      topic: this.source.topic,
+      ...topicRecord(this.source.partition, record),
+      deliveryCount,
+      signal: this.#lost.signal,
+      accept: () => this.#acknowledge('accept'),
+      release: () => this.#acknowledge('release'),
+      reject: () => this.#acknowledge('reject')
+    }
+  }
+
+  async #acknowledge(outcome: Outcome): Promise<void> {
+    this.#lost.signal.throwIfAborted()
+    this.settle(outcome)
+    if (this.#outcome !== outcome) throw usageError(`${this.title}: ${outcome}() was called after ${this.#outcome}()`)
+    const error = await this.ended
+    if (error !== null) throw error
+  }
+}

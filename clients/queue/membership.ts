@@ -1,0 +1,138 @@
+// Keeps a worker in its share group, and finds the leaders of the partitions that the coordinator assigns to it.
+// Heartbeats and metadata requests repeat independently, so that a missing coordinator does not hide a new leader.
+import type { Address } from '../../broker/net/network.ts'
+import type { Clock, Timer } from '../../broker/runtime/clock.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
+import { type ClusterMetadata, type Remote, ResponseError } from '../remote/remote.ts'
+import { RETRY_MS } from './held-locks.ts'
+import type { SharePartition } from './lock.ts'
+
+export interface Routes {
+  /** The assigned partitions that have a leader. */
+  readonly partitions: readonly (SharePartition & { readonly leader: Address })[]
+  readonly brokers: readonly Address[]
+}
+
+export interface MembershipOptions {
+  readonly remote: Remote
+  readonly clock: Clock
+  readonly groupId: string
+  readonly memberId: string
+  readonly topics: readonly string[]
+  readonly onRoutes: (routes: Routes) => void
+  /** Called for a failed request, which is repeated later. */
+  readonly onFailure: (error: Error) => void
+}
+
+type Heartbeat = ResponseOf<typeof shareGroupHeartbeat>
+
+const JOINING_EPOCH = 0
+const LEAVING_EPOCH = -1
+const FIRST_INTERVAL_MS = 20
+const INTERVAL_GROWTH = 1.5
+
+export class Membership {
+  readonly #o: MembershipOptions
+  #epoch = JOINING_EPOCH
+  #assignment: NonNullable<Heartbeat['assignment']>['topicPartitions'] = []
+  #intervalMs = FIRST_INTERVAL_MS
+  #heartbeatTimer: Timer | null = null
+  #routesTimer: Timer | null = null
+  #isFindingRoutes = false
+  #hasLeft = false
+
+  constructor(options: MembershipOptions) {
+    this.#o = options
+  }
+
+  /** Rejects if the coordinator refuses the first heartbeat. */
+  async join(): Promise<void> {
+    await this.#heartbeat()
+    this.#scheduleHeartbeat(this.#intervalMs)
+  }
+
+  async leave(): Promise<void> {
+    this.#hasLeft = true
+    this.#heartbeatTimer?.cancel()
+    this.#routesTimer?.cancel()
+    // If the request fails, the coordinator removes the member after its session time-out.
+    await this.#send(LEAVING_EPOCH).catch(() => {})
+  }
+
+  /** Looks for the leaders again after a pause. */
+  refreshRoutes(): void {
+    if (this.#hasLeft) return
+    this.#routesTimer ??= this.#o.clock.after(RETRY_MS, () => {
+      this.#routesTimer = null
+      void this.#findRoutes()
+    })
+  }
+
+  #send(memberEpoch: number): Promise<Heartbeat> {
+    const { remote, groupId, memberId, topics } = this.#o
+    // The coordinator repeats the assignment if the request names the topics, so a lost response does no harm.
+    const request = { groupId, memberId, memberEpoch, subscribedTopicNames: topics }
+    return remote.toCoordinator(groupId, shareGroupHeartbeat, request, response => response.errorCode)
+  }
+
+  #scheduleHeartbeat(afterMs: number): void {
+    if (this.#hasLeft) return
+    this.#heartbeatTimer = this.#o.clock.after(afterMs, () => {
+      this.join().catch(error => {
+        this.#o.onFailure(error)
+        this.#scheduleHeartbeat(RETRY_MS)
+      })
+    })
+  }
+
+  async #heartbeat(): Promise<void> {
+    const { errorCode, errorMessage, memberEpoch, assignment, heartbeatIntervalMs } = await this.#send(this.#epoch)
+    const { UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, GROUP_ID_NOT_FOUND } = ErrorCode
+    const isRemoved = [UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, GROUP_ID_NOT_FOUND].some(code => code === errorCode)
+    if (isRemoved && this.#epoch !== JOINING_EPOCH) {
+      this.#epoch = JOINING_EPOCH
+      this.#intervalMs = FIRST_INTERVAL_MS
+      return
+    }
+    if (errorCode !== ErrorCode.NONE) {
+      const otherType = 'the name belongs to a group that is not a share group; choose another name for the queue'
+      const message = errorCode === GROUP_ID_NOT_FOUND ? otherType : errorMessage
+      throw new ResponseError(errorCode, `group ${this.#o.groupId}`, message, 'READ')
+    }
+    this.#epoch = memberEpoch
+    this.#assignment = assignment?.topicPartitions ?? this.#assignment
+    // The assignment is often ready shortly after the join. A new member would wait a whole interval for it.
+    this.#intervalMs = Math.min(heartbeatIntervalMs, this.#intervalMs * INTERVAL_GROWTH)
+    void this.#findRoutes()
+  }
+
+  async #findRoutes(): Promise<void> {
+    if (this.#isFindingRoutes || this.#hasLeft) return
+    this.#isFindingRoutes = true
+    try {
+      const metadata = await this.#o.remote.metadata(this.#o.topics)
+      if (!this.#hasLeft) this.#o.onRoutes(this.#routesIn(metadata))
+    } catch (error) {
+      this.#o.onFailure(error as Error)
+    }
+    this.#isFindingRoutes = false
+  }
+
+  #routesIn({ brokers, topics }: ClusterMetadata): Routes {
+    const partitions = topics.flatMap(({ name, topicId, errorCode, partitions: known }) => {
+      const topic = name ?? ''
+      if (errorCode !== ErrorCode.NONE) this.#o.onFailure(new ResponseError(errorCode, `topic ${topic}`, null, 'READ'))
+      const leaderIds = new Map(known.map(each => [each.partitionIndex, each.leaderId]))
+      const assigned = this.#assignment.find(each => each.topicId === topicId)?.partitions ?? []
+      return assigned.flatMap(partition => {
+        const leader = brokers.find(each => each.nodeId === leaderIds.get(partition))
+        if (leader !== undefined) return [{ topic, topicId, partition, leader }]
+        this.#o.onFailure(new ResponseError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${topic}, partition ${partition}`))
+        return []
+      })
+    })
+    return { partitions, brokers }
+  }
+}

@@ -1,0 +1,88 @@
+// What a worker does before it joins its group: it checks the broker and the topics, and sets the offsets at which the
+// group begins in topics that it has never read.
+import { clientNetwork } from '../../broker/security/client-network.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { shareFetch } from '../../protocol/messages/share-fetch.ts'
+import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../remote/addresses.ts'
+import { ofGroup, settingsOf } from '../remote/configs.ts'
+import { unlessDenied } from '../remote/denied.ts'
+import { hasErrorCode, type Remote, type RemoteOptions } from '../remote/remote.ts'
+import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
+import { timeLimits } from '../remote/time-limits.ts'
+import { END, offsetsAt, START, type TopicInfo, topicsOf } from '../remote/topics.ts'
+import type { QueueOptions } from './options.ts'
+import { SHARE_VERSION } from './session.ts'
+
+export type Connection = RemoteOptions & Required<Pick<RemoteOptions, 'network' | 'clientId' | 'requestTimeoutMs'>>
+
+/** Shorter than a lock and than a member's session, so that the worker can reach another broker before they end. */
+const REQUEST_TIMEOUT_MS = 10_000
+const RESET = 'share.auto.offset.reset'
+
+export async function connectionOf(options: QueueOptions): Promise<Connection> {
+  const properties = new Map(Object.entries(options.properties ?? {}).map(([name, value]) => [name, String(value)]))
+  const bootstrap =
+    options.bootstrap ?? properties.get('bootstrap.servers') ?? (process.env[BOOTSTRAP_VARIABLE] || DEFAULT_BOOTSTRAP)
+  return {
+    addresses: parseAddresses([bootstrap].flat().join(','), 'queue: bootstrap'),
+    network: await clientNetwork(properties),
+    clientId: properties.get('client.id') ?? 'moldau-queue',
+    securityOrigin: "the option 'properties'",
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    ...timeLimits(properties, 'queue: properties')
+  }
+}
+
+/** Kafka's default makes a share group skip the records that were written before its first fetch, which the user of a
+ *  queue does not expect. The worker sets offsets instead of changing the group's setting, because that needs no more
+ *  rights than reading does. */
+export async function prepareGroup(
+  remote: Remote,
+  names: readonly string[],
+  { group, from }: QueueOptions,
+  warn: (warning: Error) => void
+): Promise<void> {
+  await checkVersion(remote)
+  const topics = await unreadTopics(remote, group, await topicsOf(remote, names))
+  if (topics.length === 0 || (from === undefined && (await hasResetSetting(remote, group)))) return
+  const timestamp = from === 'end' ? END : START
+  const queries = topics.flatMap(({ name, partitions }) =>
+    partitions.map(({ partition }) => ({ topic: name, partition, timestamp }))
+  )
+  try {
+    await setShareOffsets(remote, group, await offsetsAt(remote, queries))
+  } catch (error) {
+    // The group has another type, which the first heartbeat reports.
+    if (hasErrorCode(error, ErrorCode.GROUP_ID_NOT_FOUND)) return
+    // Another worker that starts at the same time has set the offsets.
+    if (hasErrorCode(error, ErrorCode.FENCED_STATE_EPOCH)) return
+    if (!hasErrorCode(error, ErrorCode.NON_EMPTY_GROUP)) throw error
+    for (const { name } of await unreadTopics(remote, group, topics)) {
+      const message = `group ${group} has running members, so its setting ${RESET} decides where it begins in topic ${name}`
+      warn(new MoldauError('ERR_REQUEST_FAILED', `${message}; by default it skips the existing records`))
+    }
+  }
+}
+
+async function checkVersion(remote: Remote): Promise<void> {
+  const { apiKeys } = await remote.any(apiVersions, {}, { upTo: 0 })
+  if (apiKeys.some(each => each.apiKey === shareFetch.key && each.maxVersion >= SHARE_VERSION)) return
+  const problem = `the broker at ${addressText(remote.address)} does not offer ShareFetch version ${SHARE_VERSION}`
+  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${problem}; queue() needs moldau, or Apache Kafka 4.2 or later`)
+}
+
+async function unreadTopics(
+  remote: Remote,
+  group: string,
+  topics: readonly TopicInfo[]
+): Promise<readonly TopicInfo[]> {
+  const read = new Set((await shareOffsets(remote, group)).map(each => each.topic))
+  return topics.filter(each => !read.has(each.name))
+}
+
+async function hasResetSetting(remote: Remote, group: string): Promise<boolean> {
+  const [settings = []] = await unlessDenied(settingsOf(remote, [ofGroup(group)], [RESET]), [])
+  return settings.some(each => each.isSetHere)
+}

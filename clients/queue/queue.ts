@@ -1,0 +1,36 @@
+// queue(): the records of topics as jobs, for a loop or for a handler. The worker is loaded at the first use, so that
+// the entry of the package stays small.
+import type { Job, Queue } from './job.ts'
+import { checkArguments, type QueueOptions, usageError } from './options.ts'
+import type { Worker } from './worker.ts'
+
+/** Reads topics as a member of a share group (KIP-932), from moldau or from Apache Kafka 4.2 or later. Connects when the
+ *  loop or `run` begins. Throws ERR_USAGE for arguments that cannot be used.
+ *
+ *  @example for await (const job of queue('orders', { group: 'billing' })) await job.accept() */
+export function queue(topics: string | readonly string[], options: QueueOptions): Queue {
+  checkArguments(topics, options)
+  let worker: Promise<Worker> | null = null
+  let isUsed = false
+  const load = (): Promise<Worker> => {
+    worker ??= import('./worker.ts').then(({ Worker }) => new Worker([...new Set([topics].flat())], options))
+    return worker
+  }
+  const use = (): Promise<Worker> => {
+    if (isUsed) throw usageError('a queue serves one loop or one run(); call queue() again for another worker')
+    isUsed = true
+    return load()
+  }
+  return {
+    async *[Symbol.asyncIterator](): AsyncGenerator<Job, void, undefined> {
+      yield* (await use()).jobs()
+    },
+    async run(handler) {
+      if (typeof handler !== 'function') throw usageError('run() needs a function that handles one job')
+      await (await use()).run(handler)
+    },
+    async close() {
+      await (await load()).stop()
+    }
+  }
+}

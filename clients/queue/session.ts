@@ -1,0 +1,251 @@
+// A share session: the connection on which a worker fetches from one leader and acknowledges to it. It has at most one
+// request in flight, because each request carries the next epoch. The leader releases the session's locks when the
+// connection ends.
+import type { Address, Network } from '../../broker/net/network.ts'
+import { PeerLink } from '../../broker/net/peers.ts'
+import type { Clock } from '../../broker/runtime/clock.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
+import { shareFetch } from '../../protocol/messages/share-fetch.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
+import { addressText } from '../remote/addresses.ts'
+import { isDenied } from '../remote/denied.ts'
+import { groupedBy } from '../remote/grouped.ts'
+import { ResponseError } from '../remote/remote.ts'
+import { acquiredIn } from './acquired.ts'
+import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
+import { type Acknowledgements, HeldLocks, partitionKey, RETRY_MS, sourceKey } from './held-locks.ts'
+import { type Delivery, Lock, type SharePartition } from './lock.ts'
+
+export interface SessionOptions {
+  readonly groupId: string
+  readonly memberId: string
+  readonly clientId: string
+  readonly network: Network
+  readonly clock: Clock
+  readonly requestTimeoutMs: number
+  readonly onDelivery: (delivery: Delivery) => void
+  /** Called when a request has ended or a job was settled, because another request may be due then. */
+  readonly onChange: () => void
+  /** Called for a failed request or partition. The session tries again later. */
+  readonly onFailure: (error: Error) => void
+  readonly onWarning: (warning: Error) => void
+}
+
+type Fetched = ResponseOf<typeof shareFetch>['responses'][number]['partitions'][number]
+
+/** The first version of ShareFetch and ShareAcknowledge with renewals and with an exact limit on the records. */
+export const SHARE_VERSION = 2
+const ACKNOWLEDGE_TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
+const RECORD_LIMIT_MODE = 1
+const OPENING_EPOCH = 0
+const CLOSING_EPOCH = -1
+const EPOCH_MAX = 0x7fffffff
+/** A leader returns the first batch even if it is larger. */
+const FETCH_BYTES = 1024 * 1024
+const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: 'the response omits the partition' }
+
+export class Session implements LeaderState {
+  readonly locks = new HeldLocks()
+  /** The partitions to fetch from. The session may still have locks in other partitions. */
+  assigned: readonly SharePartition[] = []
+  requested = 0
+  isBusy = false
+  emptyFetches = 0
+  fetchDueMs = 0
+  /** True if the latest request was a fetch. */
+  hasJustFetched = false
+  readonly #address: Address
+  readonly #o: SessionOptions
+  #link: PeerLink | null = null
+  #epoch = OPENING_EPOCH
+  /** The partitions that the leader has in this session. */
+  #registered: ReadonlyMap<string, SharePartition> = new Map()
+  /** After exceeding a quota, the next response is late by this time. */
+  #throttleMs = 0
+
+  constructor(address: Address, options: SessionOptions) {
+    this.#address = address
+    this.#o = options
+  }
+
+  get hasLocks(): boolean {
+    return this.locks.size > 0
+  }
+
+  fetch(maxRecords: number, maxWaitMs: number): void {
+    this.requested = maxRecords
+    this.hasJustFetched = true
+    void this.#track(this.#fetch(maxRecords, maxWaitMs))
+  }
+
+  acknowledge(acknowledgements: Acknowledgements): void {
+    this.hasJustFetched = false
+    void this.#track(this.#acknowledge(acknowledgements))
+  }
+
+  /** Ends the session with a request, so that the leader has removed it when the promise resolves. */
+  async close(): Promise<void> {
+    if (this.#epoch !== OPENING_EPOCH) {
+      const request = { ...this.#identity, shareSessionEpoch: CLOSING_EPOCH, topics: [] }
+      // If the request fails, the end of the connection has the same effect.
+      await this.#link?.send(shareAcknowledge, SHARE_VERSION, request).catch(() => {})
+    }
+    this.disconnect('the session was closed')
+  }
+
+  /** Ends the connection. The next fetch opens a new session. */
+  disconnect(reason: string): void {
+    this.#link?.close()
+    this.#link = null
+    this.#epoch = OPENING_EPOCH
+    this.#registered = new Map()
+    this.locks.lose(this.locks.all, reason)
+  }
+
+  get #identity(): { groupId: string; memberId: string; shareSessionEpoch: number } {
+    return { groupId: this.#o.groupId, memberId: this.#o.memberId, shareSessionEpoch: this.#epoch }
+  }
+
+  get #title(): string {
+    return `the broker at ${addressText(this.#address)}`
+  }
+
+  #connection(): PeerLink {
+    this.#link ??= new PeerLink({
+      ...this.#o,
+      address: () => this.#address,
+      timeoutMs: () => this.#o.requestTimeoutMs + this.#throttleMs,
+      onDown: () => {
+        this.disconnect(`the connection to ${this.#title} has ended`)
+        this.#o.onChange()
+      }
+    })
+    return this.#link
+  }
+
+  async #track(request: Promise<void>): Promise<void> {
+    this.isBusy = true
+    try {
+      await request
+    } catch (cause) {
+      const isOfConnection = isFailure(cause) && !(cause instanceof ResponseError)
+      const error = isOfConnection ? new MoldauError(cause.code, `${this.#title}: ${cause.message}`) : (cause as Error)
+      // After a failed request it is unknown which epoch the leader expects.
+      this.disconnect(error.message)
+      this.fetchDueMs = this.#o.clock.monotonicMs() + RETRY_MS
+      this.#o.onFailure(error)
+    }
+    this.isBusy = false
+    this.requested = 0
+    this.#o.onChange()
+  }
+
+  #advanceEpoch(response: { errorCode: number; errorMessage: string | null; throttleTimeMs: number }): void {
+    if (response.errorCode !== ErrorCode.NONE) {
+      throw new ResponseError(response.errorCode, `group ${this.#o.groupId}`, response.errorMessage, 'READ')
+    }
+    this.#epoch = (this.#epoch % EPOCH_MAX) + 1
+    this.#throttleMs = response.throttleTimeMs
+  }
+
+  async #fetch(maxRecords: number, maxWaitMs: number): Promise<void> {
+    const startMs = this.#o.clock.monotonicMs()
+    const sources = new Map(this.assigned.map(each => [sourceKey(each), each]))
+    const forgotten = [...this.#registered.values()].filter(each => !sources.has(sourceKey(each)))
+    const added = this.assigned.filter(each => !this.#registered.has(sourceKey(each)))
+    this.#registered = sources
+    const request = {
+      ...this.#identity,
+      maxWaitMs,
+      minBytes: 1,
+      maxBytes: FETCH_BYTES,
+      maxRecords,
+      batchSize: maxRecords,
+      shareAcquireMode: RECORD_LIMIT_MODE,
+      topics: byTopic(added, each => ({ partitionIndex: each.partition, acknowledgementBatches: [] })),
+      forgottenTopicsData: byTopic(forgotten, each => each.partition)
+    }
+    const timeoutMs = this.#o.requestTimeoutMs + this.#throttleMs + maxWaitMs
+    const response = await this.#connection().send(shareFetch, SHARE_VERSION, request, timeoutMs)
+    this.#advanceEpoch(response)
+    this.emptyFetches++
+    for (const [key, fetched] of byPartition(response.responses)) {
+      const source = sources.get(key)
+      if (source !== undefined) this.#receive(source, fetched, response.acquisitionLockTimeoutMs)
+    }
+    this.fetchDueMs = startMs + Math.max(this.#throttleMs, fetchIntervalMs(this.emptyFetches))
+  }
+
+  #receive(source: SharePartition, fetched: Fetched, lockMs: number): void {
+    if (fetched.errorCode !== ErrorCode.NONE) this.#o.onFailure(partitionError(source, fetched))
+    for (const part of acquiredIn(fetched.records ?? Buffer.alloc(0), fetched.acquiredRecords)) {
+      this.emptyFetches = 0
+      const lock = new Lock(source, { firstOffset: part.firstOffset, lastOffset: part.lastOffset }, this.#o.onChange)
+      lock.extend(this.#o.clock.monotonicMs(), lockMs)
+      this.locks.add(lock)
+      if (part.kind === 'record') {
+        this.#o.onDelivery({ lock, job: lock.jobFor(part.record, part.deliveryCount) })
+      } else if (part.kind === 'gap') {
+        lock.settle('gap')
+      } else {
+        lock.settle('release')
+        const message = `${lock.title}: the record cannot be read and is released: ${part.error.message}`
+        this.#o.onWarning(new MoldauError(part.error.code, message))
+      }
+    }
+  }
+
+  async #acknowledge({ isRenewal, partitions }: Acknowledgements): Promise<void> {
+    const topics = byTopic(
+      partitions.map(({ source, locks }) => ({ ...source, locks })),
+      ({ partition, locks }) => ({
+        partitionIndex: partition,
+        acknowledgementBatches: locks.map(({ range, outcome }) => {
+          return { ...range, acknowledgeTypes: [ACKNOWLEDGE_TYPES[outcome ?? 'renew']] }
+        })
+      })
+    )
+    const request = { ...this.#identity, isRenewAck: isRenewal, topics }
+    const response = await this.#connection().send(shareAcknowledge, SHARE_VERSION, request)
+    this.#advanceEpoch(response)
+    const nowMs = this.#o.clock.monotonicMs()
+    const results = byPartition(response.responses)
+    for (const { source, locks } of partitions) {
+      const result = results.get(sourceKey(source)) ?? NO_RESULT
+      if (result.errorCode !== ErrorCode.NONE) {
+        this.locks.refused(locks, isRenewal, result, nowMs)
+        const error = partitionError(source, result)
+        if (isDenied(error)) this.#o.onFailure(error)
+      } else if (isRenewal) {
+        for (const lock of locks) lock.extend(nowMs, response.acquisitionLockTimeoutMs)
+      } else {
+        this.locks.confirm(locks)
+      }
+    }
+  }
+}
+
+function partitionError(source: SharePartition, result: Pick<Fetched, 'errorCode' | 'errorMessage'>): ResponseError {
+  const what = `topic ${source.topic}, partition ${source.partition}`
+  return new ResponseError(result.errorCode, what, result.errorMessage, 'READ')
+}
+
+function byTopic<S extends SharePartition, P>(
+  sources: readonly S[],
+  entryOf: (source: S) => P
+): { topicId: string; partitions: P[] }[] {
+  const topics = groupedBy(sources, each => each.topicId)
+  return [...topics].map(([topicId, partitions]) => ({ topicId, partitions: partitions.map(entryOf) }))
+}
+
+function byPartition<P extends { readonly partitionIndex: number }>(
+  topics: readonly { readonly topicId: string; readonly partitions: readonly P[] }[]
+): ReadonlyMap<string, P> {
+  return new Map(
+    topics.flatMap(({ topicId, partitions }) =>
+      partitions.map(each => [partitionKey(topicId, each.partitionIndex), each])
+    )
+  )
+}

@@ -1,0 +1,109 @@
+// The share sessions of a worker, one for each leader. Sends the requests that are due, once in each turn of the event
+// loop, so that the acknowledgements of one turn share a request.
+import type { Timer } from '../../broker/runtime/clock.ts'
+import { addressText } from '../remote/addresses.ts'
+import { groupedBy } from '../remote/grouped.ts'
+import { planFetches } from './fetch-plan.ts'
+import type { Routes } from './membership.ts'
+import { Session, type SessionOptions } from './session.ts'
+
+export interface SessionsOptions extends SessionOptions {
+  /** The number of jobs that the worker can begin now. */
+  readonly wanted: () => number
+}
+
+export class Sessions {
+  readonly #o: SessionsOptions
+  /** By the address of the leader. */
+  readonly #sessions = new Map<string, Session>()
+  #timer: Timer | null = null
+  #isScheduled = false
+
+  constructor(options: SessionsOptions) {
+    this.#o = options
+  }
+
+  /** True if the worker has no lock and no request in flight. */
+  get isIdle(): boolean {
+    return this.#all.every(each => !each.isBusy && !each.hasLocks)
+  }
+
+  get #all(): readonly Session[] {
+    return [...this.#sessions.values()]
+  }
+
+  route({ partitions, brokers }: Routes): void {
+    const byLeader = groupedBy(partitions, each => addressText(each.leader))
+    for (const [address, [{ leader }]] of byLeader) {
+      if (!this.#sessions.has(address)) this.#sessions.set(address, new Session(leader, this.#o))
+    }
+    const running = new Set(brokers.map(addressText))
+    for (const [address, session] of this.#sessions) {
+      session.assigned = byLeader.get(address) ?? []
+      // A fetch from a broker that hangs would otherwise keep the worker from asking the new leader.
+      if (!running.has(address)) session.disconnect(`the broker at ${address} has left the cluster`)
+    }
+    this.schedule()
+  }
+
+  schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#o.clock.endOfTurn(() => {
+      this.#isScheduled = false
+      this.#sendDue()
+    })
+  }
+
+  /** Releases the records of all unsettled jobs. For the application, the locks of these jobs are lost. */
+  releaseOpen(): void {
+    for (const lock of this.#all.flatMap(each => each.locks.all).filter(each => each.isOpen)) {
+      lock.settle('release')
+      lock.lose('the queue has stopped')
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#all.filter(each => !each.isBusy).map(each => each.close()))
+  }
+
+  disconnect(): void {
+    for (const session of this.#all) session.disconnect('the queue has stopped')
+    this.#sessions.clear()
+    this.#timer?.cancel()
+  }
+
+  #sendDue(): void {
+    const nowMs = this.#o.clock.monotonicMs()
+    for (const [address, session] of this.#sessions) {
+      session.locks.expire(nowMs)
+      if (session.assigned.length > 0 || session.hasLocks || session.isBusy) continue
+      session.disconnect('the session has no partitions')
+      this.#sessions.delete(address)
+    }
+    // If a session has both to send, acknowledgements and fetches alternate.
+    for (const session of this.#all) if (session.hasJustFetched) acknowledgeDue(session, nowMs)
+    const leaders = this.#all.filter(each => each.assigned.length > 0 || each.requested > 0)
+    for (const { leader, maxRecords, maxWaitMs } of planFetches(leaders, this.#o.wanted(), nowMs)) {
+      leader.fetch(maxRecords, maxWaitMs)
+    }
+    for (const session of this.#all) acknowledgeDue(session, nowMs)
+    this.#setTimer(nowMs)
+  }
+
+  /** A request that is overdue needs no timer: it waits for another request or for a job, whose end calls `schedule`. */
+  #setTimer(nowMs: number): void {
+    const times = this.#all
+      .flatMap(({ fetchDueMs, locks }) => [fetchDueMs, ...locks.all.flatMap(each => [each.dueMs, each.expiresMs])])
+      .filter(each => each > nowMs)
+    this.#timer?.cancel()
+    if (times.length === 0) return
+    const nextMs = times.reduce((a, b) => Math.min(a, b))
+    this.#timer = this.#o.clock.after(Math.ceil(nextMs - nowMs), this.#o.onChange)
+  }
+}
+
+function acknowledgeDue(session: Session, nowMs: number): void {
+  const due = session.isBusy ? null : session.locks.due(nowMs)
+  if (due !== null) session.acknowledge(due)
+}

@@ -1,0 +1,225 @@
+// One member of a share group, from its start to its stop. It passes jobs to a loop or a handler, and lets the sessions
+// fetch only while that loop or handler is ready for another job.
+import { inspect } from 'node:util'
+import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { prepareCompression } from '../../protocol/records/compression.ts'
+import { isDenied } from '../remote/denied.ts'
+import { Remote } from '../remote/remote.ts'
+import type { Job } from './job.ts'
+import { LastingFailures } from './lasting-failures.ts'
+import type { Delivery } from './lock.ts'
+import { Membership } from './membership.ts'
+import { type QueueOptions, usageError } from './options.ts'
+import { connectionOf, prepareGroup } from './preparation.ts'
+import { Sessions } from './sessions.ts'
+
+const STOP_TIMEOUT_MS = 10_000
+/** How long a stop waits for the brokers to confirm the last acknowledgements, and again to confirm the leave. */
+const LAST_REQUESTS_MS = 3000
+
+export class Worker {
+  readonly #topics: readonly string[]
+  readonly #o: QueueOptions
+  readonly #clock: Clock
+  readonly #failures = new LastingFailures()
+  /** Aborted at the end of the stop, to close the connections to the coordinator and for metadata. */
+  readonly #closed = new AbortController()
+  #sessions: Sessions | null = null
+  #membership: Membership | null = null
+  /** Fetched jobs that the application has not received yet. */
+  readonly #fetched: Delivery[] = []
+  /** The number of jobs that the application has received and not finished. */
+  #inWork = 0
+  #wantsJob = false
+  #isStopping = false
+  #failure: Error | null = null
+  /** Resolves when the worker has stopped, or at once if it never started. */
+  #lifetime: Promise<void> = Promise.resolve()
+  readonly #waiters = new Set<() => void>()
+
+  constructor(topics: readonly string[], options: QueueOptions, clock: Clock = systemClock) {
+    this.#topics = topics
+    this.#o = options
+    this.#clock = clock
+  }
+
+  async *jobs(): AsyncGenerator<Job, void, undefined> {
+    const isSequential = this.#o.concurrency === undefined
+    for await (const { job, lock } of this.#deliveries(isSequential)) {
+      this.#countUntil(lock.ended)
+      yield job
+      // Waiting would never end, and releasing each such job would use up the deliveries of all records.
+      if (isSequential && lock.isOpen) {
+        const advice = "call accept(), release() or reject(), or set 'concurrency' to settle jobs later"
+        throw usageError(`${lock.title}: the loop continued without settling the job; ${advice}`)
+      }
+    }
+  }
+
+  async run(handler: (job: Job) => unknown): Promise<void> {
+    for await (const delivery of this.#deliveries(false)) this.#countUntil(this.#handle(delivery, handler))
+  }
+
+  stop(): Promise<void> {
+    this.#isStopping = true
+    this.#changed()
+    return this.#lifetime
+  }
+
+  async #handle({ job, lock }: Delivery, handler: (job: Job) => unknown): Promise<void> {
+    try {
+      await handler(job)
+      lock.settle('accept')
+    } catch (cause) {
+      lock.settle('release')
+      const reason = cause instanceof Error ? cause.message : inspect(cause)
+      const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${reason}`
+      if (!isFailure(cause, 'ERR_LOCK_LOST')) this.#warn(new Error(message, { cause }))
+    }
+    const lost = await lock.ended
+    if (lost !== null) this.#warn(lost)
+  }
+
+  #countUntil(finished: Promise<unknown>): void {
+    this.#inWork++
+    void finished.then(() => {
+      this.#inWork--
+      this.#changed()
+    })
+  }
+
+  /** With `isSequential`, no work on a job continues after the caller has left its loop. */
+  async *#deliveries(isSequential: boolean): AsyncGenerator<Delivery, void, undefined> {
+    if (this.#isStopping || this.#o.signal?.aborted) return
+    this.#lifetime = keepingAlive(this.#live())
+    try {
+      for (let next = await this.#next(); next !== undefined; next = await this.#next()) {
+        if (next.lock.isOpen) yield next
+      }
+    } finally {
+      if (isSequential) this.#sessions?.releaseOpen()
+      const stopped = this.stop()
+      for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.settle('release')
+      await stopped
+    }
+    if (this.#failure !== null) throw this.#failure
+  }
+
+  /** Resolves with undefined when the worker has stopped. Jobs that arrive during a stop are still returned, because
+   *  releasing them would use up one of their deliveries. */
+  async #next(): Promise<Delivery | undefined> {
+    this.#wantsJob = true
+    this.#sessions?.schedule()
+    await this.#until(() => this.#fetched.length > 0 || this.#closed.signal.aborted)
+    this.#wantsJob = false
+    return this.#fetched.shift()
+  }
+
+  #wanted(): number {
+    if (!this.#wantsJob || this.#isStopping) return 0
+    return (this.#o.concurrency ?? 1) - this.#inWork - this.#fetched.length
+  }
+
+  async #live(): Promise<void> {
+    const stop = (): void => void this.stop()
+    this.#o.signal?.addEventListener('abort', stop)
+    this.#start().catch(error => {
+      if (!this.#isStopping) this.#fail(error)
+    })
+    await this.#until(() => this.#isStopping)
+    this.#o.signal?.removeEventListener('abort', stop)
+    if (this.#sessions !== null) await this.#finish(this.#sessions)
+    this.#closed.abort()
+    this.#changed()
+  }
+
+  async #start(): Promise<void> {
+    const [connection] = await Promise.all([connectionOf(this.#o), prepareCompression()])
+    const remote = await Remote.connect({
+      ...connection,
+      signal: this.#closed.signal,
+      onWait: reason => this.#warn(new MoldauError('ERR_TIMEOUT', `still trying: ${reason}`))
+    })
+    await prepareGroup(remote, this.#topics, this.#o, warning => this.#warn(warning))
+    if (this.#isStopping) return
+    const member = {
+      groupId: this.#o.group,
+      memberId: systemRandom.uuid(),
+      clock: this.#clock,
+      onFailure: (error: Error) => this.#requestFailed(error)
+    }
+    const sessions = new Sessions({
+      ...connection,
+      ...member,
+      wanted: () => this.#wanted(),
+      onDelivery: delivery => this.#fetched.push(delivery),
+      onChange: () => this.#changed(),
+      onWarning: warning => this.#warn(warning)
+    })
+    this.#sessions = sessions
+    this.#membership = new Membership({ ...member, remote, topics: this.#topics, onRoutes: to => sessions.route(to) })
+    await this.#membership.join()
+  }
+
+  async #finish(sessions: Sessions): Promise<void> {
+    await this.#until(() => sessions.isIdle && this.#inWork === 0, this.#o.stopTimeoutMs ?? STOP_TIMEOUT_MS)
+    sessions.releaseOpen()
+    await this.#until(() => sessions.isIdle, LAST_REQUESTS_MS)
+    let hasLeft = false
+    void Promise.all([sessions.close(), this.#membership?.leave()]).then(() => {
+      hasLeft = true
+      this.#changed()
+    })
+    await this.#until(() => hasLeft, LAST_REQUESTS_MS)
+    sessions.disconnect()
+  }
+
+  #requestFailed(error: Error): void {
+    if (this.#isStopping) return
+    if (isDenied(error) || !isFailure(error)) {
+      this.#fail(error)
+      return
+    }
+    this.#membership?.refreshRoutes()
+    if (this.#failures.add(error.message, this.#clock.monotonicMs())) {
+      this.#warn(new MoldauError(error.code, `still trying: ${error.message}`, { cause: error }))
+    }
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error
+    void this.stop()
+  }
+
+  #warn(warning: Error): void {
+    try {
+      if (this.#o.onWarning === undefined) process.stderr.write(`moldau: ${warning.message}\n`)
+      else this.#o.onWarning(warning)
+    } catch (error) {
+      this.#fail(error as Error)
+    }
+  }
+
+  #changed(): void {
+    this.#sessions?.schedule()
+    for (const check of this.#waiters) check()
+  }
+
+  /** Resolves when the condition holds or the time limit has passed. `#changed` checks the condition again. */
+  #until(condition: () => boolean, limitMs?: number): Promise<void> {
+    return new Promise(resolve => {
+      const end = (): void => {
+        timer?.cancel()
+        this.#waiters.delete(check)
+        resolve()
+      }
+      const check = (): void => {
+        if (condition()) end()
+      }
+      const timer = limitMs === undefined ? null : this.#clock.after(limitMs, end)
+      this.#waiters.add(check)
+      check()
+    })
+  }
+}

@@ -1,0 +1,63 @@
+// Reads and sets the start offsets of a share group. The group has finished all records before a start offset.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
+import { describeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
+import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { TopicPartitionOffset } from './group-member.ts'
+import { groupedBy } from './grouped.ts'
+import { type Remote, ResponseError } from './remote.ts'
+
+export interface ShareOffset extends TopicPartition {
+  readonly topicId: Uuid
+  /** -1 until the leader has applied share.auto.offset.reset. */
+  readonly offset: Offset
+  /** The number of unfinished records; null if the coordinator does not know it. */
+  readonly lag: number | null
+}
+
+/** Returns an empty list if there is no share group with this name. */
+export async function shareOffsets(remote: Remote, groupId: string): Promise<readonly ShareOffset[]> {
+  const request = { groups: [{ groupId, topics: null }] }
+  const { groups } = await remote.toCoordinator(groupId, describeShareGroupOffsets, request, response => {
+    return response.groups[0]?.errorCode ?? ErrorCode.NONE
+  })
+  const [found] = groups
+  if (found === undefined || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
+  if (found.errorCode !== ErrorCode.NONE)
+    throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
+  return found.topics.flatMap(({ topicName: topic, topicId, partitions }) =>
+    partitions.map(({ partitionIndex: partition, startOffset, lag, errorCode }) => {
+      const isKnown = errorCode === ErrorCode.NONE
+      return { topic, topicId, partition, offset: isKnown ? startOffset : -1, lag: isKnown && lag >= 0 ? lag : null }
+    })
+  )
+}
+
+/** Creates the group if it does not exist. The group forgets which records it has finished in these partitions, and their
+ *  delivery counts. Fails with NON_EMPTY_GROUP while the group has members. */
+export async function setShareOffsets(
+  remote: Remote,
+  groupId: string,
+  offsets: readonly TopicPartitionOffset[]
+): Promise<void> {
+  const topics = [...groupedBy(offsets, each => each.topic)].map(([topicName, partitions]) => ({
+    topicName,
+    partitions: partitions.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
+  }))
+  await remote.persist(async () => {
+    const response = await remote.toCoordinator(
+      groupId,
+      alterShareGroupOffsets,
+      { groupId, topics },
+      each => each.errorCode
+    )
+    if (response.errorCode !== ErrorCode.NONE) {
+      throw new ResponseError(response.errorCode, `group ${groupId}`, response.errorMessage, 'READ')
+    }
+    for (const { topicName, partitions } of response.responses) {
+      const failed = partitions.find(each => each.errorCode !== ErrorCode.NONE)
+      if (failed !== undefined)
+        throw new ResponseError(failed.errorCode, `topic ${topicName}`, failed.errorMessage, 'READ')
+    }
+  })
+}

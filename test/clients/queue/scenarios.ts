@@ -1,0 +1,179 @@
+// What queue() must do on moldau and on Apache Kafka. queue.test.ts runs these scenarios on moldau, and the
+// interoperability suite on Apache Kafka.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import kafkajs from 'kafkajs'
+import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { until } from '../../interop/suite.ts'
+import { LIMIT_MS, numbers, type Stage, titleOf } from './stage.ts'
+
+/** Runs a loop with this body in a process of its own, and resolves when that process has ended by itself. */
+async function runLoop({ name, bootstrap }: Stage, body: string): Promise<void> {
+  const program = `
+    import { queue } from 'moldau'
+    const stop = new AbortController()
+    try {
+      for await (const job of queue('${name}', { group: '${name}', signal: stop.signal })) { ${body} }
+    } catch (error) {
+      if (error !== 'expected') throw error
+    }`
+  const options = { env: { MOLDAU_BOOTSTRAP: bootstrap }, timeout: LIMIT_MS }
+  await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options)
+}
+
+export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
+  async 'a new group receives earlier records, and only a released record is delivered again'(stage) {
+    await stage.fill(['a', 'b', 'c'])
+    const next = stage.worker()
+    const job = await next()
+    assert.deepEqual(
+      [job.topic, job.partition, job.offset, String(job.key), job.headers],
+      [stage.name, 0, 0, 'key a', [{ key: 'trace', value: Buffer.from('a') }]]
+    )
+    await job.accept()
+    await job.accept()
+    await assert.rejects(job.reject(), /reject\(\) was called after accept\(\)/)
+    await (await next()).reject()
+    await (await next()).release()
+    assert.deepEqual(await stage.take(1), ['c#2'])
+    await stage.finished()
+  },
+
+  async "from: 'end' skips earlier records, but only for a new group"(stage) {
+    await stage.fill(['old'])
+    const first = stage.worker({ from: 'end' })()
+    await until('the start offset', LIMIT_MS, async () => {
+      return (await shareOffsets(stage.remote, stage.name)).find(each => each.offset === 1)
+    })
+    await stage.write(['new', 'newer'])
+    assert.equal((await first).text, 'new')
+    assert.equal((await stage.worker({ from: 'end' })()).text, 'newer')
+  },
+
+  async 'a busy worker leaves the rest of a batch to other workers'(stage) {
+    await stage.fill(numbers(4))
+    const held = await stage.worker()()
+    assert.deepEqual(await stage.take(3), ['1#1', '2#1', '3#1'])
+    await held.accept()
+  },
+
+  async 'a worker that stops after one job uses no delivery of other records, in any partition'(stage) {
+    await stage.fill(numbers(6), 3)
+    const taken = [...(await stage.take(1)), ...(await stage.take(5))]
+    assert.deepEqual(
+      taken.sort(),
+      numbers(6).map(each => `${each}#1`)
+    )
+  },
+
+  async 'workers that start together handle each record once, and keep their concurrency'(stage) {
+    await stage.fill(numbers(300), 3)
+    const stop = new AbortController()
+    const handled: string[] = []
+    let most = 0
+    const work = (): Promise<void> => {
+      let running = 0
+      return stage.queue({ concurrency: 8, signal: stop.signal }).run(async job => {
+        most = Math.max(most, ++running)
+        await job.accept()
+        running--
+        if (handled.push(titleOf(job)) === 300) stop.abort()
+      })
+    }
+    await Promise.all([work(), work(), work()])
+    assert.deepEqual(
+      handled.sort(),
+      numbers(300)
+        .map(each => `${each}#1`)
+        .sort()
+    )
+    assert.ok(most > 1 && most <= 8, `${most} jobs at a time`)
+  },
+
+  async 'run() releases a job whose handler throws, until the delivery limit'(stage) {
+    await stage.set('share.delivery.count.limit', '2')
+    await stage.fill(['bad', 'good'])
+    const jobs = stage.queue()
+    const handled: string[] = []
+    await jobs.run(job => {
+      if (handled.push(titleOf(job)) === 3) void jobs.close()
+      if (job.text === 'bad') throw new Error('no such customer')
+    })
+    assert.deepEqual(handled.sort(), ['bad#1', 'bad#2', 'good#1'])
+    assert.match(String(stage.warnings.at(-1)), /offset 0: the handler failed in delivery 2: no such customer/)
+    await stage.finished()
+  },
+
+  async 'records of every codec are decompressed'(stage) {
+    const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const
+    await stage.fill([])
+    for (const codec of codecs) await stage.write([codec, codec], codec)
+    assert.deepEqual(
+      await stage.take(8),
+      codecs.flatMap(each => [`${each}#1`, `${each}#1`])
+    )
+  },
+
+  async 'transaction markers and aborted records are no jobs, and do not stay in the queue'(stage) {
+    await stage.set('share.isolation.level', 'read_committed')
+    await stage.fill([])
+    const kafka = new kafkajs.Kafka({ brokers: stage.bootstrap.split(','), logLevel: kafkajs.logLevel.NOTHING })
+    const producer = kafka.producer({ transactionalId: stage.name })
+    await producer.connect()
+    for (const end of ['commit', 'abort', 'commit'] as const) {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic: stage.name, messages: [{ value: end }] })
+      await transaction[end]()
+    }
+    await producer.disconnect()
+    const handled: string[] = []
+    void stage.queue().run(job => handled.push(job.text))
+    await stage.finished()
+    assert.deepEqual(handled, ['commit', 'commit'])
+  },
+
+  async 'the process exits by itself after break, throw and abort, and unsettled jobs are released'(stage) {
+    await stage.fill(['a', 'b'])
+    await runLoop(stage, 'stop.abort(); await job.accept()')
+    await runLoop(stage, 'break')
+    await runLoop(stage, "throw 'expected'")
+    assert.deepEqual(await stage.take(1), ['b#3'])
+  },
+
+  async 'the job of a killed process goes to another worker'(stage) {
+    await stage.fill(['a'])
+    await assert.rejects(runLoop(stage, "process.kill(process.pid, 'SIGKILL')"), { signal: 'SIGKILL' })
+    assert.deepEqual(await stage.take(1), ['a#2'])
+  },
+
+  async 'a stop releases a job that is not settled in time, and aborts its signal'(stage) {
+    await stage.fill(['a'])
+    const jobs = stage.queue({ stopTimeoutMs: 0 })
+    for await (const job of jobs) {
+      await jobs.close()
+      assert.ok(job.signal.aborted)
+      await assert.rejects(job.accept(), { code: 'ERR_LOCK_LOST', message: /the queue has stopped/ })
+    }
+    assert.deepEqual(await stage.take(1), ['a#2'])
+  }
+}
+
+/** Calls `disturb` once for each broker while a worker handles records, and checks that no record is left out. */
+export async function surviveFaults(stage: Stage, disturb: (nodeId: number) => Promise<void>): Promise<void> {
+  await stage.fill(numbers(3), 3)
+  const handled = new Set<string>()
+  const jobs = stage.queue({ concurrency: 4 })
+  const running = jobs.run(job => handled.add(job.text))
+  await stage.finished()
+  const brokers = stage.bootstrap.split(',').length
+  for (let nodeId = 1; nodeId <= brokers; nodeId++) {
+    await stage.write(numbers(50).map(each => `before ${nodeId} ${each}`))
+    await disturb(nodeId)
+    await stage.write(numbers(3).map(each => `after ${nodeId} ${each}`))
+    await stage.finished()
+  }
+  await jobs.close()
+  await running
+  assert.equal(handled.size, 3 + 53 * brokers)
+}
