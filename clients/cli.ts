@@ -178,6 +178,11 @@ program
   .option('--hours <H>', 'simulated hours with faults for each run', '0.25')
   .option('--brokers <N>', 'number of nodes', '3')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
+  .option(
+    '--clients <LIST>',
+    'a comma-separated list of basic, transactions, consumer, streams and share, or all',
+    'all'
+  )
   .option('--every <SECONDS>', 'average simulated seconds between two faults', '20')
   .option('--rest <FACTOR>', 'multiplies the pauses of clients between bursts of requests', '1')
   .option('--only <NUMBERS>', 'only these faults of the seed: the comma-separated numbers that a failed run prints')

@@ -1,11 +1,14 @@
-// queue() uses only Kafka's protocol, so this suite runs it on Apache Kafka (4.2 or later), which the suite starts
-// itself. test/clients/queue/ runs the same scenarios on moldau.
+// queue() uses only Kafka's protocol. This suite runs its scenarios on the tested broker, and then on an Apache Kafka
+// (4.2 or later) with as many nodes.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SCENARIOS, surviveFaults } from '../clients/queue/scenarios.ts'
 import { QUEUE_SETTINGS, Stage } from '../clients/queue/stage.ts'
-import type { Checks, Node, Suite } from './suite.ts'
+import type { Checks, Suite, Target } from './suite.ts'
+import { startBroker } from './target.ts'
+import { noTools } from './tools.ts'
 
 const LOCK_MS = 2000
 
@@ -31,27 +34,31 @@ const TIMED_SCENARIOS: typeof SCENARIOS = {
   }
 }
 
-export async function checkScenarios(
-  bootstrap: string,
-  nodes: readonly Node[],
-  tag: string,
-  checks: Checks
-): Promise<void> {
+async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: Checks): Promise<void> {
   for (const [index, [title, scenario]] of Object.entries({ ...SCENARIOS, ...TIMED_SCENARIOS }).entries()) {
-    await checks.check(title, () => Stage.use(bootstrap, `queue-${index}-${tag}`, scenario))
+    await checks.check(`${kind}: ${title}`, () => Stage.use(bootstrap, `queue-${index}-${tag}`, scenario))
   }
   const restart = async (nodeId: number): Promise<void> => {
     await nodes[nodeId - 1]?.stop()
     await nodes[nodeId - 1]?.start()
   }
   const restarts = () => Stage.use(bootstrap, `restarts-${tag}`, stage => surviveFaults(stage, restart))
-  await checks.check('a worker continues after the restart of each broker', restarts, { limitMs: 240_000 })
+  await checks.check(`${kind}: a worker continues after the restart of each broker`, restarts, { limitMs: 240_000 })
 }
 
 export const queueClient: Suite = {
   name: 'queue-client',
   settings: QUEUE_SETTINGS,
   async run(target, checks) {
-    await checkScenarios(target.bootstrap, target.nodes, target.tag, checks)
+    await checkScenarios(target, checks)
+    if (target.kind !== 'moldau') return
+    if (target.tools === undefined) return checks.skip('kafka', noTools)
+    const which = { kind: 'kafka', program: target.tools.program } as const
+    const kafka = await startBroker(which, join(target.scratch, 'kafka'), QUEUE_SETTINGS, target.nodes.length)
+    try {
+      await checkScenarios({ ...target, ...kafka, kind: 'kafka' }, checks)
+    } finally {
+      await kafka.stop()
+    }
   }
 }
