@@ -158,6 +158,7 @@ async function startBehind(
     clock: parts.dataClock,
     onOffline: error => {
       running?.partitions.storageFailed()
+      running?.shareState.coordinator.storageFailed()
       running?.groups.storageFailed()
       running?.services.transactions.storageFailed()
       // Without the log directory, no metadata can be committed any more. So all requests that wait for the controller
@@ -217,7 +218,7 @@ async function enter(
 /** Stops serving clients. This broker first gives its leaderships to other brokers. Meanwhile it still responds, and
  *  tells clients who the new leaders are. */
 async function leave({ config }: Parts, listeners: Listeners, running: Running): Promise<void> {
-  const { controller, groups, transactions, partitions, registration } = running
+  const { controller, groups, transactions, shares, shareState, partitions, registration } = running
   const hasOthers = config.voters.length > 1 || controller.metadata.image.brokers.size > 1
   if (hasOthers) {
     await registration.stop()
@@ -227,7 +228,7 @@ async function leave({ config }: Parts, listeners: Listeners, running: Running):
   // `listeners.close` waits until all requests are answered. Some of them wait in a coordinator for other members or
   // for markers, so the coordinators answer these now.
   const drained = listeners.close()
-  await Promise.all([running.shares.close(), groups.close(), transactions.close()])
+  await Promise.all([shares.close(), shareState.close(), groups.close(), transactions.close()])
   await drained
   if (!hasOthers) await registration.stop()
 }

@@ -1,7 +1,7 @@
 // Share groups (KIP-932) and their coordinator. Names, types, defaults and bounds are Kafka's.
-import { boolean, ignoredRows, int, LATER, list, short, text } from './setting.ts'
+import { boolean, int, LATER, list, short, text } from './setting.ts'
 
-export const sharesSettings = ignoredRows(LATER.share, {
+export const sharesSettings = {
   'errors.deadletterqueue.auto.create.topics.enable': boolean(
     false,
     'Whether the dead-letter topic of a share group is created if it does not exist (KIP-1191).',
@@ -16,9 +16,10 @@ export const sharesSettings = ignoredRows(LATER.share, {
   }),
   'group.share.assignor.offload.enable': boolean(true, 'Whether assignors run on their own thread.', {
     update: 'cluster-wide',
-    internal: true
+    internal: true,
+    ignored: LATER.threads
   }),
-  'group.share.assignors': list('simple', 'The assignors of share groups.'),
+  'group.share.assignors': list('simple', 'The assignors of share groups.', { ignored: 'simple is the only assignor' }),
   'group.share.delivery.count.limit': int(5, 'The maximum number of deliveries of a record.', {
     min: 2,
     max: 10
@@ -26,13 +27,13 @@ export const sharesSettings = ignoredRows(LATER.share, {
   'group.share.dlq.manager.class.name': text(
     'org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager',
     'The class that writes to dead-letter topics.',
-    { internal: true }
+    { internal: true, ignored: LATER.jvm }
   ),
   'group.share.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
   'group.share.initialize.retry.interval.ms': int(
     30000,
     'The pause before the broker tries again to initialise the state of a share partition.',
-    { min: 1, internal: true }
+    { min: 1, internal: true, ignored: 'a failed initialization is repeated at the next heartbeat' }
   ),
   'group.share.max.assignment.interval.ms': int(15000, 'The longest assignment interval that a group may set.', {
     min: 0
@@ -89,7 +90,7 @@ export const sharesSettings = ignoredRows(LATER.share, {
   'group.share.persister.class.name': text(
     'org.apache.kafka.server.share.persister.DefaultStatePersister',
     'The class that stores the state of share groups.',
-    { internal: true }
+    { internal: true, ignored: LATER.jvm }
   ),
   'group.share.record.lock.duration.ms': int(30000, 'How long a delivered record stays locked.', {
     min: 1000,
@@ -102,7 +103,8 @@ export const sharesSettings = ignoredRows(LATER.share, {
     -1,
     'How long the coordinator collects records before it writes them; -1: chosen automatically.',
     {
-      min: -1
+      min: -1,
+      ignored: 'records are written without a delay'
     }
   ),
   'share.coordinator.cached.buffer.max.bytes': int(
@@ -110,7 +112,8 @@ export const sharesSettings = ignoredRows(LATER.share, {
     'The maximum size of a write buffer that the coordinator keeps for reuse.',
     {
       update: 'cluster-wide',
-      min: 524288
+      min: 524288,
+      ignored: 'buffers are not kept between writes'
     }
   ),
   'share.coordinator.cold.partition.snapshot.interval.ms': int(
@@ -122,7 +125,8 @@ export const sharesSettings = ignoredRows(LATER.share, {
     5242880,
     'The number of bytes in one read while the coordinator loads its state.',
     {
-      min: 1
+      min: 1,
+      ignored: 'the size of reads is chosen automatically'
     }
   ),
   'share.coordinator.snapshot.update.records.per.snapshot': int(
@@ -130,7 +134,9 @@ export const sharesSettings = ignoredRows(LATER.share, {
     "The number of updates between two snapshots of one partition's state.",
     { min: 0, max: 500 }
   ),
-  'share.coordinator.state.topic.compression.codec': int(0, 'The compression of the state topic, as a number.'),
+  'share.coordinator.state.topic.compression.codec': int(0, 'The compression of the state topic, as a number.', {
+    ignored: 'the records are small, and old ones are deleted'
+  }),
   'share.coordinator.state.topic.min.isr': short(2, 'The min.insync.replicas of the state topic.', { min: 1 }),
   'share.coordinator.state.topic.num.partitions': int(50, 'Partitions of the state topic.', { min: 1 }),
   'share.coordinator.state.topic.prune.interval.ms': int(300000, 'How often old state is deleted.', {
@@ -139,10 +145,11 @@ export const sharesSettings = ignoredRows(LATER.share, {
   }),
   'share.coordinator.state.topic.replication.factor': short(3, 'Replicas of the state topic.', { min: 1 }),
   'share.coordinator.state.topic.segment.bytes': int(104857600, 'Size of a segment of the state topic.', { min: 1 }),
-  'share.coordinator.threads': int(1, 'Threads of the share coordinator.', { min: 1 }),
+  'share.coordinator.threads': int(1, 'Threads of the share coordinator.', { min: 1, ignored: LATER.threads }),
   'share.coordinator.write.timeout.ms': int(5000, 'Time-out for writing the state of a share group.', { min: 1 }),
   'share.fetch.purgatory.purge.interval.requests': int(
     1000,
-    'The purge interval of the share fetch purgatory, in requests.'
+    'The purge interval of the share fetch purgatory, in requests.',
+    { ignored: 'a request is removed as soon as it is answered' }
   )
-})
+}

@@ -34,6 +34,10 @@ export function openChannel(
       transactionReplicationFactor: config.get('transaction.state.log.replication.factor'),
       transactionMinIsr: config.get('transaction.state.log.min.isr'),
       transactionSegmentBytes: config.get('transaction.state.log.segment.bytes'),
+      sharePartitions: config.get('share.coordinator.state.topic.num.partitions'),
+      shareReplicationFactor: config.get('share.coordinator.state.topic.replication.factor'),
+      shareMinIsr: config.get('share.coordinator.state.topic.min.isr'),
+      shareSegmentBytes: config.get('share.coordinator.state.topic.segment.bytes'),
       brokersMeant: config.voters.length
     }),
     requestTimeoutMs: () => config.get('request.timeout.ms'),

@@ -99,7 +99,7 @@ export class KeptState {
     this.#running = this.#read(log)
       .then(
         () => true,
-        error => this.#failed(error)
+        error => this.#wasPruned(log) || this.#failed(error)
       )
       .then(goesOn => {
         this.#running = null
@@ -215,6 +215,11 @@ export class KeptState {
     if (offset < 0 || offset < log.logStartOffset || offset > log.logEndOffset) return false
     const isShown = offset >= this.#shown.offset || log.holds(this.#shown.offset, this.#shown.leaderEpoch)
     return isShown && (offset === log.logStartOffset || log.holds(offset, leaderEpoch))
+  }
+
+  /** Whether records that were not applied yet have been deleted. The log must then be read from its new start. */
+  #wasPruned(log: CoordinatorLog): boolean {
+    return this.#applied.offset >= 0 && this.#applied.offset < log.logStartOffset
   }
 
   #isOver(log: CoordinatorLog, history: number): boolean {

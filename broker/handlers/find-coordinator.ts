@@ -4,8 +4,9 @@
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { transactionsFault } from '../../replication/controller/features.ts'
-import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../replication/controller/topic-names.ts'
+import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../replication/controller/topic-names.ts'
 import type { RequestContext } from '../net/request-context.ts'
+import { isCoordinatorKey } from '../share-state/operations.ts'
 import { endpointOf } from './endpoints.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
@@ -20,13 +21,16 @@ type Needs = Pick<
   | 'channel'
   | 'partitions'
   | 'groups'
+  | 'shareState'
   | 'transactions'
   | 'transactionRefusals'
 >
 
 /** The topic for each key type. */
-const TOPICS: readonly string[] = [CONSUMER_OFFSETS, TRANSACTION_STATE]
+const TOPICS: readonly string[] = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE]
 const TRANSACTION = 1
+const SHARE = 2
+const SHARE_KEYS_SINCE = 6
 export const SEVERAL_KEYS_SINCE = 4
 
 interface Found {
@@ -40,7 +44,7 @@ interface Found {
 export const onFindCoordinator = handler(findCoordinator, async (request, context, services: Needs) => {
   const { key, keyType, coordinatorKeys } = request
   // The topic is created before the keys are looked up, because they all need it.
-  const name = TOPICS[keyType]
+  const name = topicOf(keyType, context)
   if (name !== undefined && !services.metadata.image.topicsByName.has(name) && faultOf(keyType, services) === null) {
     await services.channel.autoCreate([name])
   }
@@ -53,15 +57,17 @@ export const onFindCoordinator = handler(findCoordinator, async (request, contex
 })
 
 async function find(key: string, keyType: number, context: RequestContext, services: Needs): Promise<Found> {
-  const name = TOPICS[keyType]
+  const name = topicOf(keyType, context)
   if (name === undefined)
     return noCoordinator(ErrorCode.INVALID_REQUEST, `coordinators of key type ${keyType} are not supported`)
+  if (keyType === SHARE && !isCoordinatorKey(key))
+    return noCoordinator(ErrorCode.INVALID_REQUEST, 'the key of a share partition has the form group:topicId:partition')
   const fault = faultOf(keyType, services)
   if (fault !== null) {
     services.transactionRefusals.tell(key, fault)
     return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE, fault)
   }
-  const coordinator = keyType === TRANSACTION ? services.transactions : services.groups
+  const coordinator = coordinatorOf(keyType, services)
   const leader = services.metadata.image.topicsByName.get(name)?.partitions[coordinator.partitionOf(key)]?.leader
   // This broker names itself as the coordinator only when it can serve the key. Otherwise it would refuse the next
   // request with NOT_COORDINATOR, which librdkafka reports to the application. If the topic is new, this broker may
@@ -73,6 +79,15 @@ async function find(key: string, keyType: number, context: RequestContext, servi
   if (!endpoint) return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const { nodeId, host, port } = endpoint
   return { nodeId, host, port, errorCode: ErrorCode.NONE, errorMessage: null }
+}
+
+function topicOf(keyType: number, { apiVersion }: RequestContext): string | undefined {
+  return keyType === SHARE && apiVersion < SHARE_KEYS_SINCE ? undefined : TOPICS[keyType]
+}
+
+function coordinatorOf(keyType: number, { groups, transactions, shareState }: Needs) {
+  if (keyType === SHARE) return shareState.coordinator
+  return keyType === TRANSACTION ? transactions : groups
 }
 
 function faultOf(keyType: number, { metadata }: Needs): string | null {

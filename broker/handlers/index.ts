@@ -69,6 +69,13 @@ import { withRights } from './rights/index.ts'
 import { onSaslAuthenticate, onSaslHandshake } from './sasl.ts'
 import { onShareAcknowledge } from './share-acknowledge.ts'
 import { onShareFetch } from './share-fetch.ts'
+import {
+  onDeleteShareGroupState,
+  onInitializeShareGroupState,
+  onReadShareGroupState,
+  onReadShareGroupStateSummary,
+  onWriteShareGroupState
+} from './share-group-state.ts'
 import { onStreamsGroupDescribe } from './streams-group-describe.ts'
 import { onStreamsGroupHeartbeat } from './streams-group-heartbeat.ts'
 import { onSyncGroup } from './sync-group.ts'
@@ -158,7 +165,12 @@ const UNGUARDED = [
   onConsumerGroupHeartbeat,
   onConsumerGroupDescribe,
   onStreamsGroupHeartbeat,
-  onStreamsGroupDescribe
+  onStreamsGroupDescribe,
+  onInitializeShareGroupState,
+  onReadShareGroupState,
+  onWriteShareGroupState,
+  onDeleteShareGroupState,
+  onReadShareGroupStateSummary
 ] as unknown as readonly Handler[]
 
 export const HANDLERS: readonly Handler[] = UNGUARDED.map(each => withRights(each))

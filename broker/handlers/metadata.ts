@@ -8,7 +8,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
-import { CONSUMER_OFFSETS, TRANSACTION_STATE, topicNameFault } from '../../replication/controller/topic-names.ts'
+import { topicNameFault } from '../../replication/controller/topic-names.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { isInternalTopic } from '../partitions/partitions.ts'
@@ -101,18 +101,12 @@ function toCreate(request: Request, context: RequestContext, services: Needs): s
   const { topicsByName } = services.metadata.image
   const missing = new Set<string>()
   for (const asked of request.topics ?? []) {
-    if (asked.name === null || isById(asked) || topicsByName.has(asked.name) || isReserved(asked.name)) continue
+    if (asked.name === null || isById(asked) || topicsByName.has(asked.name)) continue
     missing.add(asked.name)
   }
   if (missing.size === 0) return null
   const admitted = services.quotas.mayAutoCreate(context, [...missing])
   return admitted.length === 0 ? null : admitted
-}
-
-/** Whether this is the internal topic of share groups. It is not created, because a later version of this broker will
- *  create it with special settings. */
-function isReserved(topic: string): boolean {
-  return isInternalTopic(topic) && topic !== CONSUMER_OFFSETS && topic !== TRANSACTION_STATE
 }
 
 function distinct(topics: readonly Asked[]): readonly Asked[] {

@@ -16,6 +16,7 @@ import type { Logger } from '../runtime/logger.ts'
 import type { Measures } from '../runtime/measures.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 import type { Security } from '../security/security.ts'
+import type { ShareStateServices } from '../share-state/setup.ts'
 import type { Shares } from '../shares/setup.ts'
 import type { TransactionServices } from '../transaction-writes/setup.ts'
 
@@ -44,6 +45,7 @@ export interface Services extends TransactionServices {
   readonly authorizer: Authorizer
   readonly quotas: Quotas
   readonly groups: GroupCoordinator
+  readonly shareState: ShareStateServices
   readonly shares: Shares
   readonly producerIds: ProducerIds
   /** If this broker runs in a container: the address from which connections of the host machine arrive. */

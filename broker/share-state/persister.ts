@@ -51,7 +51,8 @@ export interface SummaryResult extends StateResult, StateSummary {}
  *  their order, so a caller may write again before its last write has ended. If no coordinator responds in time, the
  *  error is COORDINATOR_NOT_AVAILABLE, and the change may or may not be stored. */
 export interface Persister {
-  /** Replaces the state. From then on, writes with a lower state epoch get FENCED_STATE_EPOCH. */
+  /** Replaces the state. From then on, writes with another state epoch get FENCED_STATE_EPOCH. Has no effect
+   *  if the state already has this epoch. */
   initialize(key: SharePartitionKey, start: StateStart): Promise<StateResult>
   /** From then on, lower leader epochs get FENCED_LEADER_EPOCH. Fails with INVALID_REQUEST if there is no state. */
   read(key: SharePartitionKey, leaderEpoch: LeaderEpoch): Promise<ReadResult>

@@ -30,7 +30,7 @@ import { Stalls } from '../runtime/stalls.ts'
 import { Authorizer } from '../security/acls/authorizer.ts'
 import type { FirstUser } from '../security/first-users.ts'
 import type { Security } from '../security/security.ts'
-import type { Persister } from '../share-state/persister.ts'
+import { type ShareStateServices, setUpShareState } from '../share-state/setup.ts'
 import { type Shares, setUpShares } from '../shares/setup.ts'
 import { setUpTransactions, type Transactions } from '../transaction-writes/setup.ts'
 
@@ -57,6 +57,7 @@ export interface Running {
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
   readonly transactions: Transactions
+  readonly shareState: ShareStateServices
   readonly shares: Shares
   readonly registration: Registration
   readonly channel: Channel
@@ -133,10 +134,11 @@ function coordinatorsOf(
   const { catalog, controller, stalls } = base
   const awakeMs = (): number => o.dataClock.monotonicMs() - stalls.totalMs
   const coordination = { ...o, ...base, metadata: controller.metadata, awakeMs, snapshots: catalog.snapshots }
-  const withPersister = { ...coordination, persister: {} as Persister }
+  const shareState = setUpShareState(coordination)
+  const withPersister = { ...coordination, persister: shareState.persister }
   const groups = coordinateGroups({ ...withPersister, clock: o.dataClock })
   const transactions = setUpTransactions({ ...coordination, groups })
-  return { groups, transactions, shares: setUpShares(withPersister) }
+  return { groups, transactions, shareState, shares: setUpShares(withPersister) }
 }
 
 function registrationOf(
@@ -172,7 +174,8 @@ function servicesOf(
   { config, clock, random, logger, hostGateway, security }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> & Pick<Services, 'measures' | 'producerIds'>
 ): Services {
-  const { catalog, controller, channel, partitions, groups, transactions, measures, producerIds } = parts
+  const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
+    parts
   const { nodeId } = config
   const { metadata } = controller
   return {
@@ -194,7 +197,8 @@ function servicesOf(
       () => 1 + random.below(2 ** 31 - 1)
     ),
     groups,
-    shares: parts.shares,
+    shareState,
+    shares,
     ...transactions.services,
     producerIds,
     wokenFetches: new WokenFetches(clock),

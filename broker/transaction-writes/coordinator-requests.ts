@@ -4,6 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { addPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
+import { BrokerCalls, type CallOptions } from '../coordination/broker-calls.ts'
 import {
   type Addition,
   type AdditionParts,
@@ -11,7 +12,6 @@ import {
   addPartitions,
   coordinatorOf
 } from './add-partitions.ts'
-import { BrokerCalls, type CallOptions } from './broker-calls.ts'
 import type { Verdict, Writer } from './verification.ts'
 
 const VERSION = 5

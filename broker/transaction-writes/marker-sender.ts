@@ -6,8 +6,8 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
+import { BrokerCalls, type CallOptions } from '../coordination/broker-calls.ts'
 import type { PartitionSet } from '../transactions/transaction.ts'
-import { BrokerCalls, type CallOptions } from './broker-calls.ts'
 import type { MarkerResult, MarkerTopics, MarkerWriter } from './marker-writer.ts'
 
 const VERSION = 2

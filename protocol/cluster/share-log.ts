@@ -1,6 +1,7 @@
 // Records of __share_group_state (KIP-932): snapshots of share partitions, and changes since then.
 
-import { array, i8, i16, i32, i64, message, text, uuid } from '../schema.ts'
+import { stateBatches } from '../messages/write-share-group-state.ts'
+import { i32, i64, message, text, uuid } from '../schema.ts'
 import { KeyedCodec, type KeyedDraft, type KeyedRecord } from './keyed.ts'
 
 /** Key: the share partition. */
@@ -28,12 +29,7 @@ export const shareSnapshotValue = message({
     deliveryCompleteCount: i32.tag(0, 0).default(-1),
     createTimestamp: i64,
     writeTimestamp: i64,
-    stateBatches: array({
-      firstOffset: i64,
-      lastOffset: i64,
-      deliveryState: i8,
-      deliveryCount: i16
-    })
+    stateBatches
   }
 })
 
@@ -59,12 +55,7 @@ export const shareUpdateValue = message({
     leaderEpoch: i32,
     startOffset: i64,
     deliveryCompleteCount: i32.tag(0, 0).default(-1),
-    stateBatches: array({
-      firstOffset: i64,
-      lastOffset: i64,
-      deliveryState: i8,
-      deliveryCount: i16
-    })
+    stateBatches
   }
 })
 

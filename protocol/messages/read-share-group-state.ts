@@ -1,6 +1,7 @@
 // ReadShareGroupState, API key 84 (KIP-932).
 
-import { api, array, i8, i16, i32, i64, text, uuid } from '../schema.ts'
+import { api, array, i16, i32, i64, text, uuid } from '../schema.ts'
+import { stateBatches } from './write-share-group-state.ts'
 
 /** Reads the durable state of share partitions. */
 export const readShareGroupState = api({
@@ -28,12 +29,7 @@ export const readShareGroupState = api({
         errorMessage: text.orNull().default(null),
         stateEpoch: i32,
         startOffset: i64,
-        stateBatches: array({
-          firstOffset: i64,
-          lastOffset: i64,
-          deliveryState: i8,
-          deliveryCount: i16
-        })
+        stateBatches
       })
     })
   }

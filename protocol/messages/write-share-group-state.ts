@@ -2,6 +2,16 @@
 
 import { api, array, i8, i16, i32, i64, text, uuid } from '../schema.ts'
 
+/** Ranges of offsets with the same state. ReadShareGroupState and the records of the share coordinator have them too. */
+export const stateBatches = array({
+  firstOffset: i64,
+  lastOffset: i64,
+  deliveryState: i8,
+  deliveryCount: i16,
+  /** Only in moldau: the records are not delivered before this time. */
+  notBeforeMs: i64.tag(1000, 0)
+})
+
 /** Writes the durable state of share partitions. */
 export const writeShareGroupState = api({
   key: 85,
@@ -19,12 +29,7 @@ export const writeShareGroupState = api({
         leaderEpoch: i32,
         startOffset: i64,
         deliveryCompleteCount: i32.since(1).default(-1),
-        stateBatches: array({
-          firstOffset: i64,
-          lastOffset: i64,
-          deliveryState: i8,
-          deliveryCount: i16
-        })
+        stateBatches
       })
     })
   },

@@ -5,9 +5,9 @@
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { RequestDraft } from '../../protocol/schema.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { CONSUMER_OFFSETS, TRANSACTION_STATE } from './topic-names.ts'
+import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from './topic-names.ts'
 
-/** The settings of `__consumer_offsets` and `__transaction_state`. */
+/** The settings of `__consumer_offsets`, `__transaction_state` and `__share_group_state`. */
 export interface AutoCreation {
   readonly offsetsPartitions: number
   readonly offsetsReplicationFactor: number
@@ -16,6 +16,10 @@ export interface AutoCreation {
   readonly transactionReplicationFactor: number
   readonly transactionMinIsr: number
   readonly transactionSegmentBytes: number
+  readonly sharePartitions: number
+  readonly shareReplicationFactor: number
+  readonly shareMinIsr: number
+  readonly shareSegmentBytes: number
   /** The number of configured quorum voters. The cluster is expected to get at least as many brokers. */
   readonly brokersMeant: number
 }
@@ -30,6 +34,7 @@ export function autoTopics(image: MetadataImage, names: readonly string[], setti
   const brokers = Math.max(1, image.brokers.size, settings.brokersMeant)
   return names.map(name => {
     if (name === CONSUMER_OFFSETS) return offsetsTopic(brokers, settings)
+    if (name === SHARE_GROUP_STATE) return shareStateTopic(brokers, settings)
     return name === TRANSACTION_STATE ? transactionsTopic(brokers, settings) : plainTopic(name)
   })
 }
@@ -63,6 +68,24 @@ function transactionsTopic(brokers: number, settings: AutoCreation) {
       { name: 'min.insync.replicas', value: String(Math.min(settings.transactionMinIsr, replicationFactor)) },
       { name: 'segment.bytes', value: String(settings.transactionSegmentBytes) },
       { name: 'unclean.leader.election.enable', value: 'false' }
+    ]
+  }
+}
+
+/** The share coordinator deletes old records itself, so the topic has neither compaction nor retention. */
+function shareStateTopic(brokers: number, settings: AutoCreation) {
+  const replicationFactor = Math.min(settings.shareReplicationFactor, brokers)
+  return {
+    ...plainTopic(SHARE_GROUP_STATE),
+    numPartitions: settings.sharePartitions,
+    replicationFactor,
+    configs: [
+      { name: 'compression.type', value: 'producer' },
+      { name: 'cleanup.policy', value: 'delete' },
+      { name: 'min.insync.replicas', value: String(Math.min(settings.shareMinIsr, replicationFactor)) },
+      { name: 'segment.bytes', value: String(settings.shareSegmentBytes) },
+      { name: 'retention.ms', value: '-1' },
+      { name: 'retention.bytes', value: '-1' }
     ]
   }
 }

@@ -10,12 +10,9 @@ const LEGAL = /^[a-zA-Z0-9._-]+$/
 export const CONSUMER_OFFSETS = '__consumer_offsets'
 /** The topic with the state of each transactional id. */
 export const TRANSACTION_STATE = '__transaction_state'
+export const SHARE_GROUP_STATE = '__share_group_state'
 /** Topics that the broker writes. Clients may read them, and only admin tools may change them. */
-export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
-  CONSUMER_OFFSETS,
-  TRANSACTION_STATE,
-  '__share_group_state'
-])
+export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE])
 /** The name of the metadata log. No topic may have this name. */
 export const METADATA_TOPIC = '__cluster_metadata'
 /** Uuid.METADATA_TOPIC_ID: the 128-bit number 1. */

@@ -18,21 +18,24 @@ import { SEVERAL_GROUPS_SINCE, TOPIC_IDS_SINCE, withCode } from '../offset-fetch
 import { type Check, divide, type Guard, partitionErrors, wholeRequest } from './check.ts'
 
 /** The index is the key type of FindCoordinator. The handler refuses all other types. */
-const KEY_TYPES = ['group', 'transaction'] as const
+const KEY_TYPES = ['group', 'transaction', 'node'] as const
 
 /** The handler is called only if a key is allowed, because it creates the coordinator's topic. */
-export const guardFindCoordinator: Guard<typeof findCoordinator, 'group' | 'transaction'> = async (request, check) => {
+export const guardFindCoordinator: Guard<typeof findCoordinator, (typeof KEY_TYPES)[number]> = async (
+  request,
+  check
+) => {
   const type = KEY_TYPES[request.keyType]
   if (type === undefined) return check.responseTo(request)
+  const refusalOf = (key: string): number => (type === 'node' ? check.refusal(type) : check.refusal(type, key))
   if (check.context.apiVersion < SEVERAL_KEYS_SINCE) {
-    const errorCode = check.refusal(type, request.key)
+    const errorCode = refusalOf(request.key)
     return errorCode === ErrorCode.NONE ? check.responseTo(request) : noCoordinator(errorCode)
   }
-  const { allowed, merged } = divide(
-    request.coordinatorKeys,
-    key => check.refusal(type, key),
-    (key, errorCode) => ({ key, ...noCoordinator(errorCode) })
-  )
+  const { allowed, merged } = divide(request.coordinatorKeys, refusalOf, (key, errorCode) => ({
+    key,
+    ...noCoordinator(errorCode)
+  }))
   if (allowed.length === 0) return { coordinators: merged([]) }
   const { coordinators } = await check.responseTo({ ...request, coordinatorKeys: allowed })
   return { coordinators: merged(coordinators) }

@@ -2,9 +2,11 @@
 // applies them to the parts of a request. With an authorizer, an API without a row is refused.
 
 import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
+import type { deleteShareGroupState } from '../../../protocol/messages/delete-share-group-state.ts'
 import type { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import type { Api } from '../../../protocol/schema.ts'
 import type { Refuse } from '../handler.ts'
+import { refuseShareState } from '../share-group-state.ts'
 import { type Guard, type Right, wholeRequest } from './check.ts'
 import {
   guardAlterConfigs,
@@ -86,6 +88,7 @@ function onConfigs(operation: Operation) {
 
 const OPEN: Row = { guard: null, rights: {} }
 const OF_NODES = onCluster('CLUSTER_ACTION')
+const OF_SHARE_STATE = onCluster<typeof deleteShareGroupState>('CLUSTER_ACTION', refuseShareState)
 const OF_MEMBERS = row(
   wholeRequest<typeof heartbeat, 'group'>('group', each => each.groupId),
   { group: on('GROUP', 'READ') }
@@ -131,7 +134,8 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
 
   FindCoordinator: row(guardFindCoordinator, {
     group: on('GROUP', 'DESCRIBE', 'for a group'),
-    transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'for a transaction')
+    transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'for a transaction'),
+    node: on('CLUSTER', 'CLUSTER_ACTION', 'for a share partition')
   }),
   JoinGroup: row(guardJoinGroup, { group: on('GROUP', 'READ') }),
   SyncGroup: OF_MEMBERS,
@@ -233,6 +237,11 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
   ControllerRegistration: OF_NODES,
   AlterPartition: OF_NODES,
   AllocateProducerIds: OF_NODES,
+  InitializeShareGroupState: OF_SHARE_STATE,
+  ReadShareGroupState: OF_SHARE_STATE,
+  WriteShareGroupState: OF_SHARE_STATE,
+  DeleteShareGroupState: OF_SHARE_STATE,
+  ReadShareGroupStateSummary: OF_SHARE_STATE,
 
   // The handlers of tokens check these rights themselves, because the owner and the renewers of a token need none.
   CreateDelegationToken: {

@@ -302,7 +302,6 @@ test('Metadata returns topics by name and by id at every version, and creates mi
       ['NONE'],
       'the new topic is usable when the request is answered'
     )
-    t.same(await codes([{ name: '__share_group_state' }], true), ['UNKNOWN_TOPIC_OR_PARTITION'], 'the name is reserved')
     if (version >= 1) t.same((await ask([])).topics, [])
     t.ok((await ask(version === 0 ? [] : null)).topics.length > version)
     if (version < 10) continue
