@@ -79,6 +79,11 @@ export class Stage {
     const topics = [{ name, numPartitions: partitions, replicationFactor: 1, configs: entries }]
     const created = await this.ask(createTopics, 7, { topics, timeoutMs: 10_000 })
     if (typeof created === 'string') throw new Error(`creating ${name}: ${created}`)
+    await this.untilUsable(name, partitions)
+    return created.topics[0]?.topicId ?? ''
+  }
+
+  async untilUsable(name: string, partitions = 1): Promise<void> {
     await until(`${name} can be used`, 10_000, async () => {
       const answer = await this.ask(metadata, 12, { topics: [{ name }] })
       return typeof answer !== 'string' && answer.topics[0]?.partitions.every(each => each.leaderId >= 0)
@@ -97,7 +102,6 @@ export class Stage {
         : undefined
     })
     await this.settle()
-    return created.topics[0]?.topicId ?? ''
   }
 
   /** Apache Kafka acknowledges a change before its own metadata contains the change. This function waits for that. */

@@ -6,10 +6,14 @@ import { join } from 'node:path'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { prepareCompression } from '../../protocol/records/compression.ts'
 import { clusterScenarios } from './differential-cluster.ts'
+import { consumerGroupScenarios } from './differential-consumer-groups.ts'
 import { compareFrames } from './differential-frames.ts'
 import { groupScenarios } from './differential-groups.ts'
 import { recordScenarios } from './differential-records.ts'
+import { shareGroupScenarios } from './differential-share-groups.ts'
+import { shareRecordScenarios } from './differential-share-records.ts'
 import { MESSAGE, type Scenario, Stage } from './differential-stage.ts'
+import { streamsGroupScenarios } from './differential-streams-groups.ts'
 import { topicScenarios } from './differential-topics.ts'
 import { transactionWriteScenarios } from './differential-transaction-writes.ts'
 import { transactionScenarios } from './differential-transactions.ts'
@@ -22,6 +26,12 @@ const settings = {
   'num.partitions': '1',
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+  // With these delays, assignments would depend on the speed of the broker.
+  'group.consumer.assignment.interval.ms': '0',
+  'group.share.assignment.interval.ms': '0',
+  'group.streams.assignment.interval.ms': '0',
+  'group.streams.initial.rebalance.delay.ms': '0',
   'auto.create.topics.enable': 'false',
   // The records are from the year 2023, and retention must not delete them.
   'log.retention.ms': '-1'
@@ -31,6 +41,10 @@ const scenarios: Scenario[] = [
   ...topicScenarios,
   ...recordScenarios,
   ...groupScenarios,
+  ...consumerGroupScenarios,
+  ...shareGroupScenarios,
+  ...shareRecordScenarios,
+  ...streamsGroupScenarios,
   ...clusterScenarios,
   ...transactionScenarios,
   ...transactionWriteScenarios
