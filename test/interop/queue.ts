@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SCENARIOS, surviveFaults } from '../clients/queue/scenarios.ts'
 import { QUEUE_SETTINGS, Stage } from '../clients/queue/stage.ts'
+import { noTools } from './java-tools.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 import { startBroker } from './target.ts'
-import { noTools } from './tools.ts'
 
 const LOCK_MS = 2000
 
