@@ -49,6 +49,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Group {{ $labels.consumergroup }} reads records of {{ $labels.topic }} that are {{ $value | humanizeDuration }} old.
+      - alert: MoldauDeadLettersNotWritten
+        expr: sum by (consumergroup, topic) (rate(moldau_share_dead_letter_failures_total[2m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log has the reason.
+      - alert: MoldauQueueRecordsFail
+        expr: sum by (consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Records of {{ $labels.topic }} have reached the limit of deliveries in group {{ $labels.consumergroup }}.
+      - alert: MoldauShareSessionsRefused
+        expr: rate(moldau_share_sessions_refused_total[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Workers get no records from {{ $labels.instance }}. Raise group.share.max.share.sessions.
       - alert: MoldauHangingTransaction
         expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
         for: 5m

@@ -31,10 +31,7 @@ export const topicSettings = {
   }),
   'errors.deadletterqueue.group.enable': boolean(
     false,
-    'Whether share groups may use the topic as their dead-letter topic (KIP-1191).',
-    {
-      ignored: LATER.share
-    }
+    'Whether share groups may use the topic as their dead-letter topic (KIP-1191).'
   ),
   'file.delete.delay.ms': long(60000, 'How long a deleted file stays on the disk, because readers may still use it.', {
     min: 0

@@ -24,6 +24,7 @@ import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import type { Handler } from './handler.ts'
 import type { Services } from './services.ts'
 
+const FETCH = 1
 const API_VERSIONS = 18
 
 export class Dispatch {
@@ -69,7 +70,8 @@ export class Dispatch {
       metered?.chargeTime()
       const reader = this.#readerOf(found, request, listener)
       // Kafka's names for the two kinds of Fetch requests (RequestMetrics.java).
-      const times = measures.timesOf(reader === 'consumer' ? 'FetchConsumer' : 'FetchFollower')
+      const fetchName = reader === 'consumer' ? 'FetchConsumer' : 'FetchFollower'
+      const times = measures.timesOf(found.api.key === FETCH ? fetchName : found.api.name)
       const timer = new RequestTimer(times, arrivedMs)
       return new DeferredRequest(
         memory => {

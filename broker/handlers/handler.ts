@@ -33,7 +33,7 @@ export interface Handler<A extends Api = Api> {
   /** Creates the response to a refused request. Null if the response has an error code for the whole request, because
    *  this code is then enough. */
   readonly refuse: Refuse<A> | null
-  /** Only the guard of Fetch passes `topicRefusal` (rights/records.ts). */
+  /** Only the guards of Fetch, ShareFetch and ShareAcknowledge pass `topicRefusal`. */
   handle(request: RequestOf<A>, context: RequestContext, services: Services, topicRefusal?: TopicRefusal): Answer<A>
 }
 

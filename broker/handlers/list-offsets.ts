@@ -1,7 +1,8 @@
 // ListOffsets, versions 1-11: returns the offset for a timestamp. Negative timestamps have a special meaning: -1 latest
 // (as far as the isolation level allows), -2 earliest, -3 the record with the largest timestamp (version 7), -4
 // earliest local (version 8), -5 last tiered (version 9), -6 earliest not uploaded (version 11). Without tiered
-// storage, -4 returns the log start offset, and -5 and -6 return no offset, as in Kafka.
+// storage, -4 returns the log start offset, and -5 and -6 return no offset, as in Kafka. With moldau's own field
+// `shareGroupId`, the response also has the state of that share group in each partition.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
@@ -16,7 +17,7 @@ import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'config' | 'metadata' | 'partitions'>
+type Needs = Pick<Services, 'config' | 'metadata' | 'partitions' | 'shares'>
 
 type Request = RequestOf<typeof listOffsets>
 type Asked = Request['topics'][number]['partitions'][number]
@@ -84,7 +85,12 @@ async function answerOne(request: Request, topic: string, asked: Asked, version:
   const errorCode = refusalOf(currentLeaderEpoch, located)
   if (located.partition === null || errorCode !== ErrorCode.NONE) return { errorCode }
   try {
-    return await find(located.partition, timestamp, request, version, services)
+    const found = await find(located.partition, timestamp, request, version, services)
+    if (request.shareGroupId === '' || 'errorCode' in found) return found
+    return {
+      ...found,
+      sharePartitions: [await services.shares.partitions.describe(request.shareGroupId, located.partition)]
+    }
   } catch (error) {
     if (!isFailure(error)) throw error
     return { errorCode: errorCodeOf(error) }

@@ -13,6 +13,7 @@ import { PartitionMetrics } from './partition-metrics.ts'
 import { Recent } from './recent.ts'
 import { type Figured, Replicas } from './replicas.ts'
 import { type SecuritySources, securityPieces } from './security-metrics.ts'
+import { type ShareSources, sharePieces } from './share-metrics.ts'
 import { RequestMetrics, topicPieces } from './traffic-metrics.ts'
 import { type TransactionSources, transactionPieces } from './transaction-metrics.ts'
 
@@ -24,7 +25,7 @@ export interface Measured {
   readonly httpLogins?: Logins['counts']
   /** Null before the log directory is open. */
   readonly replicas:
-    | (Figured & GroupSources & TransactionSources & SecuritySources & { readonly measures: Measures })
+    | (Figured & GroupSources & ShareSources & TransactionSources & SecuritySources & { readonly measures: Measures })
     | null
 }
 
@@ -77,6 +78,7 @@ export class Metrics {
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)
       yield* transactionPieces(replicas, found)
+      yield* sharePieces(replicas)
       yield* securityPieces(replicas, this.#measured.httpLogins)
       if (replicas.controller.isActive) yield* topicSizePieces(replicas)
     }

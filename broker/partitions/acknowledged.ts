@@ -2,17 +2,30 @@
 // partition: with acks=1, records are acknowledged before they are synced, and the high watermark follows as soon as
 // this broker has synced them.
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from './partition.ts'
 import type { Partitions } from './partitions.ts'
 
-/** Resolves with NONE, with REQUEST_TIMED_OUT, or with the reason why the offset cannot be reached. */
+interface Needs {
+  readonly partitions: Pick<Partitions, 'deadlines'>
+}
+
 export function whenAcknowledgedIsCommitted(
   partition: Partition,
   timeoutMs: number,
-  { partitions }: { readonly partitions: Pick<Partitions, 'deadlines'> }
+  needs: Needs
 ): Promise<number> | typeof ErrorCode.NONE {
   const end = partition.acknowledgedEnd
-  if (end <= partition.highWatermark) return ErrorCode.NONE
+  return end <= partition.highWatermark ? ErrorCode.NONE : whenCommitted(partition, end, timeoutMs, needs)
+}
+
+/** Resolves with NONE, with REQUEST_TIMED_OUT, or with the reason why the high watermark cannot reach `end`. */
+export function whenCommitted(
+  partition: Partition,
+  end: Offset,
+  timeoutMs: number,
+  { partitions }: Needs
+): Promise<number> {
   return new Promise(resolve => {
     const deadline = partitions.deadlines.add(timeoutMs, () => resolve(ErrorCode.REQUEST_TIMED_OUT))
     partition.whenCommitted(end, {

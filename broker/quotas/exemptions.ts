@@ -4,7 +4,12 @@
 import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { addPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { deleteShareGroupState } from '../../protocol/messages/delete-share-group-state.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
+import { initializeShareGroupState } from '../../protocol/messages/initialize-share-group-state.ts'
+import { readShareGroupState } from '../../protocol/messages/read-share-group-state.ts'
+import { readShareGroupStateSummary } from '../../protocol/messages/read-share-group-state-summary.ts'
+import { writeShareGroupState } from '../../protocol/messages/write-share-group-state.ts'
 import { writeTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -23,6 +28,17 @@ export interface ExemptionNeeds {
 
 /** The first version of AddPartitionsToTxn that partition leaders send (KIP-890). */
 const FROM_LEADERS_SINCE = 4
+/** The keys of the APIs that brokers send in all versions. */
+const BROKER_APIS: ReadonlySet<number> = new Set(
+  [
+    writeTxnMarkers,
+    initializeShareGroupState,
+    readShareGroupState,
+    writeShareGroupState,
+    deleteShareGroupState,
+    readShareGroupStateSummary
+  ].map(({ key }) => key)
+)
 
 export function isExempt(api: Api, request: object, context: RequestContext, needs: ExemptionNeeds): boolean {
   if (context.isForwarded) return false
@@ -48,7 +64,7 @@ function isBetweenBrokers(api: Api, request: object, context: RequestContext, ne
     case addPartitionsToTxn.key:
       return context.apiVersion >= FROM_LEADERS_SINCE
     default:
-      return api.key === writeTxnMarkers.key
+      return BROKER_APIS.has(api.key)
   }
 }
 

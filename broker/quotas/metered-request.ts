@@ -2,6 +2,7 @@
 // the time on the event loop. If a quota is exceeded, the connection is muted, and the response tells for how long.
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
+import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -52,7 +53,7 @@ export class MeteredRequest {
     this.#charge('producer_byte_rate', bytes)
   }
 
-  /** Called when the work on a Fetch request begins. Returns the request, limited to the bytes that the quota still
+  /** Called when the work on a fetch begins. Returns the request, limited to the bytes that the quota still
    *  allows. The first batch is returned whatever its size, so a consumer with a small quota makes progress too. */
   beginFetch(request: RequestOf<Api>): RequestOf<Api> {
     this.#workingSinceMs = this.#clock.monotonicMs()
@@ -81,7 +82,8 @@ export class MeteredRequest {
     const { mutes } = this.#quotas
     this.chargeTime()
     this.#workingSinceMs = this.#clock.monotonicMs()
-    if (this.#api.key === fetch.key) this.#charge('consumer_byte_rate', recordBytesOf(body))
+    const hasRecords = this.#api.key === fetch.key || this.#api.key === shareFetch.key
+    if (hasRecords) this.#charge('consumer_byte_rate', recordBytesOf(body))
     // A throttle time in the body comes from the controller, which cannot mute the client's connection.
     mutes.mute(this.#connection, this.#context, body.throttleTimeMs ?? 0)
     // The Java consumer accepts a response without its partitions only if it has a throttle time.

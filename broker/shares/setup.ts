@@ -1,36 +1,33 @@
 // Creates the part of a broker that delivers records to the members of share groups.
-import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { BrokerConfig } from '../config/config.ts'
-import type { ControllerChannel } from '../controller/channel.ts'
-import type { ProducerIds } from '../controller/producer-ids.ts'
-import type { Network } from '../net/network.ts'
-import type { Partitions } from '../partitions/partitions.ts'
-import type { Clock, Random } from '../runtime/clock.ts'
-import type { Logger } from '../runtime/logger.ts'
-import type { Measures } from '../runtime/measures.ts'
-import type { Persister } from '../share-state/persister.ts'
-
-export interface ShareParts {
-  readonly config: BrokerConfig
-  readonly clock: Clock
-  readonly dataClock: Clock
-  readonly awakeMs: () => number
-  readonly random: Random
-  readonly logger: Logger
-  readonly network: Network
-  readonly metadata: MetadataCache
-  readonly partitions: Partitions
-  readonly persister: Persister
-  readonly channel: ControllerChannel
-  readonly measures: Measures
-  readonly producerIds: ProducerIds
-}
+import type { ShareParts } from './parts.ts'
+import { ShareSessions } from './sessions.ts'
+import { shareVersion } from './settings.ts'
+import { SharePartitions } from './share-partitions.ts'
 
 export interface Shares {
+  readonly parts: ShareParts
+  readonly partitions: SharePartitions
+  readonly sessions: ShareSessions
   /** Answers the waiting requests. */
   close(): void
 }
 
-export function setUpShares(_parts: ShareParts): Shares {
-  return { close() {} }
+export function setUpShares(parts: ShareParts): Shares {
+  const partitions = new SharePartitions(parts)
+  const sessions = new ShareSessions(
+    () => parts.config.get('group.share.max.share.sessions'),
+    ({ groupId, memberId }) => partitions.release(groupId, memberId)
+  )
+  parts.metadata.onChange(() => {
+    if (shareVersion(parts) === 0) sessions.closeAll()
+  })
+  return {
+    parts,
+    partitions,
+    sessions,
+    close() {
+      partitions.close()
+      sessions.closeAll()
+    }
+  }
 }

@@ -64,10 +64,11 @@ function unreadTopics({ topics }: RequestOf<typeof fetch>, errorCode: number) {
   }))
 }
 
-export const guardListOffsets: Guard<typeof listOffsets, 'topic'> = async (request, check) => {
+export const guardListOffsets: Guard<typeof listOffsets, 'topic' | 'group'> = async (request, check) => {
+  const ofGroup = request.shareGroupId === '' ? ErrorCode.NONE : check.refusal('group', request.shareGroupId)
   const { allowed, merged } = divide(
     request.topics,
-    ({ name }) => check.refusal('topic', name),
+    ({ name }) => ofGroup || check.refusal('topic', name),
     ({ name, partitions }, errorCode) => ({ name, partitions: partitionErrors(partitions, errorCode) })
   )
   const { topics } = await check.responseTo({ ...request, topics: allowed })

@@ -105,7 +105,10 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
     topic: on('TOPIC', 'READ', 'for consumers'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'for followers, and on a controller listener')
   }),
-  ListOffsets: row(guardListOffsets, { topic: on('TOPIC', 'DESCRIBE') }),
+  ListOffsets: row(guardListOffsets, {
+    topic: on('TOPIC', 'DESCRIBE'),
+    group: on('GROUP', 'DESCRIBE', 'to see the state of a share group')
+  }),
   OffsetForLeaderEpoch: row(guardEpochOffsets, {
     topic: on('TOPIC', 'DESCRIBE'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'as an alternative')

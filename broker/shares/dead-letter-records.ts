@@ -1,0 +1,97 @@
+// Builds the records for a dead-letter topic, with the headers of KIP-1191.
+import { lastOffset } from '../../protocol/records/batch.ts'
+import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
+import { decodeRecords, isBadBatch, type LogRecord } from '../../protocol/records/records.ts'
+import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import { positionsIn } from '../../storage/log/scan.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { Archiving } from './window/status.ts'
+
+/** Limits one read, and the keys and values that are copied from it. */
+const COPY_BYTES = 512 * 1024
+/** Kafka's values of the header, which consumers of dead letters may compare. */
+const MESSAGES: Readonly<Record<Archiving['cause'], string>> = {
+  rejected: 'Offset rejected by client.',
+  exhausted: 'Offset delivery count exceeded the threshold.'
+}
+
+export interface Letter {
+  readonly offset: Offset
+  readonly status: Archiving
+  /** Missing if the group does not copy records, or if the record is deleted or damaged. */
+  original?: LogRecord
+}
+
+export interface Source extends TopicPartition {
+  readonly groupId: string
+}
+
+/** Reads the original records of the first letters. Returns these letters, which are at least one. */
+export async function withOriginals({ log, highWatermark }: Partition, letters: readonly Letter[]): Promise<Letter[]> {
+  const from = (letters[0] as Letter).offset
+  const below = (end: Offset): Letter[] => letters.filter(({ offset }) => offset < Math.max(end, from + 1))
+  if (from < log.logStartOffset) return below(log.logStartOffset)
+  const read = await log.read(from, { upto: highWatermark, maxBytes: COPY_BYTES, minOneMessage: true })
+  const byOffset = new Map(letters.map(letter => [letter.offset, letter]))
+  let decodedBytes = 0
+  let next = 0
+  for (const piece of read.records) {
+    for (const at of positionsIn(piece)) {
+      const end = lastOffset(piece, at) + 1
+      if ((letters[next]?.offset ?? end) >= end) continue
+      decodedBytes += copyOriginals(piece, at, byOffset)
+      if (decodedBytes >= COPY_BYTES) return below(end)
+      while ((letters[next]?.offset ?? end) < end) next++
+    }
+  }
+  return below(read.endOffset)
+}
+
+/** Returns the size of all keys and values in the batch. */
+function copyOriginals(piece: Buffer, at: number, letters: ReadonlyMap<Offset, Letter>): number {
+  let bytes = 0
+  try {
+    for (const record of decodeRecords(piece, at)) {
+      const letter = letters.get(record.offset)
+      if (letter !== undefined) letter.original = record
+      bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0)
+    }
+  } catch (error) {
+    if (!isBadBatch(error)) throw error
+  }
+  return bytes
+}
+
+/** Builds a batch of the first `count` letters. It exceeds `maxBytes` only if the first letter alone is too large. */
+export function batchOfLetters(
+  letters: readonly Letter[],
+  source: Source,
+  maxBytes: number,
+  nowMs: TimestampMs
+): { batch: Buffer; count: number } {
+  const records = letters.map(letter => recordOf(letter, source, nowMs))
+  let batch = buildBatch({ records })
+  while (batch.length > maxBytes && records.length > 1) {
+    records.length = Math.max(1, Math.floor(records.length * Math.min(0.5, maxBytes / batch.length)))
+    batch = buildBatch({ records })
+  }
+  // The original record may have fitted into its topic only because it was compressed.
+  if (batch.length > maxBytes) batch = buildBatch({ records, compression: 'gzip' })
+  return { batch, count: records.length }
+}
+
+function recordOf({ offset, status, original }: Letter, source: Source, timestamp: TimestampMs): RecordDraft {
+  const facts = {
+    topic: source.topic,
+    partition: source.partition,
+    offset,
+    group: source.groupId,
+    'delivery.count': status.deliveryCount,
+    message: MESSAGES[status.cause]
+  }
+  const headers = Object.entries(facts).map(([name, value]) => ({
+    key: `__dlq.errors.${name}`,
+    value: Buffer.from(String(value))
+  }))
+  return { timestamp, key: original?.key ?? null, value: original?.value ?? null, headers }
+}

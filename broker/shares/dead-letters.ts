@@ -1,0 +1,122 @@
+// Writes the dead letters of one share partition. A record is finished only after its dead letter is committed. After
+// a failure it stays in the window, and the write is repeated without a limit.
+import { isFailure } from '../../protocol/failure.ts'
+import type { Offset } from '../../protocol/types.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { Timer } from '../runtime/clock.ts'
+import { batchOfLetters, type Letter, withOriginals } from './dead-letter-records.ts'
+import type { DeadLetterTopics } from './dead-letter-topics.ts'
+import type { ShareParts, Warn } from './parts.ts'
+import type { ShareSettings } from './settings.ts'
+import { deadLettered } from './window/expiry.ts'
+import type { Window } from './window/window.ts'
+
+const LETTERS_MAX = 500
+const FIRST_PAUSE_MS = 1000
+const PAUSE_MS_MAX = 30_000
+
+export interface DeadLetterOptions {
+  readonly parts: ShareParts
+  readonly groupId: string
+  readonly partition: Partition
+  readonly deadLetterTopics: DeadLetterTopics
+  readonly settings: () => ShareSettings
+  readonly warn: Warn
+  readonly onChange: () => void
+}
+
+export class DeadLetters {
+  /** The number of attempts that have failed. */
+  failures = 0
+  readonly #o: DeadLetterOptions
+  #pauseMs = FIRST_PAUSE_MS
+  #pause: Timer | null = null
+  #isSending = false
+  #isClosed = false
+
+  constructor(options: DeadLetterOptions) {
+    this.#o = options
+  }
+
+  /** Starts an attempt if records wait for one. */
+  send(window: Window): void {
+    if (this.#isSending || this.#pause !== null) return
+    if (window.summary.archiving === 0) window.deadLetterFault = null
+    else if (this.#lettersFrom(window, 0).length > 0) void this.#attempt(window)
+  }
+
+  endPause(): void {
+    this.#pause?.cancel()
+    this.#pause = null
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.endPause()
+  }
+
+  async #attempt(window: Window): Promise<void> {
+    const { parts, settings, warn, onChange } = this.#o
+    const { deadLetterTopic } = settings()
+    this.#isSending = true
+    const reason = await this.#sendAll(window).catch(error => {
+      if (!isFailure(error)) throw error
+      return error.message
+    })
+    this.#isSending = false
+    if (this.#isClosed) return
+    window.deadLetterFault = reason === null ? null : `${deadLetterTopic}: ${reason}`
+    if (reason !== null) {
+      this.failures++
+      warn('dead-letters-not-written', { deadLetterTopic, reason, records: window.summary.archiving })
+      this.#pause = parts.dataClock.after(this.#pauseMs, () => {
+        this.#pause = null
+        onChange()
+      })
+    }
+    this.#pauseMs = reason === null ? FIRST_PAUSE_MS : Math.min(2 * this.#pauseMs, PAUSE_MS_MAX)
+    onChange()
+  }
+
+  /** Returns the reason for a failure, or null. A letter that is too large does not stop the letters after it. */
+  async #sendAll(window: Window): Promise<string | null> {
+    const { parts, groupId, partition, deadLetterTopics } = this.#o
+    const { deadLetterTopic, copiesRecord } = this.#o.settings()
+    const source = { groupId, ...partition.topicPartition }
+    const destination = await deadLetterTopics.destination(deadLetterTopic, source.partition)
+    if (typeof destination === 'string') return destination
+    // Later records are left to the next attempt, so that this one ends even if members keep rejecting records.
+    const { endOffset } = window
+    let tooLarge: string | null = null
+    for (let from = 0; from < endOffset; ) {
+      let letters = this.#lettersFrom(window, from)
+      if (letters.length > 0 && copiesRecord) letters = await withOriginals(partition, letters)
+      if (letters.length === 0 || this.#isClosed) break
+      const nowMs = Math.floor(parts.dataClock.nowMs())
+      const { batch, count } = batchOfLetters(letters, source, destination.maxBatchBytes, nowMs)
+      from = (letters[count - 1] as Letter).offset + 1
+      if (batch.length > destination.maxBatchBytes) {
+        tooLarge ??= `the dead letter of offset ${from - 1} has ${batch.length} bytes; raise max.message.bytes`
+        // Compressing many such letters in one turn of the event loop would delay other requests.
+        await new Promise<void>(resolve => parts.clock.endOfTurn(resolve))
+        continue
+      }
+      const fault = await deadLetterTopics.append(destination, batch)
+      if (fault !== null) return fault
+      for (const { offset } of letters.slice(0, count)) deadLettered(window, offset)
+      this.#o.onChange()
+    }
+    return tooLarge
+  }
+
+  /** The high watermark of a new leader can still be below delivered records, which cannot be read until it rises. */
+  #lettersFrom(window: Window, from: Offset): Letter[] {
+    const letters: Letter[] = []
+    window.forEachPart(from, this.#o.partition.highWatermark - 1, (first, last, status) => {
+      if (status.kind !== 'archiving') return
+      for (let offset = first; offset <= last && letters.length < LETTERS_MAX; offset++)
+        letters.push({ offset, status })
+    })
+    return letters
+  }
+}

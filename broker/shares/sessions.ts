@@ -1,0 +1,121 @@
+// Share sessions (KIP-932): the partitions that a member fetches from this broker, and the order of its requests. A
+// session ends with the connection that has opened it.
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { Uuid } from '../../protocol/types.ts'
+import { type Outcome, refused } from '../../replication/controller/decision.ts'
+import type { Waiting } from '../runtime/waiters.ts'
+import type { SharePartition } from './share-partition.ts'
+
+export const OPENING_EPOCH = 0
+export const CLOSING_EPOCH = -1
+const EPOCH_MAX = 2 ** 31 - 1
+
+export interface Member {
+  readonly groupId: string
+  readonly memberId: string
+}
+
+export interface PartitionId {
+  readonly topicId: Uuid
+  readonly partitionIndex: number
+}
+
+/** A partition of a session. */
+export interface Target extends PartitionId {
+  readonly key: string
+  /** The share partition for which `verification` was started. */
+  share: SharePartition | null
+  /** The result of comparing the share partition with its stored state; null while the comparison is in progress. */
+  verification: Outcome | null
+  /** The error code in the previous response. */
+  reportedError: number
+}
+
+export interface Session extends Member {
+  /** The partition that has delivered records most recently is the last one. */
+  readonly targets: Map<string, Target>
+  readonly signal: AbortSignal
+  nextEpoch: number
+  isOpen: boolean
+  /** The fetch that is in progress. */
+  fetch: Waiting | null
+}
+
+export function partitionKey(topicId: Uuid, partitionIndex: number): string {
+  return `${topicId}${partitionIndex}`
+}
+
+function memberKey({ groupId, memberId }: Member): string {
+  return `${memberId.length} ${memberId}${groupId}`
+}
+
+export class ShareSessions {
+  /** The number of sessions that were refused because of the limit. */
+  refused = 0
+  readonly #sessions = new Map<string, Session>()
+  readonly #byConnection = new WeakMap<AbortSignal, Set<Session>>()
+  readonly #limit: () => number
+  readonly #onClose: (member: Member) => void
+
+  constructor(limit: () => number, onClose: (member: Member) => void) {
+    this.#limit = limit
+    this.#onClose = onClose
+  }
+
+  get size(): number {
+    return this.#sessions.size
+  }
+
+  /** Replaces an earlier session of the member. The member keeps its locks. */
+  open(member: Member, signal: AbortSignal): Session | Outcome {
+    if (signal.aborted) return refused(ErrorCode.SHARE_SESSION_NOT_FOUND)
+    const earlier = this.#sessions.get(memberKey(member))
+    if (earlier !== undefined) this.#remove(earlier)
+    else if (this.#sessions.size >= this.#limit()) {
+      this.refused++
+      return refused(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
+    }
+    const session: Session = { ...member, targets: new Map(), signal, nextEpoch: 1, isOpen: true, fetch: null }
+    this.#sessions.set(memberKey(member), session)
+    this.#sessionsOf(signal).add(session)
+    return session
+  }
+
+  /** Finds the session for a further request. A fetch that waits is answered, because it would delay the response. */
+  resume(member: Member, epoch: number): Session | Outcome {
+    if (epoch === OPENING_EPOCH) return refused(ErrorCode.INVALID_SHARE_SESSION_EPOCH)
+    const session = this.#sessions.get(memberKey(member))
+    if (session === undefined) return refused(ErrorCode.SHARE_SESSION_NOT_FOUND)
+    if (epoch !== CLOSING_EPOCH && epoch !== session.nextEpoch) return refused(ErrorCode.INVALID_SHARE_SESSION_EPOCH)
+    session.nextEpoch = (session.nextEpoch % EPOCH_MAX) + 1
+    session.fetch?.endWait()
+    return session
+  }
+
+  close(session: Session): void {
+    this.#remove(session)
+    this.#onClose(session)
+  }
+
+  closeAll(): void {
+    for (const session of this.#sessions.values()) this.close(session)
+  }
+
+  #remove(session: Session): void {
+    session.isOpen = false
+    session.fetch?.endWait()
+    this.#sessions.delete(memberKey(session))
+    this.#sessionsOf(session.signal).delete(session)
+  }
+
+  #sessionsOf(signal: AbortSignal): Set<Session> {
+    const known = this.#byConnection.get(signal)
+    if (known !== undefined) return known
+    const sessions = new Set<Session>()
+    this.#byConnection.set(signal, sessions)
+    signal.addEventListener('abort', () => {
+      for (const session of sessions) this.close(session)
+    })
+    return sessions
+  }
+}

@@ -1,0 +1,71 @@
+// The settings of a share group that apply on a partition leader, and the offset at which a new group starts.
+import type { Offset } from '../../protocol/types.ts'
+import { offsetForTimestamp } from '../../storage/log/reader.ts'
+import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
+import { whenAcknowledgedIsCommitted } from '../partitions/acknowledged.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { ShareParts } from './parts.ts'
+import type { Rules } from './window/status.ts'
+
+/** The first level of share.version with dead letters (KIP-1191). */
+const DEAD_LETTERS_SINCE = 2
+const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 }
+
+export interface ShareSettings extends Rules {
+  readonly offsetReset: string
+  readonly isReadCommitted: boolean
+  readonly deadLetterTopic: string
+  readonly copiesRecord: boolean
+}
+
+export function shareVersion({ metadata }: Pick<ShareParts, 'metadata'>): number {
+  return metadata.image.features.get('share.version') ?? 0
+}
+
+/** The returned function returns the same object until the metadata or the broker's settings change. */
+export function shareSettings(parts: ShareParts): (groupId: string) => ShareSettings {
+  const configOf = groupConfigs(parts.config, parts.metadata)
+  const cache = new WeakMap<GroupConfig, ShareSettings>()
+  return groupId => {
+    const config = configOf(groupId)
+    let settings = cache.get(config)
+    if (settings === undefined) {
+      settings = settingsOf(config, shareVersion(parts))
+      cache.set(config, settings)
+    }
+    return settings
+  }
+}
+
+function settingsOf(config: GroupConfig, version: number): ShareSettings {
+  const deadLetterTopic = config.get('errors.deadletterqueue.topic.name') ?? ''
+  return {
+    lockMs: config.get('share.record.lock.duration.ms'),
+    maxLocks: config.get('share.partition.max.record.locks'),
+    deliveryLimit: config.get('share.delivery.count.limit'),
+    allowsRenewal: config.get('share.renew.acknowledge.enable'),
+    hasDeadLetters: deadLetterTopic !== '' && version >= DEAD_LETTERS_SINCE,
+    backoffMs: config.get('moldau.share.retry.backoff.ms'),
+    backoffMaxMs: config.get('moldau.share.retry.backoff.max.ms'),
+    obeysNotBefore: config.get('moldau.share.not.before.enable'),
+    offsetReset: config.get('share.auto.offset.reset').toLowerCase(),
+    isReadCommitted: config.get('share.isolation.level') === 'read_committed',
+    deadLetterTopic,
+    copiesRecord: config.get('errors.deadletterqueue.copy.record.enable')
+  }
+}
+
+/** Applies share.auto.offset.reset. Rejects with a MoldauError if the log cannot be read. */
+export async function initialOffset(partition: Partition, offsetReset: string, parts: ShareParts): Promise<Offset> {
+  if (offsetReset === 'earliest') return partition.logStartOffset
+  // If this wait fails, the group only starts a few records earlier.
+  await whenAcknowledgedIsCommitted(partition, parts.config.get('request.timeout.ms'), parts)
+  const { highWatermark } = partition
+  if (offsetReset === 'latest') return highWatermark
+  let sinceMs = parts.dataClock.nowMs()
+  for (const [, amount, unit = ''] of offsetReset.matchAll(/([\d.]+)([dhms])/g)) {
+    sinceMs -= Number(amount) * (UNIT_MS[unit] as number)
+  }
+  const found = await offsetForTimestamp(partition.log.state, Math.max(0, sinceMs), highWatermark)
+  return found?.offset ?? highWatermark
+}

@@ -1,0 +1,258 @@
+// One share partition on its leader, for one leader epoch. Connects the window with the log, the timers, the stored
+// state and the fetches that wait.
+import { isFailure } from '../../protocol/failure.ts'
+import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
+import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
+import { AbortFinder, abortedBetween } from '../../storage/log/committed-read.ts'
+import type { ReadResult } from '../../storage/log/log.ts'
+import { bytesBetween, isSegmentBehind } from '../../storage/log/reader.ts'
+import { WITHOUT_ACCOUNT } from '../memory/responses.ts'
+import { errorCodeOf } from '../net/error-code.ts'
+import type { RequestContext } from '../net/request-context.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { Timer } from '../runtime/clock.ts'
+import type { Waiting } from '../runtime/waiters.ts'
+import { BatchSelector, type Selection } from './batches.ts'
+import type { DeadLetterTopics } from './dead-letter-topics.ts'
+import { DeadLetters } from './dead-letters.ts'
+import type { ShareParts, Warn } from './parts.ts'
+import { initialOffset, type ShareSettings } from './settings.ts'
+import { NOT_LEADER, StoredWindow } from './stored-window.ts'
+import { type Acknowledgements, acknowledge } from './window/acknowledge.ts'
+import { Acquisition, type Demand, nextOffset } from './window/acquire.ts'
+import { expire, releaseMember, untilExpiryMs } from './window/expiry.ts'
+import type { Time } from './window/status.ts'
+import { NEVER, type Window } from './window/window.ts'
+
+/** Delays that end within this time of each other are ended together. */
+const TIMER_MS_MIN = 5
+
+export interface SharePartitionOptions {
+  readonly parts: ShareParts
+  readonly groupId: string
+  readonly partition: Partition
+  readonly deadLetterTopics: DeadLetterTopics
+  readonly settings: () => ShareSettings
+  readonly warn: Warn
+  readonly onClose: () => void
+}
+
+export interface ReadDemand extends Demand {
+  readonly maxBytes: number
+  readonly context: Pick<RequestContext, 'holds' | 'responseMemory'>
+  /** Asked after the read, because the session may have ended during it. */
+  readonly isWanted: () => boolean
+}
+
+export interface Delivery extends Selection {
+  readonly acquisition: Acquisition
+}
+
+/** Null if no record was acquired. */
+export type AcquireResult = Delivery | Outcome | null
+
+export class SharePartition implements Waiting {
+  readonly groupId: string
+  readonly partition: Partition
+  readonly stored: StoredWindow
+  readonly deadLetters: DeadLetters
+  readonly createdMs: TimestampMs
+  /** The fetches that wait, the oldest first. They get records in this order. */
+  readonly fetches = new Set<Waiting>()
+  /** Counted up by the periodic check, and set to 0 by each use. */
+  idleChecks = 0
+  /** Only one fetch reads from the disk at a time, because a second one would read the same records. */
+  isReading = false
+  readonly #o: SharePartitionOptions
+  readonly #leaderEpoch: LeaderEpoch
+  readonly #selector: BatchSelector
+  /** The settings at the latest call of `expire`. With null, the next `look` calls it in any case. */
+  #appliedSettings: ShareSettings | null = null
+  #timer: Timer | null = null
+  #timerEndMs = NEVER
+  #isWoken = false
+  /** Offsets in which the log had no batch. They are read again when the log has grown. */
+  #empty: { readonly from: Offset; readonly upto: Offset } | null = null
+
+  constructor(o: SharePartitionOptions) {
+    const { parts, groupId, partition, warn } = o
+    this.#o = o
+    this.groupId = groupId
+    this.partition = partition
+    this.createdMs = Math.floor(parts.dataClock.nowMs())
+    this.#leaderEpoch = partition.leaderEpoch
+    this.#selector = new BatchSelector(warn)
+    this.deadLetters = new DeadLetters({ ...o, onChange: () => this.wake() })
+    this.stored = new StoredWindow({
+      key: { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition },
+      leaderEpoch: partition.leaderEpoch,
+      persister: parts.persister,
+      clock: parts.clock,
+      warn,
+      rules: o.settings,
+      initialOffset: () => initialOffset(partition, o.settings().offsetReset, parts),
+      onChange: () => this.look(),
+      onClose: () => this.#closed()
+    })
+    partition.consumers.add(this)
+  }
+
+  /** False if the leader epoch has ended. Another leader may have changed the stored state since then. */
+  get isCurrent(): boolean {
+    const { isLeader, leaderEpoch, log } = this.partition
+    return isLeader && leaderEpoch === this.#leaderEpoch && !log.isOffline
+  }
+
+  get readableEnd(): Offset {
+    return this.#o.settings().isReadCommitted ? this.partition.lastStableOffset : this.partition.highWatermark
+  }
+
+  get time(): Time {
+    const { dataClock, awakeMs } = this.#o.parts
+    return { nowMs: dataClock.nowMs(), monotonicMs: awakeMs() }
+  }
+
+  /** Whether a read may find records to acquire. */
+  get hasRecords(): boolean {
+    return this.#nextOffset() !== NEVER
+  }
+
+  /** The bytes that wait for a delivery, counted up to `enough`. A repeated delivery does not wait for more bytes. */
+  waitingBytes(enough: number): number {
+    const from = this.#nextOffset()
+    if (from === NEVER) return 0
+    const { state } = this.partition.log
+    const isOld = from < (this.stored.window as Window).endOffset || isSegmentBehind(state, from, this.readableEnd)
+    return isOld ? enough : bytesBetween(state, from, this.readableEnd, enough)
+  }
+
+  /** Reads once, and acquires records for a member. Requires `hasRecords`, and that no other read is in progress. */
+  acquire(demand: ReadDemand): AcquireResult | Promise<AcquireResult> {
+    const { holds, responseMemory = WITHOUT_ACCOUNT } = demand.context
+    const settings = this.#o.settings()
+    const from = this.#nextOffset()
+    const upto = this.readableEnd
+    const estimate = this.#selector.bytesFor(Math.min(demand.maxRecords, settings.maxLocks))
+    const maxBytes = responseMemory.ask(Math.max(0, Math.min(demand.maxBytes, estimate)), demand.isFirst)
+    const end = (result: AcquireResult): AcquireResult => {
+      responseMemory.settle(maxBytes, result !== null && 'bytes' in result ? result.bytes : 0)
+      this.isReading = false
+      this.wake()
+      return result
+    }
+    const done = (read: ReadResult): AcquireResult => {
+      if (read.records.length === 0 && demand.isFirst) this.#empty = { from, upto }
+      return end(this.#deliver(from, read, demand, settings))
+    }
+    const failed = (error: unknown): AcquireResult => {
+      end(null)
+      if (!isFailure(error)) throw error
+      return from < this.partition.logStartOffset ? null : refused(errorCodeOf(error))
+    }
+    this.isReading = true
+    try {
+      const read = this.partition.log.read(from, { upto, maxBytes, minOneMessage: demand.isFirst, holds })
+      return read instanceof Promise ? read.then(done).catch(failed) : done(read)
+    } catch (error) {
+      return failed(error)
+    }
+  }
+
+  /** Resolves when the acknowledgements are stored. */
+  acknowledge(acknowledgements: Acknowledgements): Outcome | Promise<Outcome> {
+    const { window } = this.stored
+    if (window === null) {
+      return this.stored.verify().then(loaded => (loaded === DONE ? this.acknowledge(acknowledgements) : loaded))
+    }
+    const result = acknowledge(window, acknowledgements, this.#o.settings(), this.time)
+    if (typeof result !== 'boolean') return result
+    this.wake()
+    return result ? this.stored.write() : DONE
+  }
+
+  release(memberId: string): void {
+    if (this.stored.window === null) return
+    releaseMember(this.stored.window, memberId, this.#o.settings(), this.time)
+    this.wake()
+  }
+
+  wake(): void {
+    if (this.#isWoken) return
+    this.#isWoken = true
+    this.#o.parts.clock.endOfTurn(() => {
+      this.#isWoken = false
+      this.look()
+    })
+  }
+
+  endWait(): void {
+    for (const fetch of this.fetches) fetch.endWait()
+  }
+
+  /** Does everything that a change of the window, the log, the settings or the time requires. */
+  look(): void {
+    if (!this.isCurrent) this.stored.close(NOT_LEADER)
+    const { window } = this.stored
+    if (window === null) return
+    const settings = this.#o.settings()
+    const { time } = this
+    const hasUnwantedLetters = !settings.hasDeadLetters && window.summary.archiving > 0
+    if (settings !== this.#appliedSettings || hasUnwantedLetters || untilExpiryMs(window, time) <= 0) {
+      expire(window, settings, time)
+    }
+    this.#appliedSettings = settings
+    this.#followLogStart(window)
+    for (const fetch of this.fetches) {
+      if (this.isReading || !this.hasRecords) break
+      fetch.look()
+    }
+    this.stored.schedule()
+    this.deadLetters.send(window)
+    this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time)), time)
+  }
+
+  #followLogStart(window: Window): void {
+    const { logStartOffset } = this.partition
+    if (window.startOffset < logStartOffset) window.skip(window.startOffset, logStartOffset - 1)
+  }
+
+  #nextOffset(): Offset {
+    const { window } = this.stored
+    if (window === null) return NEVER
+    this.#followLogStart(window)
+    const from = nextOffset(window, this.#o.settings())
+    const upto = this.readableEnd
+    return from >= upto || (this.#empty?.from === from && this.#empty.upto === upto) ? NEVER : from
+  }
+
+  #deliver(from: Offset, read: ReadResult, demand: ReadDemand, settings: ShareSettings): Delivery | null {
+    const { window } = this.stored
+    const { log } = this.partition
+    // Retention may have deleted the segment during the read, and its index of aborted transactions with it.
+    if (window === null || !this.isCurrent || from < log.logStartOffset || !demand.isWanted()) return null
+    const aborted = settings.isReadCommitted ? new AbortFinder(abortedBetween(log.state, from, read.endOffset)) : null
+    const acquisition = new Acquisition(window, from, demand, settings, this.time)
+    const { records, bytes } = this.#selector.select(read.records, acquisition, aborted, settings.obeysNotBefore)
+    return acquisition.count === 0 ? null : { records, bytes, acquisition }
+  }
+
+  /** An earlier timer is kept, so that not every request has to set one. */
+  #setTimer(afterMs: number, { monotonicMs }: Time): void {
+    if (monotonicMs + afterMs >= this.#timerEndMs - 1) return
+    this.#timer?.cancel()
+    this.#timerEndMs = monotonicMs + afterMs
+    this.#timer = this.#o.parts.dataClock.after(afterMs, () => {
+      this.#timerEndMs = NEVER
+      this.#appliedSettings = null
+      this.look()
+    })
+  }
+
+  #closed(): void {
+    this.#timer?.cancel()
+    this.deadLetters.close()
+    this.partition.consumers.delete(this)
+    this.#o.onClose()
+    for (const fetch of this.fetches) fetch.wake()
+  }
+}

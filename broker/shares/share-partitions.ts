@@ -1,0 +1,127 @@
+// The share partitions that this broker has in memory. Each is loaded at its first use, and removed when its leader
+// epoch ends, its stored state is reset or deleted, or it is idle.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { DONE } from '../../replication/controller/decision.ts'
+import type { Partition } from '../partitions/partition.ts'
+import type { Timer } from '../runtime/clock.ts'
+import { QuietPeriods } from '../runtime/quiet-periods.ts'
+import { DeadLetterTopics } from './dead-letter-topics.ts'
+import type { ShareParts, Warn } from './parts.ts'
+import { type ShareSettings, shareSettings } from './settings.ts'
+import { SharePartition } from './share-partition.ts'
+import { NOT_LEADER, OUTDATED } from './stored-window.ts'
+import { describeWindow } from './window/view.ts'
+
+const CHECK_INTERVAL_MS = 60_000
+const IDLE_CHECKS_MAX = 10
+
+export type Description = Partial<ReturnType<typeof describeWindow> & { errorCode: number; countedSinceMs: number }>
+
+export class SharePartitions {
+  readonly settingsOf: (groupId: string) => ShareSettings
+  readonly #parts: ShareParts
+  readonly #groups = new Map<string, Map<Partition, SharePartition>>()
+  readonly #deadLetterTopics: DeadLetterTopics
+  readonly #quiet: QuietPeriods
+  #timer: Timer | null = null
+  #isClosed = false
+
+  constructor(parts: ShareParts) {
+    this.#parts = parts
+    this.settingsOf = shareSettings(parts)
+    this.#deadLetterTopics = new DeadLetterTopics(parts)
+    this.#quiet = new QuietPeriods(parts.clock)
+    parts.metadata.onChange((_image, { configs, partitions }) => {
+      if (this.#groups.size > 0 && (partitions.size > 0 || [...configs].length > 0)) this.#reconfigure()
+    })
+  }
+
+  *all(): Generator<SharePartition> {
+    for (const group of this.#groups.values()) yield* group.values()
+  }
+
+  /** This broker must lead the partition. A new share partition is not loaded until it is verified. */
+  open(groupId: string, partition: Partition): SharePartition {
+    const known = this.#groups.get(groupId)?.get(partition)
+    if (known?.isCurrent) {
+      known.idleChecks = 0
+      return known
+    }
+    known?.stored.close(NOT_LEADER)
+    return this.#create(groupId, partition)
+  }
+
+  /** Ends the locks of a member, also in partitions that its session has forgotten. */
+  release(groupId: string, memberId: string): void {
+    for (const each of this.#groups.get(groupId)?.values() ?? []) each.release(memberId)
+  }
+
+  async describe(groupId: string, partition: Partition): Promise<Description> {
+    // Loading a share partition without a start offset would choose one, which only a fetch may do.
+    const key = { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition }
+    const { errorCode, startOffset } = await this.#parts.persister.summary(key)
+    if (errorCode !== ErrorCode.NONE || startOffset < 0) return { errorCode }
+    if (!partition.isLeader) return NOT_LEADER
+    const share = this.open(groupId, partition)
+    const outcome = await share.stored.verify()
+    if (outcome === OUTDATED) return await this.describe(groupId, partition)
+    const { window } = share.stored
+    if (window === null) return outcome === DONE ? NOT_LEADER : outcome
+    return { ...describeWindow(window, share.readableEnd, share.time), countedSinceMs: share.createdMs }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    for (const each of this.all()) each.stored.close(NOT_LEADER)
+    this.#deadLetterTopics.close()
+  }
+
+  #create(groupId: string, partition: Partition): SharePartition {
+    const group = this.#groups.get(groupId) ?? new Map<Partition, SharePartition>()
+    const warn: Warn = (event, details) => {
+      if (!this.#quiet.mayLog(`${event} ${groupId}`)) return
+      this.#parts.logger.warn({ groupId, ...partition.topicPartition, ...details }, event)
+    }
+    const share = new SharePartition({
+      parts: this.#parts,
+      groupId,
+      partition,
+      deadLetterTopics: this.#deadLetterTopics,
+      settings: () => this.settingsOf(groupId),
+      warn,
+      onClose: () => {
+        group.delete(partition)
+        if (group.size === 0) this.#groups.delete(groupId)
+      }
+    })
+    this.#groups.set(groupId, group.set(partition, share))
+    if (this.#isClosed) share.stored.close(NOT_LEADER)
+    else this.#scheduleCheck()
+    return share
+  }
+
+  /** New settings, topics or leaders may end a delay, or allow a dead letter that has failed. */
+  #reconfigure(): void {
+    for (const each of this.all()) {
+      each.deadLetters.endPause()
+      each.wake()
+    }
+  }
+
+  #scheduleCheck(): void {
+    this.#timer ??= this.#parts.dataClock.after(CHECK_INTERVAL_MS, () => {
+      this.#timer = null
+      for (const each of this.all()) check(each)
+      if (this.#groups.size > 0) this.#scheduleCheck()
+    })
+  }
+}
+
+/** The group coordinator does not inform leaders about a reset or a deletion, so they look for it. */
+function check(share: SharePartition): void {
+  const { acquired = 0, changing = 0, archiving = 0 } = share.stored.window?.summary ?? {}
+  const isInUse = share.fetches.size + acquired + changing + archiving > 0
+  if (++share.idleChecks > IDLE_CHECKS_MAX && !isInUse) share.stored.close(NOT_LEADER)
+  else void share.stored.verify()
+}

@@ -1,0 +1,224 @@
+// Acquires the records for one ShareFetch request, and waits if there are none. Partitions take turns: the one that has
+// delivered to this member most recently is read last.
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { shareFetch } from '../../protocol/messages/share-fetch.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
+import { DONE, type Outcome } from '../../replication/controller/decision.ts'
+import type { MeteredContext } from '../quotas/metered-request.ts'
+import type { Deadline } from '../runtime/deadlines.ts'
+import { Later } from '../runtime/later.ts'
+import { type Waiting, waitersFor } from '../runtime/waiters.ts'
+import type { ShareParts } from './parts.ts'
+import type { PartitionId, Session, Target } from './sessions.ts'
+import { type AcquireResult, type Delivery, SharePartition } from './share-partition.ts'
+import { OUTDATED, UNAVAILABLE } from './stored-window.ts'
+
+export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
+/** Even with a shorter MaxWaitMs, a fetch may take this long to load its partitions and to pass undeliverable records. */
+const PREPARATION_MS = 1000
+
+export type Fetched = Map<Target, Delivery | Outcome>
+
+export interface PollPlan {
+  readonly parts: ShareParts
+  readonly request: RequestOf<typeof shareFetch>
+  readonly context: MeteredContext
+  readonly session: Session
+  readonly arrivedMs: number
+  /** Called for each attempt, because the leader or the rights may change while the fetch waits. */
+  readonly locate: (id: PartitionId) => SharePartition | Outcome
+}
+
+export class SharePoll extends Later<Fetched> implements Waiting {
+  readonly #plan: PollPlan
+  readonly #fetched: Fetched = new Map()
+  readonly #watched = new Set<SharePartition>()
+  #recordsLeft: number
+  #bytesLeft: number
+  #deadline: Deadline | null = null
+  #hasRecords = false
+  /** True before `begin`, and during a read from the disk. */
+  #isSuspended = true
+  #isVerifying = false
+  #isWoken = false
+  #isOver = false
+  #isAnswered = false
+
+  constructor(plan: PollPlan) {
+    super()
+    this.#plan = plan
+    this.#recordsLeft = plan.request.maxRecords
+    this.#bytesLeft = Math.min(plan.request.maxBytes, plan.parts.config.get('fetch.max.bytes'))
+    plan.session.fetch = this
+  }
+
+  begin(): this {
+    this.#isSuspended = false
+    this.look()
+    return this
+  }
+
+  wake(): void {
+    if (this.#isWoken) return
+    this.#isWoken = true
+    this.#plan.parts.clock.endOfTurn(() => {
+      this.#isWoken = false
+      this.look()
+    })
+  }
+
+  endWait(): void {
+    this.#isOver = true
+    this.wake()
+  }
+
+  look(): void {
+    if (this.#isSuspended || this.#isAnswered) return
+    try {
+      const ready = this.#isWanted() ? this.#readyTargets() : []
+      this.#readFrom(this.#hasMinBytes(ready) ? ready : [], 0)
+    } catch (error) {
+      this.#abort(error)
+    }
+  }
+
+  readonly #isWanted = (): boolean => this.#plan.session.isOpen && !this.#plan.context.signal.aborted
+
+  #waitedMs(): number {
+    return this.#plan.parts.clock.monotonicMs() - this.#plan.arrivedMs
+  }
+
+  /** Returns the partitions that may have records, and notes the errors of the others. */
+  #readyTargets(): [Target, SharePartition][] {
+    const ready: [Target, SharePartition][] = []
+    this.#isVerifying = false
+    for (const target of this.#plan.session.targets.values()) {
+      if (this.#fetched.has(target)) continue
+      const found = this.#verified(target)
+      if (found === null) this.#isVerifying = true
+      else if (found instanceof SharePartition) {
+        this.#watched.add(found)
+        if (found.hasRecords) ready.push([target, found])
+      } else {
+        // The Java consumer would pass COORDINATOR_NOT_AVAILABLE to the application, although the next fetch may work.
+        const outcome = found === UNAVAILABLE ? DONE : found
+        this.#fetched.set(target, outcome)
+        // An error that the client already knows does not end the wait, or the client would fetch without a pause.
+        if (outcome !== DONE && outcome.errorCode !== target.reportedError) this.#isOver = true
+      }
+    }
+    return ready
+  }
+
+  /** Offsets are reset or deleted only while a group has no members. So each session compares a share partition with its
+   *  stored state before its first delivery. Returns null while this is in progress. */
+  #verified(target: Target): SharePartition | Outcome | null {
+    const { verification } = target
+    if (target.share !== null && verification !== DONE) {
+      if (verification !== null) target.share = null
+      if (verification !== OUTDATED) return verification
+    }
+    const { session, locate } = this.#plan
+    const found = locate(target)
+    if (!(found instanceof SharePartition) || found === target.share) return found
+    target.share = found
+    target.verification = null
+    void found.stored.verify().then(outcome => {
+      target.verification = outcome
+      session.fetch?.wake()
+    })
+    return null
+  }
+
+  #hasMinBytes(ready: readonly [Target, SharePartition][]): boolean {
+    const { minBytes, maxWaitMs } = this.#plan.request
+    if (minBytes <= 1 || this.#isOver || this.#waitedMs() >= maxWaitMs) return true
+    return ready.reduce((bytes, [, share]) => bytes + share.waitingBytes(minBytes), 0) >= minBytes
+  }
+
+  #readFrom(ready: readonly [Target, SharePartition][], firstIndex: number): void {
+    const { request, context, session } = this.#plan
+    for (let index = firstIndex; index < ready.length && this.#recordsLeft > 0; index++) {
+      const [target, share] = ready[index] as [Target, SharePartition]
+      if (share.isReading || !share.hasRecords) continue
+      // The quota is checked before records are locked, because a locked record has used up a delivery.
+      if (context.isOverQuota?.()) {
+        this.#isOver = true
+        break
+      }
+      const result = share.acquire({
+        memberId: session.memberId,
+        maxRecords: this.#recordsLeft,
+        maxBytes: this.#bytesLeft,
+        isStrict: request.shareAcquireMode === AcquireMode.RECORD_LIMIT,
+        isFirst: !this.#hasRecords,
+        isWanted: this.#isWanted,
+        context
+      })
+      if (result instanceof Promise) {
+        this.#isSuspended = true
+        const proceed = (read: AcquireResult): void => {
+          this.#isSuspended = false
+          this.#take(target, read)
+          this.#readFrom(ready, index + 1)
+          // Events during the read were ignored.
+          if (!this.#isAnswered) this.wake()
+        }
+        result.then(proceed).catch(error => this.#abort(error))
+        return
+      }
+      this.#take(target, result)
+    }
+    this.#answerOrWait(this.#isVerifying || ready.some(([, share]) => share.hasRecords))
+  }
+
+  #take(target: Target, result: AcquireResult): void {
+    if (result === null) return
+    this.#fetched.set(target, result)
+    this.#isOver = true
+    if ('errorCode' in result) return
+    const { count, isIsolated } = result.acquisition
+    this.#hasRecords = true
+    this.#bytesLeft -= result.bytes
+    this.#recordsLeft = isIsolated || this.#bytesLeft <= 0 ? 0 : this.#recordsLeft - count
+    const { targets } = this.#plan.session
+    if (targets.size > 1 && targets.delete(target.key)) targets.set(target.key, target)
+  }
+
+  #answerOrWait(isPreparing: boolean): void {
+    const { parts, request, context, session } = this.#plan
+    const waitedMs = this.#waitedMs()
+    const limitMs = isPreparing && waitedMs >= request.maxWaitMs ? PREPARATION_MS : request.maxWaitMs
+    if (this.#isOver || waitedMs >= limitMs || !this.#isWanted()) {
+      this.#end()
+      for (const target of session.targets.values()) {
+        const result = this.#fetched.get(target)
+        target.reportedError = result !== undefined && 'errorCode' in result ? result.errorCode : ErrorCode.NONE
+      }
+      this.settle(this.#fetched)
+      return
+    }
+    context.holds?.letGo()
+    waitersFor(context.signal).add(this)
+    for (const share of this.#watched) share.fetches.add(this)
+    this.#deadline ??= parts.partitions.deadlines.add(limitMs - waitedMs, () => {
+      this.#deadline = null
+      this.wake()
+    })
+  }
+
+  #abort(error: unknown): void {
+    if (this.#isAnswered) throw error
+    this.#end()
+    this.fail(error)
+  }
+
+  #end(): void {
+    const { parts, context, session } = this.#plan
+    this.#isAnswered = true
+    if (session.fetch === this) session.fetch = null
+    if (this.#deadline !== null) parts.partitions.deadlines.cancel(this.#deadline)
+    waitersFor(context.signal).delete(this)
+    for (const share of this.#watched) share.fetches.delete(this)
+  }
+}

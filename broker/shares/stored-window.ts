@@ -1,0 +1,174 @@
+// Loads the window of one share partition from the share coordinator, and stores its changes there. One call is in
+// progress at a time, and all changes that are made meanwhile go into the next write.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
+import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
+import { errorCodeOf } from '../net/error-code.ts'
+import type { Clock } from '../runtime/clock.ts'
+import type { Persister, ReadResult, SharePartitionKey } from '../share-state/persister.ts'
+import type { Warn } from './parts.ts'
+import type { Rules } from './window/status.ts'
+import { beginWrite, endWrite, restore } from './window/stored.ts'
+import type { Window } from './window/window.ts'
+
+export const NOT_LEADER = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+/** The share partition has to be loaded again. */
+export const OUTDATED = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the offsets of the group were reset or deleted')
+export const UNAVAILABLE = refused(ErrorCode.COORDINATOR_NOT_AVAILABLE, 'the share coordinator is not available')
+const NO_STATE = refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'the group has no state for this partition')
+
+export interface StoredWindowOptions {
+  readonly key: SharePartitionKey
+  readonly leaderEpoch: LeaderEpoch
+  readonly persister: Pick<Persister, 'read' | 'write'>
+  readonly clock: Pick<Clock, 'endOfTurn'>
+  readonly warn: Warn
+  readonly rules: () => Rules
+  readonly initialOffset: () => Promise<Offset>
+  readonly onChange: () => void
+  readonly onClose: () => void
+}
+
+type Callback = (outcome: Outcome) => void
+
+export class StoredWindow {
+  /** Null before the state is loaded, and after `close`. */
+  window: Window | null = null
+  readonly #o: StoredWindowOptions
+  #closedWith: Outcome | null = null
+  #stateEpoch = -1
+  /** The start offset and the end of the batches that the coordinator has confirmed. */
+  #storedStart: Offset = -1
+  #storedEnd: Offset = -1
+  /** The highest start offset that was sent. A failed write may have stored it. */
+  #sentStart: Offset = -1
+  #awaitingRead: Callback[] = []
+  #awaitingWrite: Callback[] = []
+  #isBusy = false
+
+  constructor(options: StoredWindowOptions) {
+    this.#o = options
+  }
+
+  /** Loads the window, or checks that the stored state has not been reset or deleted since it was loaded. */
+  verify(): Promise<Outcome> {
+    return this.#enqueue(this.#awaitingRead)
+  }
+
+  /** Resolves when the current changes are stored or undone. */
+  write(): Promise<Outcome> {
+    return this.#enqueue(this.#awaitingWrite)
+  }
+
+  /** Starts a write if the window has changed. */
+  schedule(): void {
+    if (this.#isBusy || (this.#awaitingRead.length === 0 && !this.#needsWrite())) return
+    this.#isBusy = true
+    this.#o.clock.endOfTurn(() => void this.#work())
+  }
+
+  close(outcome: Outcome): void {
+    if (this.#closedWith !== null) return
+    this.#closedWith = outcome
+    this.window = null
+    for (const done of [...this.#awaitingRead.splice(0), ...this.#awaitingWrite.splice(0)]) done(outcome)
+    this.#o.onClose()
+  }
+
+  #enqueue(callbacks: Callback[]): Promise<Outcome> {
+    if (this.#closedWith !== null) return Promise.resolve(this.#closedWith)
+    return new Promise(resolve => {
+      callbacks.push(resolve)
+      this.schedule()
+    })
+  }
+
+  #needsWrite(): boolean {
+    const { window } = this
+    if (window === null) return false
+    return this.#awaitingWrite.length > 0 || window.summary.changing > 0 || window.startOffset > this.#sentStart
+  }
+
+  async #work(): Promise<void> {
+    if (this.#awaitingRead.length > 0) {
+      const callbacks = this.#awaitingRead.splice(0)
+      const outcome = await this.#read()
+      this.#finish(callbacks, this.#closedWith ?? outcome)
+    }
+    if (this.window !== null && this.#needsWrite()) {
+      const callbacks = this.#awaitingWrite.splice(0)
+      this.#finish(callbacks, await this.#write(this.window))
+    }
+    this.#isBusy = false
+    this.schedule()
+  }
+
+  #finish(callbacks: readonly Callback[], outcome: Outcome): void {
+    if (this.window !== null && (outcome === DONE || outcome === UNAVAILABLE)) this.#o.onChange()
+    else this.close(outcome)
+    for (const done of callbacks) done(outcome)
+  }
+
+  async #read(): Promise<Outcome> {
+    const state = await this.#o.persister.read(this.#o.key, this.#o.leaderEpoch)
+    if (state.errorCode !== ErrorCode.NONE || this.#closedWith !== null) return this.#outcomeOf(state)
+    if (this.window === null) return await this.#load(state)
+    // A group that was deleted and created again can have the same state epoch as before.
+    const { stateEpoch, startOffset, stateBatches } = state
+    const hasSameStart = startOffset >= this.#storedStart && startOffset <= this.#sentStart
+    const hasLostBatches = stateBatches.length === 0 && this.#storedEnd > startOffset
+    if (stateEpoch !== this.#stateEpoch || !hasSameStart || hasLostBatches) return OUTDATED
+    // A write that has failed is repeated now that the coordinator responds again.
+    if (startOffset < this.window.startOffset) void this.write()
+    return DONE
+  }
+
+  async #load({ stateEpoch, startOffset, stateBatches }: ReadResult): Promise<Outcome> {
+    this.#stateEpoch = stateEpoch
+    this.#storedStart = this.#sentStart = startOffset
+    this.#storedEnd = (stateBatches.at(-1)?.lastOffset ?? -1) + 1
+    try {
+      const isNew = startOffset < 0
+      const window = restore(isNew ? await this.#o.initialOffset() : startOffset, stateBatches, this.#o.rules())
+      // The initial offset is stored before any delivery. Otherwise the next leader could choose a later one.
+      const outcome = this.#closedWith ?? (isNew ? await this.#write(window) : DONE)
+      if (outcome === DONE && this.#closedWith === null) this.window = window
+      return outcome
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return refused(errorCodeOf(error))
+    }
+  }
+
+  async #write(window: Window): Promise<Outcome> {
+    const { key, leaderEpoch, persister, rules } = this.#o
+    const changes = beginWrite(window, rules())
+    this.#sentStart = Math.max(this.#sentStart, changes.startOffset)
+    const outcome = this.#outcomeOf(
+      await persister.write(key, { stateEpoch: this.#stateEpoch, leaderEpoch, ...changes })
+    )
+    endWrite(window, outcome === DONE)
+    if (outcome === DONE) {
+      this.#storedStart = changes.startOffset
+      this.#storedEnd = Math.max(this.#storedEnd, (changes.stateBatches.at(-1)?.lastOffset ?? -1) + 1)
+    }
+    return outcome
+  }
+
+  #outcomeOf({ errorCode, errorMessage }: Outcome): Outcome {
+    switch (errorCode) {
+      case ErrorCode.NONE:
+        return DONE
+      case ErrorCode.FENCED_LEADER_EPOCH:
+        return NOT_LEADER
+      case ErrorCode.FENCED_STATE_EPOCH:
+        return OUTDATED
+      case ErrorCode.INVALID_REQUEST:
+        return this.window === null ? NO_STATE : OUTDATED
+      default:
+        if (this.#closedWith === null) this.#o.warn('share-state-unavailable', { errorCode, reason: errorMessage })
+        return UNAVAILABLE
+    }
+  }
+}

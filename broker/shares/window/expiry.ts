@@ -1,0 +1,46 @@
+// The changes of a window that no request causes: locks and delays end, and dead letters are completed.
+import type { Offset } from '../../../protocol/types.ts'
+import { change, type Rules, retry, type Time, UNDELIVERED } from './status.ts'
+import { NEVER, type Window } from './window.ts'
+
+/** The wall clock can jump, so delays are compared with it at least this often. */
+const DELAY_CHECK_MS = 5000
+
+/** The time until `expire` has to be called. */
+export function untilExpiryMs({ summary }: Window, { nowMs, monotonicMs }: Time): number {
+  const untilDueMs = summary.nextDueMs === NEVER ? NEVER : Math.min(summary.nextDueMs - nowMs, DELAY_CHECK_MS)
+  return Math.min(summary.nextLockEndMs - monotonicMs, untilDueMs)
+}
+
+/** Ends the locks and delays whose time is over. Also ends each wait whose setting has been switched off. */
+export function expire(window: Window, rules: Rules, time: Time): void {
+  window.update(({ status }) => {
+    if (status.kind === 'acquired' && status.lockEndMs <= time.monotonicMs) return retry(status, 'expired', rules, time)
+    if (status.kind === 'archiving' && !rules.hasDeadLetters) return change(status, null)
+    if (status.kind !== 'delayed') return status
+    const { deliveryCount, deliverySize } = status
+    // The pause may have been computed with a wrong clock, or with a higher maximum.
+    if (deliveryCount > 0) status.notBeforeMs = Math.min(status.notBeforeMs, time.nowMs + rules.backoffMaxMs)
+    const isEnabled = deliveryCount === 0 ? rules.obeysNotBefore : rules.backoffMs > 0
+    if (isEnabled && status.notBeforeMs > time.nowMs) return status
+    return deliveryCount === 0 ? UNDELIVERED : { kind: 'waiting', deliveryCount, deliverySize }
+  })
+}
+
+/** Ends all locks of a member whose session has ended. */
+export function releaseMember(window: Window, memberId: string, rules: Rules, time: Time): void {
+  window.update(({ status }) => {
+    if (status.kind === 'acquired' && status.memberId === memberId) return retry(status, 'expired', rules, time)
+    if (status.kind === 'changing' && status.from.kind === 'acquired' && status.from.memberId === memberId) {
+      // If the acknowledgement cannot be stored, the restored lock must end at once.
+      status.from = { ...status.from, lockEndMs: time.monotonicMs }
+    }
+    return status
+  })
+}
+
+/** Finishes a record whose dead letter is committed. */
+export function deadLettered(window: Window, offset: Offset): void {
+  const { first, status } = window.rangeFrom(offset)
+  if (first <= offset && status.kind === 'archiving') window.set(offset, offset, change(status, null, 'deadLettered'))
+}

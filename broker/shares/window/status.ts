@@ -1,0 +1,100 @@
+// The states of an unfinished record in a share partition (KIP-932), and the settings that decide between them.
+import type { TimestampMs } from '../../../protocol/types.ts'
+
+/** Kafka's numbers for the states that are stored. A lock is never stored. */
+export const StoredState = { AVAILABLE: 0, ACKNOWLEDGED: 2, ARCHIVING: 3, ARCHIVED: 4 } as const
+
+export interface Rules {
+  readonly lockMs: number
+  readonly maxLocks: number
+  readonly deliveryLimit: number
+  readonly allowsRenewal: boolean
+  readonly hasDeadLetters: boolean
+  /** The pause after the first delivery; 0 for none. */
+  readonly backoffMs: number
+  readonly backoffMaxMs: number
+  readonly obeysNotBefore: boolean
+}
+
+export interface Time {
+  /** For delays, which must have the same meaning on the next leader. */
+  readonly nowMs: TimestampMs
+  /** For locks. */
+  readonly monotonicMs: number
+}
+
+interface Deliveries {
+  readonly deliveryCount: number
+  /** The number of records in the latest delivery that contained this record. */
+  deliverySize: number
+}
+
+export interface Waiting extends Deliveries {
+  readonly kind: 'waiting'
+}
+
+export interface Delayed extends Deliveries {
+  readonly kind: 'delayed'
+  /** Records that their headers delay can share a status. It then has the earliest of their times. */
+  notBeforeMs: TimestampMs
+  /** The size of these records, which have to be read again at that time. */
+  bytes: number
+}
+
+export interface Acquired extends Deliveries {
+  readonly kind: 'acquired'
+  readonly memberId: string
+  readonly sinceMs: number
+  readonly lockEndMs: number
+}
+
+/** The record waits until its dead letter is written. */
+export interface Archiving {
+  readonly kind: 'archiving'
+  readonly deliveryCount: number
+  readonly cause: 'rejected' | 'exhausted'
+}
+
+export type RecordEvent = 'accepted' | 'released' | 'rejected' | 'expired' | 'exhausted' | 'deadLettered'
+
+/** A change that is not stored yet. Until then, the record can be neither acquired nor acknowledged. */
+export interface Changing {
+  readonly kind: 'changing'
+  readonly deliveryCount: number
+  from: Acquired | Archiving
+  /** Null if the change finishes the record. */
+  readonly to: Waiting | Delayed | Archiving | null
+  readonly events: readonly RecordEvent[]
+  /** True if the change is part of the write that is in progress. */
+  isSent: boolean
+}
+
+export type Status = Waiting | Delayed | Acquired | Archiving | Changing
+
+/** The status of all records that were never delivered and are not known to be delayed. */
+export const UNDELIVERED: Waiting = { kind: 'waiting', deliveryCount: 0, deliverySize: 0 }
+
+export function change(from: Changing['from'], to: Changing['to'], ...events: RecordEvent[]): Changing {
+  return { kind: 'changing', deliveryCount: from.deliveryCount, from, to, events, isSent: false }
+}
+
+/** The next status of a record that is not delivered again, although it was not accepted. */
+export function afterLastDelivery(
+  { deliveryCount }: Acquired,
+  cause: Archiving['cause'],
+  rules: Rules
+): Archiving | null {
+  return rules.hasDeadLetters ? { kind: 'archiving', deliveryCount, cause } : null
+}
+
+/** The change after a delivery that has failed. */
+export function retry(from: Acquired, event: 'released' | 'expired', rules: Rules, { nowMs }: Time): Changing {
+  const { deliveryCount, deliverySize } = from
+  if (deliveryCount >= rules.deliveryLimit) {
+    return change(from, afterLastDelivery(from, 'exhausted', rules), event, 'exhausted')
+  }
+  const pauseMs = Math.min(rules.backoffMs * 2 ** (deliveryCount - 1), rules.backoffMaxMs)
+  if (pauseMs === 0) return change(from, { kind: 'waiting', deliveryCount, deliverySize }, event)
+  const notBeforeMs = Math.ceil(nowMs + pauseMs)
+  return change(from, { kind: 'delayed', deliveryCount, deliverySize, notBeforeMs, bytes: 0 }, event)
+}

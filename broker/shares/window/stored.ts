@@ -1,0 +1,84 @@
+// Converts between a window and the state that the share coordinator stores.
+import type { Offset } from '../../../protocol/types.ts'
+import type { StateBatch, StateWrite } from '../../share-state/persister.ts'
+import { type Changing, type Rules, type Status, StoredState } from './status.ts'
+import { type Range, Window } from './window.ts'
+
+const INT32_MAX = 2 ** 31 - 1
+
+export type Changes = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount' | 'stateBatches'>
+
+/** Offsets between the stored batches are delivered as new records. */
+export function restore(startOffset: Offset, batches: readonly StateBatch[], rules: Rules): Window {
+  const window = new Window(startOffset)
+  for (const batch of batches) {
+    const first = Math.max(batch.firstOffset, window.endOffset)
+    const isUndelivered = batch.deliveryState === StoredState.AVAILABLE && batch.deliveryCount <= 0
+    if (first <= batch.lastOffset && !isUndelivered) window.set(first, batch.lastOffset, statusOf(batch, rules))
+    window.highestDeliveryCount = Math.max(window.highestDeliveryCount, batch.deliveryCount)
+  }
+  return window
+}
+
+function statusOf(batch: StateBatch, rules: Rules): Status | null {
+  const { deliveryState, deliveryCount, notBeforeMs = 0 } = batch
+  if (deliveryState === StoredState.ACKNOWLEDGED || deliveryState === StoredState.ARCHIVED) return null
+  if (deliveryState === StoredState.ARCHIVING) {
+    // The cause is not stored.
+    return { kind: 'archiving', deliveryCount, cause: deliveryCount >= rules.deliveryLimit ? 'exhausted' : 'rejected' }
+  }
+  const deliverySize = batch.lastOffset - batch.firstOffset + 1
+  if (notBeforeMs > 0) return { kind: 'delayed', deliveryCount, deliverySize, notBeforeMs, bytes: 0 }
+  return { kind: 'waiting', deliveryCount, deliverySize }
+}
+
+/** Returns all changes that are not stored yet. `endWrite` must be called before the next call. */
+export function beginWrite(window: Window, rules: Rules): Changes {
+  const startOffset = window.summary.firstActive
+  // An extended window can contain any number of finished records. The stored state stays small if all finished records
+  // between two unfinished ones are one batch. With the highest count and state, it replaces the batches before it.
+  const joinsFinished = window.isExtended(rules)
+  const joined = { deliveryState: StoredState.ARCHIVED, deliveryCount: window.highestDeliveryCount }
+  const stateBatches: StateBatch[] = []
+  let finished = 0
+  let finishedFrom = startOffset
+  let hasNewlyFinished = false
+  for (const range of window.ranges) {
+    const { first, last, status } = range
+    if (status.kind === 'changing') status.isSent = true
+    if (first < startOffset) continue
+    if (status.kind === 'changing' && status.to === null) {
+      if (joinsFinished) hasNewlyFinished = true
+      else stateBatches.push(batchOf(range, status))
+      continue
+    }
+    if (hasNewlyFinished) stateBatches.push({ firstOffset: finishedFrom, lastOffset: first - 1, ...joined })
+    if (status.kind === 'changing') stateBatches.push(batchOf(range, status))
+    hasNewlyFinished = false
+    finished += first - finishedFrom
+    finishedFrom = last + 1
+  }
+  return { startOffset, deliveryCompleteCount: Math.min(finished, INT32_MAX), stateBatches }
+}
+
+function batchOf({ first, last }: Range, status: Changing): StateBatch {
+  const { to, deliveryCount } = status
+  const notBeforeMs = to?.kind === 'delayed' ? to.notBeforeMs : 0
+  return { firstOffset: first, lastOffset: last, deliveryState: storedStateOf(status), deliveryCount, notBeforeMs }
+}
+
+function storedStateOf({ to, events }: Changing): number {
+  if (to === null) return events.includes('accepted') ? StoredState.ACKNOWLEDGED : StoredState.ARCHIVED
+  return to.kind === 'archiving' ? StoredState.ARCHIVING : StoredState.AVAILABLE
+}
+
+/** Applies the changes of the write. If it has failed, acknowledgements are undone, because their members get an error.
+ *  The other changes apply anyway: without them, the next leader only repeats a delivery or a dead letter. */
+export function endWrite(window: Window, isStored: boolean): void {
+  window.update(({ first, last, status }) => {
+    if (status.kind !== 'changing' || !status.isSent) return status
+    if (!isStored && status.from.kind === 'acquired' && !status.events.includes('expired')) return status.from
+    for (const event of status.events) window.totals[event] += last - first + 1
+    return status.to
+  })
+}
