@@ -17,6 +17,11 @@ export const ownSettings = {
     'Clients may not append records while the disk has fewer free bytes than this; -1: one hundredth of the disk, at most 256 MiB.',
     { min: -1 }
   ),
+  'moldau.group.rebalance.heartbeat.interval.ms': int(
+    100,
+    'The heartbeat interval of a member of a consumer, share or streams group while it waits for partitions. For a minute after a member has left, the others use five times this value. 0: always the usual interval, as in Kafka.',
+    { min: 0, update: 'cluster-wide' }
+  ),
   'moldau.tail.cache.bytes': long(67108864, 'The maximum memory for the newest records of all partitions.', { min: 0 }),
   'moldau.memory.bytes': long(
     268435456,

@@ -7,20 +7,12 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { Coordinator } from '../coordination/coordinator.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import type { CoordinatorClock, CoordinatorLogger, Snapshots } from '../coordination/ports.ts'
+import { Refusal, type Result, responseOf } from './assigned/context.ts'
+import { type AssignedGroup, CommittingGroup, type GroupClass } from './assigned/group.ts'
+import type { Operation, Surroundings } from './assigned/groups.ts'
+import { leaveGroup } from './assigned/members.ts'
 import type { Producer } from './changes.ts'
-import type { Cause } from './classic-group.ts'
-import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
-import type {
-  CommitRequest,
-  DeletedTopic,
-  DeletedTopicId,
-  DeleteRequest,
-  FetchedTopic,
-  FetchRequest,
-  TopicCodes
-} from './offsets.ts'
-import type { GroupSettings } from './settings.ts'
-import { GroupShard } from './shard.ts'
+import { NO_ASSIGNMENT } from './classic/group.ts'
 import {
   type Client,
   type HeartbeatRequest,
@@ -32,10 +24,26 @@ import {
   refusedJoin,
   type SyncRequest,
   type SyncResponse
-} from './step-context.ts'
+} from './classic/step-context.ts'
+import { classicHeartbeat, classicJoin, classicSync } from './consumer/classic-members.ts'
+import { ConsumerGroup } from './consumer/group.ts'
+import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
+import type { Cause } from './history.ts'
+import type {
+  CommitRequest,
+  DeletedTopic,
+  DeletedTopicId,
+  DeleteRequest,
+  FetchedTopic,
+  FetchRequest,
+  TopicCodes
+} from './offsets.ts'
+import type { GroupSettings } from './settings.ts'
+import { GroupShard } from './shard.ts'
 
 export interface CoordinatorParts {
   readonly settings: GroupSettings
+  readonly surroundings: Surroundings
   readonly clock: CoordinatorClock
   /** A monotonic clock that does not advance while this process is stalled, because a stall must not expire members. */
   readonly awakeMs: () => number
@@ -61,6 +69,17 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     this.#parts = parts
   }
 
+  /** Runs an operation on a consumer, share or streams group. With `creates`, a missing group is created. */
+  ask<G extends AssignedGroup, T>(
+    of: GroupClass<G>,
+    groupId: string,
+    creates: boolean,
+    operation: Operation<G, T>
+  ): Result<T> {
+    const shard = this.#shardOf(groupId)
+    return typeof shard === 'number' ? new Refusal(shard) : shard.assigned.ask(of, groupId, creates, operation)
+  }
+
   joinGroup(request: JoinRequest, client: Client): JoinResponse | Promise<JoinResponse> {
     const { groupId, memberId, sessionTimeoutMs } = request
     const { settings } = this.#parts
@@ -69,8 +88,20 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     if (sessionTimeoutMs < settings.minSessionTimeoutMs || sessionTimeoutMs > settings.maxSessionTimeoutMs) {
       return refusedJoin(memberId, ErrorCode.INVALID_SESSION_TIMEOUT)
     }
-    if (shard.isForeign(groupId)) return refusedJoin('', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    const assigned = shard.assigned.all.get(groupId)
+    if (assigned instanceof ConsumerGroup && assigned.size > 0) {
+      const newMemberId = this.#newMemberId(request, client)
+      const joined = shard.assigned.run(assigned, (group, context) =>
+        classicJoin(group, context, request, client, newMemberId)
+      )
+      return responseOf(joined, ({ errorCode }) => refusedJoin(memberId, errorCode))
+    }
+    if (assigned && (assigned.size > 0 || assigned.type === 'share'))
+      return refusedJoin('', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     if (memberId !== '' && !shard.group(groupId)) return refusedJoin(memberId, ErrorCode.UNKNOWN_MEMBER_ID)
+    // A classic group takes the place of an empty consumer or streams group, and keeps its offsets.
+    const erased = assigned && shard.assigned.run(assigned, () => assigned.erase())
+    if (erased instanceof Refusal) return refusedJoin(memberId, erased.errorCode)
     return shard.ask(groupId, token => ({
       kind: 'join',
       token,
@@ -82,8 +113,18 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
 
   syncGroup(request: SyncRequest): SyncResponse | Promise<SyncResponse> {
     const shard = this.#shardWith(request.groupId)
-    if (typeof shard === 'number') {
-      return { errorCode: shard, protocolType: null, protocolName: null, assignment: Buffer.alloc(0) }
+    const refused = (errorCode: number): SyncResponse => ({
+      errorCode,
+      protocolType: null,
+      protocolName: null,
+      assignment: NO_ASSIGNMENT
+    })
+    if (typeof shard === 'number') return refused(shard)
+    if (!shard.group(request.groupId)) {
+      const synced = this.ask(ConsumerGroup, request.groupId, false, (group, context) =>
+        classicSync(group, context, request)
+      )
+      return responseOf(synced, ({ errorCode }) => refused(errorCode))
     }
     return shard.ask(request.groupId, token => ({ kind: 'sync', token, request }))
   }
@@ -94,11 +135,16 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     // when the group has been loaded.
     if (shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return { errorCode: ErrorCode.NONE }
     if (typeof shard === 'number') return { errorCode: shard }
+    if (!shard.group(request.groupId)) {
+      return this.ask(ConsumerGroup, request.groupId, false, (group, context) =>
+        classicHeartbeat(group, context, request)
+      )
+    }
     return shard.ask(request.groupId, token => ({ kind: 'heartbeat', token, request }))
   }
 
   leaveGroup(groupId: string, members: readonly LeavingMember[]): LeaveResponse | Promise<LeaveResponse> {
-    const shard = this.#shardWith(groupId)
+    const shard = this.#shardWith(groupId, CommittingGroup)
     if (shard === ErrorCode.UNKNOWN_MEMBER_ID) {
       return {
         errorCode: ErrorCode.NONE,
@@ -106,6 +152,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       }
     }
     if (typeof shard === 'number') return { errorCode: shard, members: [] }
+    const assigned = shard.assigned.all.get(groupId)
+    if (assigned) {
+      const left = shard.assigned.run(assigned, (group, context) => leaveGroup(group, context, members))
+      return responseOf(left, ({ errorCode }) => ({ errorCode, members: [] }))
+    }
     return shard.ask(groupId, token => ({ kind: 'leave', token, members }))
   }
 
@@ -191,10 +242,12 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return groupId === '' && !mayBeEmpty && !this.isClosed ? ErrorCode.INVALID_GROUP_ID : this.activeShardOf(groupId)
   }
 
-  /** Like #shardOf, but for requests that only members send. Returns UNKNOWN_MEMBER_ID if the group does not exist. */
-  #shardWith(groupId: string): GroupShard | number {
+  /** Like #shardOf, but for requests that only members send. Returns UNKNOWN_MEMBER_ID unless the group is classic
+   *  or of the class `also`. */
+  #shardWith(groupId: string, also: typeof CommittingGroup = ConsumerGroup): GroupShard | number {
     const shard = this.#shardOf(groupId)
-    return typeof shard === 'number' || shard.group(groupId) ? shard : ErrorCode.UNKNOWN_MEMBER_ID
+    if (typeof shard === 'number' || shard.group(groupId)) return shard
+    return shard.assigned.all.get(groupId) instanceof also ? shard : ErrorCode.UNKNOWN_MEMBER_ID
   }
 
   /** Returns the instance id or the client id, followed by a uuid, as in ClassicGroup.generateMemberId. */

@@ -1,6 +1,7 @@
 // DescribeGroups and ListGroups. The results are those of Kafka's ClassicGroup and GroupMetadataManager.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { type ClassicGroup, metadataOf, NO_ASSIGNMENT } from './classic-group.ts'
+import type { AssignedGroup } from './assigned/group.ts'
+import { type ClassicGroup, metadataOf, NO_ASSIGNMENT } from './classic/group.ts'
 import type { GroupsState } from './state.ts'
 
 export interface DescribedGroup {
@@ -42,13 +43,13 @@ export function describeGroup(
   apiVersion: number
 ): DescribedGroup {
   if (!group) {
-    if (state.hasOffsets(groupId) && !state.foreign.has(groupId)) {
+    if (state.hasOffsets(groupId) && !state.assigned.has(groupId)) {
       return { ...undescribed(groupId, ErrorCode.NONE), groupState: 'Empty' }
     }
     const dead = { ...undescribed(groupId, ErrorCode.NONE), groupState: 'Dead' }
     if (apiVersion < NOT_FOUND_SINCE) return dead
-    const foreign = state.foreign.get(groupId)
-    const errorMessage = foreign ? `Group ${groupId} is not a classic group.` : `Group ${groupId} not found.`
+    const isOfOtherType = state.assigned.has(groupId)
+    const errorMessage = isOfOtherType ? `Group ${groupId} is not a classic group.` : `Group ${groupId} not found.`
     return { ...dead, errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
   }
   const isStable = group.state === 'Stable'
@@ -74,19 +75,21 @@ export function describeGroup(
 export function listGroups(
   state: GroupsState,
   live: ReadonlyMap<string, ClassicGroup>,
+  assigned: Iterable<AssignedGroup>,
   filters: { readonly statesFilter: readonly string[]; readonly typesFilter: readonly string[] }
 ): ListedGroup[] {
   const states = new Set(filters.statesFilter.map(each => each.trim().toLowerCase()))
   const types = new Set(filters.typesFilter.map(each => each.trim().toLowerCase()))
-  if (types.size > 0 && !types.has('classic')) return []
   const listed: ListedGroup[] = []
-  const add = (groupId: string, protocolType: string, groupState: string): void => {
+  const add = (groupId: string, protocolType: string, groupState: string, groupType = 'classic'): void => {
+    if (types.size > 0 && !types.has(groupType)) return
     if (states.size > 0 && !states.has(groupState.toLowerCase())) return
-    listed.push({ groupId, protocolType, groupState, groupType: 'classic' })
+    listed.push({ groupId, protocolType, groupState, groupType })
   }
   for (const group of live.values()) add(group.groupId, group.protocolType ?? '', group.state)
   for (const groupId of state.offsets.keys()) {
-    if (!live.has(groupId) && !state.foreign.has(groupId)) add(groupId, '', 'Empty')
+    if (!live.has(groupId) && !state.assigned.has(groupId)) add(groupId, '', 'Empty')
   }
+  for (const group of assigned) add(group.groupId, group.type, group.state, group.type)
   return listed
 }

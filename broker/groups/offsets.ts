@@ -3,10 +3,13 @@
 // ClassicGroup.validateOffsetCommit.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
-import { type ClassicGroup, isSubscribedTo } from './classic-group.ts'
-import { checkMember } from './join.ts'
+import { CommittingGroup } from './assigned/group.ts'
+import { type ClassicGroup, isSubscribedTo } from './classic/group.ts'
+import { checkMember } from './classic/join.ts'
 import type { CommittedOffset, GroupMetadata, GroupRecord } from './records.ts'
 import type { GroupsState, OffsetsByTopic } from './state.ts'
+
+type AnyGroup = ClassicGroup | CommittingGroup
 
 export interface Decision<T> {
   readonly records: readonly GroupRecord[]
@@ -79,8 +82,7 @@ export function checkTransactionalCommit(
   apiVersion: number,
   isSimple: boolean
 ): number {
-  const { generationIdOrMemberEpoch: generationId, memberId, groupInstanceId } = request
-  if (generationId < 0 && memberId === '' && groupInstanceId === null) return ErrorCode.NONE
+  if (isFromOutside(request)) return ErrorCode.NONE
   const errorCode = checkCommit(group, request, GROUP_ID_NOT_FOUND_SINCE, isSimple)
   if (errorCode === ErrorCode.REBALANCE_IN_PROGRESS) return ErrorCode.NONE
   const isTooNew = errorCode === ErrorCode.GROUP_ID_NOT_FOUND && apiVersion < TRANSACTIONAL_NOT_FOUND_SINCE
@@ -91,10 +93,13 @@ export function checkTransactionalCommit(
  *  The last stored generation of an empty group still has members if storing the empty generation has failed. Such a
  *  group also counts as having members. Otherwise the next coordinator would accept commits of these members. */
 export function isSeek(group: ClassicGroup, request: CommitRequest, stored: GroupMetadata | undefined): boolean {
-  const { removeMembers, generationIdOrMemberEpoch: generationId, memberId, groupInstanceId } = request
-  const isFromOutside = generationId < 0 && memberId === '' && groupInstanceId === null
   const hasMembers = group.state !== 'Empty' || (stored !== undefined && stored.members.length > 0)
-  return removeMembers === true && isFromOutside && hasMembers
+  return request.removeMembers === true && isFromOutside(request) && hasMembers
+}
+
+/** Whether the request names no member. */
+export function isFromOutside({ generationIdOrMemberEpoch, memberId, groupInstanceId }: CommitRequest): boolean {
+  return generationIdOrMemberEpoch < 0 && memberId === '' && groupInstanceId === null
 }
 
 export function decideCommit(request: CommitRequest, nowMs: TimestampMs, metadataMax: number): Decision<TopicCodes[]> {
@@ -129,6 +134,9 @@ export interface FetchRequest {
     | readonly { readonly name: string; readonly topicId: Uuid; readonly partitionIndexes: readonly number[] }[]
     | null
   readonly requireStable: boolean
+  /** Only members of consumer and streams groups send these. */
+  readonly memberId?: string | null
+  readonly memberEpoch?: number
 }
 
 export interface FetchedTopic {
@@ -206,16 +214,18 @@ export interface DeletedTopic {
  *  subscribes cannot be deleted. */
 export function decideDelete(
   state: GroupsState,
-  group: ClassicGroup | undefined,
+  group: AnyGroup | undefined,
   request: DeleteRequest
 ): Decision<{ errorCode: number; topics: DeletedTopic[] }> {
   const { groupId } = request
   const refused = (errorCode: number) => ({ records: [], response: { errorCode, topics: [] } })
   if (!group && !state.hasOffsets(groupId)) return refused(ErrorCode.GROUP_ID_NOT_FOUND)
-  if (group && group.state !== 'Empty' && group.protocolType !== 'consumer') return refused(ErrorCode.NON_EMPTY_GROUP)
+  const classic = group instanceof CommittingGroup ? undefined : group
+  if (classic && classic.state !== 'Empty' && classic.protocolType !== 'consumer')
+    return refused(ErrorCode.NON_EMPTY_GROUP)
   const records: GroupRecord[] = []
   const topics = request.topics.map(({ name, partitions }) => {
-    const isInUse = group !== undefined && isSubscribedTo(group, name)
+    const isInUse = isRead(group, name)
     for (const { partitionIndex } of isInUse ? [] : partitions) {
       const exists = state.offset(groupId, name, partitionIndex) || state.isUnstable(groupId, name, partitionIndex)
       if (exists) records.push(offsetTombstone(groupId, name, partitionIndex))
@@ -224,6 +234,11 @@ export function decideDelete(
     return { name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
   })
   return { records, response: { errorCode: ErrorCode.NONE, topics } }
+}
+
+function isRead(group: AnyGroup | undefined, topic: string): boolean {
+  if (group instanceof CommittingGroup) return group.isSubscribedTo(topic)
+  return group !== undefined && isSubscribedTo(group, topic)
 }
 
 export function offsetTombstone(group: string, topic: string, partition: number): GroupRecord {
@@ -257,23 +272,24 @@ export function offsetsOfDeleted(state: GroupsState, topics: readonly DeletedTop
 
 /** Returns tombstones for the expired offsets of one group (KIP-211). In an empty group, the retention time begins when
  *  the group became empty. It begins at the commit if the group never had members, or if the group is active and no
- *  longer subscribes to the topic. */
+ *  longer subscribes to the topic. In consumer and streams groups, it always begins at the commit. */
 export function expiredOffsets(
   state: GroupsState,
-  group: ClassicGroup | undefined,
+  group: AnyGroup | undefined,
   groupId: string,
   nowMs: TimestampMs,
   retentionMs: number
 ): { records: GroupRecord[]; allExpired: boolean } {
   const records: GroupRecord[] = []
   let remain = 0
-  const since = expiryBasis(group)
+  const classic = group instanceof CommittingGroup ? undefined : group
+  const since = expiryBasis(classic)
   for (const { topic, partition, value } of state.offsetsOf(groupId)) {
-    const isKept = since === null || (group !== undefined && isSubscribedTo(group, topic))
+    const isKept = since === null || isRead(group, topic)
     const isExpired =
       value.expireTimestamp !== -1
         ? nowMs >= value.expireTimestamp
-        : nowMs - (since === 'state' ? emptySince(group, value) : value.commitTimestamp) >= retentionMs
+        : nowMs - (since === 'state' ? emptySince(classic, value) : value.commitTimestamp) >= retentionMs
     if (!isKept && isExpired && !state.isUnstable(groupId, topic, partition)) {
       records.push(offsetTombstone(groupId, topic, partition))
     } else remain++

@@ -1,8 +1,15 @@
 // Encodes and decodes the records of __consumer_offsets. A key consists of its type (int16) and a body of version 0. A
 // value consists of its version (int16) and a body. Values are written in the versions that Kafka 4.3 uses:
-// GroupMetadataValue 3, and OffsetCommitValue 4, or 1 if the commit has its own expiry time. Records of other kinds of
-// groups are recognised but not changed.
+// GroupMetadataValue 3, and OffsetCommitValue 4, or 1 if the commit has its own expiry time. Records of consumer, share
+// and streams groups stay encoded until this broker coordinates the group.
 
+import {
+  decodeOffsetsKey,
+  decodeOffsetsRecord,
+  encodeOffsetsRecord,
+  type OffsetsDraft,
+  type OffsetsRecord
+} from '../../protocol/cluster/offsets.ts'
 import {
   groupMetadataKey,
   groupMetadataValue,
@@ -36,7 +43,8 @@ export interface CommittedOffset {
   readonly topicId: Uuid
 }
 
-export type ForeignKind = 'consumer' | 'share' | 'streams'
+/** The types of groups whose assignment the coordinator computes. */
+export type GroupType = 'consumer' | 'share' | 'streams'
 
 export type GroupRecord =
   | {
@@ -47,8 +55,9 @@ export type GroupRecord =
       readonly value: CommittedOffset | null
     }
   | { readonly kind: 'group'; readonly group: string; readonly value: GroupMetadata | null }
-  /** The main record of a group with another protocol. `exists` is false if the group was deleted. */
-  | { readonly kind: 'foreign'; readonly group: string; readonly protocol: ForeignKind; readonly exists: boolean }
+  /** A record of a consumer, share or streams group. Its bytes are in latin1 strings, which need less memory than buffers
+   *  and can be keys of a Map. */
+  | { readonly kind: 'assigned'; readonly group: string; readonly key: string; readonly value: string | null }
 
 export type OffsetRecord = Extract<GroupRecord, { kind: 'offset' }>
 
@@ -60,8 +69,8 @@ export interface KeyValue {
 const OFFSET_LEGACY = 0
 const OFFSET = 1
 const GROUP = 2
-/** The key types of the main records of groups with other protocols (CoordinatorRecordType.java). */
-const FOREIGN_HEADS = new Map<number, ForeignKind>([
+/** The key types of the main records of these groups (CoordinatorRecordType.java). */
+const HEADS = new Map<number, GroupType>([
   [3, 'consumer'],
   [11, 'share'],
   [17, 'streams']
@@ -82,15 +91,17 @@ export function encodeRecord(record: GroupRecord): KeyValue {
         key: withNumber(groupMetadataKey, 0, GROUP, record),
         value: record.value && withNumber(groupMetadataValue, GROUP_VERSION, GROUP_VERSION, record.value)
       }
-    case 'foreign':
-      throw new TypeError('records of other protocols are never written here')
+    case 'assigned':
+      return {
+        key: Buffer.from(record.key, 'latin1'),
+        value: record.value === null ? null : Buffer.from(record.value, 'latin1')
+      }
     default:
       return record satisfies never
   }
 }
 
-/** Returns null for an unknown record. Such a record comes from a later Kafka version, or belongs to a group with
- *  another protocol. */
+/** Returns null for an unknown record. Such a record comes from a later Kafka version. */
 export function decodeRecord(key: Buffer, value: Buffer | null): GroupRecord | null {
   if (key.length < 2) return null
   const type = key.readInt16BE(0)
@@ -101,11 +112,31 @@ export function decodeRecord(key: Buffer, value: Buffer | null): GroupRecord | n
     const decoded = decodeValue(groupMetadataValue, value) as GroupMetadata | null
     return decoded && { kind: 'group', group, value: decoded }
   }
-  const protocol = FOREIGN_HEADS.get(type)
-  // Like GroupMetadataKey, the keys of all these records begin with the group id.
-  if (protocol === undefined) return null
-  const { group } = codecOf(groupMetadataKey, 0).read(new Cursor(key, 2))
-  return { kind: 'foreign', group, protocol, exists: value !== null }
+  const known = orNull(() => decodeOffsetsKey(key))
+  return known && 'groupId' in known.key ? assignedRecord(known.key.groupId, { key, value }) : null
+}
+
+/** `id` is the member id or the regular expression, if the key has one. */
+export function encodeAssigned(groupId: string, type: OffsetsRecord['type'], id: string, value: unknown): GroupRecord {
+  const key = { groupId, memberId: id, regularExpression: id }
+  return assignedRecord(groupId, encodeOffsetsRecord({ type, key, value } as OffsetsDraft))
+}
+
+export function decodeAssigned(key: string, value: string): OffsetsRecord | null {
+  return orNull(() => decodeOffsetsRecord(Buffer.from(key, 'latin1'), Buffer.from(value, 'latin1')))
+}
+
+/** Returns undefined if the keys do not include that of a group's main record. */
+export function groupTypeOf(keys: Iterable<string>): GroupType | undefined {
+  for (const key of keys) {
+    const type = HEADS.get(key.charCodeAt(1))
+    if (type) return type
+  }
+  return undefined
+}
+
+function assignedRecord(group: string, { key, value }: KeyValue): GroupRecord {
+  return { kind: 'assigned', group, key: key.toString('latin1'), value: value?.toString('latin1') ?? null }
 }
 
 function decodeOffset(key: Buffer, value: Buffer | null, type: number): GroupRecord | null {
@@ -126,10 +157,15 @@ function decodeValue(message: Message, value: Buffer): unknown {
   if (value.length < 2) return null
   const version = value.readInt16BE(0)
   if (version < message.versions[0] || version > message.versions[1]) return null
+  return orNull(() => codecOf(message, version).read(new Cursor(value, 2)))
+}
+
+/** Returns null if the bytes do not match their schema. */
+export function orNull<T>(decode: () => T): T | null {
   try {
-    return codecOf(message, version).read(new Cursor(value, 2))
+    return decode()
   } catch (error) {
-    if (isFailure(error, 'ERR_MALFORMED')) return null
+    if (isFailure(error)) return null
     throw error
   }
 }

@@ -4,10 +4,13 @@ import { CONSUMER_OFFSETS } from '../../replication/controller/topic-names.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { SnapshotCache } from '../../storage/catalog/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import { groupConfigs } from '../config/group-config.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { Persister } from '../share-state/persister.ts'
+import type { Topics } from './assigned/context.ts'
 import { GroupCoordinator } from './coordinator.ts'
 import { groupSettings } from './settings.ts'
 
@@ -20,12 +23,14 @@ export interface GroupParts {
   readonly metadata: MetadataCache
   readonly partitions: Partitions
   readonly snapshots: SnapshotCache
+  readonly persister: Persister
 }
 
 export function coordinateGroups(parts: GroupParts): GroupCoordinator {
-  const { config, clock, awakeMs, random, logger, metadata, partitions, snapshots } = parts
+  const { config, clock, awakeMs, random, logger, metadata, partitions, snapshots, persister } = parts
   const coordinator = new GroupCoordinator({
     settings: groupSettings(key => config.get(key)),
+    surroundings: { broker: config, configOf: groupConfigs(config, metadata), topics: topicsOf(metadata), persister },
     clock,
     awakeMs,
     random,
@@ -42,4 +47,23 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
     forgetTopics: topics => coordinator.forgetTopics(topics)
   })
   return coordinator
+}
+
+function topicsOf(metadata: MetadataCache): Topics {
+  const topics = {
+    get byName() {
+      return metadata.image.topicsByName
+    },
+    get byId() {
+      return metadata.image.topicsById
+    },
+    version: 0,
+    namesVersion: 0
+  }
+  metadata.onChange((_, { createdTopics, deletedTopics, partitions, acls }) => {
+    const names = createdTopics.size + deletedTopics.size
+    if (names + partitions.size > 0) topics.version++
+    if (names + acls.size > 0) topics.namesVersion++
+  })
+  return topics
 }

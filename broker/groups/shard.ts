@@ -2,13 +2,20 @@
 // answers requests. coordination/shard.ts loads the state and appends the records.
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Offset } from '../../protocol/types.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardParts } from '../coordination/shard.ts'
-import { AfterSeek, type AfterSeekParts } from './after-seek.ts'
+import { checkMemberCommit, checkMemberFetch, checkMemberTransaction, seek } from './assigned/commits.ts'
+import { Refusal } from './assigned/context.ts'
+import { CommittingGroup } from './assigned/group.ts'
+import { AssignedGroups, type Surroundings } from './assigned/groups.ts'
 import { batchOf, type GroupChange, inTransaction, type Producer } from './changes.ts'
-import { type ClassicGroup, hasPendingSeek, type Now, type Token } from './classic-group.ts'
+import { AfterSeek, type AfterSeekParts } from './classic/after-seek.ts'
+import { type ClassicGroup, hasPendingSeek, type Now, type Token } from './classic/group.ts'
+import { LiveGroups } from './classic/live-groups.ts'
+import type { HeartbeatResponse, Input } from './classic/step-context.ts'
+import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
-import { LiveGroups } from './live-groups.ts'
 import {
   type CommitRequest,
   checkCommit,
@@ -23,29 +30,35 @@ import {
   type FetchedTopic,
   type FetchRequest,
   fetchOffsets,
+  isFromOutside,
   isSeek,
   offsetsOfDeleted,
   offsetTombstone,
   type TopicCodes
 } from './offsets.ts'
-import type { GroupRecord } from './records.ts'
+import { type GroupRecord, groupTypeOf } from './records.ts'
 import type { GroupSettings } from './settings.ts'
+import { ShareGroup } from './share/group.ts'
 import { GroupsState } from './state.ts'
-import type { HeartbeatResponse, Input } from './step-context.ts'
 import { storedGroups } from './stored-state.ts'
+import { StreamsGroup } from './streams/group.ts'
 
 export interface GroupShardParts extends ShardParts, AfterSeekParts {
   readonly settings: GroupSettings
+  readonly surroundings: Surroundings
 }
 
 /** The number of tombstones in one batch. It keeps a batch far below max.message.bytes. */
 const TOMBSTONES_PER_BATCH = 2_000
-/** The shard yields to the event loop after it has processed this many groups. */
+/** The shard yields to the event loop after it has processed this many groups, or records of groups. */
 const GROUPS_PER_SLICE = 256
+const RECORDS_PER_SLICE = 1_000
 /** A record without effect, because no topic has an empty name. */
 const NO_CHANGE = offsetTombstone('', '', 0)
+const CLASSES = { consumer: ConsumerGroup, share: ShareGroup, streams: StreamsGroup }
 
 export class GroupShard extends Shard<GroupChange> {
+  assigned: AssignedGroups
   readonly #parts: GroupShardParts
   readonly #state: GroupsState
   readonly #afterSeek: AfterSeek
@@ -60,6 +73,7 @@ export class GroupShard extends Shard<GroupChange> {
     this.#state = state
     this.#afterSeek = new AfterSeek(state, parts)
     this.#live = this.#newLive()
+    this.assigned = this.#newAssigned()
   }
 
   override close(errorCode: number): void {
@@ -76,18 +90,18 @@ export class GroupShard extends Shard<GroupChange> {
     return this.#live.get(groupId)
   }
 
-  isForeign(groupId: string): boolean {
-    return this.#state.foreign.has(groupId)
-  }
-
   commitOffsets(request: CommitRequest, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
     const { clock, settings } = this.#parts
     const { groupId, memberId } = request
     const group = this.#live.get(groupId)
     const decide = () => decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
     if (group && isSeek(group, request, this.#state.metadata.get(groupId))) return this.#seek(groupId, decide())
-    const refused = this.isForeign(groupId)
-      ? ErrorCode.GROUP_ID_NOT_FOUND
+    const assigned = this.assigned.all.get(groupId)
+    if (request.removeMembers && assigned instanceof CommittingGroup && assigned.size > 0 && isFromOutside(request)) {
+      return this.#seekAssigned(assigned, decide())
+    }
+    const refused = assigned
+      ? checkMemberCommit(assigned, request, apiVersion)
       : checkCommit(group, request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
@@ -97,8 +111,9 @@ export class GroupShard extends Shard<GroupChange> {
   commitInTransaction(request: CommitRequest, producer: Producer, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
     const { clock, settings } = this.#parts
     const { groupId } = request
-    const refused = this.isForeign(groupId)
-      ? ErrorCode.GROUP_ID_NOT_FOUND
+    const assigned = this.assigned.all.get(groupId)
+    const refused = assigned
+      ? checkMemberTransaction(assigned, request, apiVersion)
       : checkTransactionalCommit(this.#live.get(groupId), request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
     const { records, response } = decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
@@ -118,12 +133,23 @@ export class GroupShard extends Shard<GroupChange> {
     return errorCode === ErrorCode.NONE ? { errorCode, response } : refuse(errorCode)
   }
 
+  async #seekAssigned(
+    group: CommittingGroup,
+    { records, response }: Decision<TopicCodes[]>
+  ): Promise<Outcome<TopicCodes[]>> {
+    const result = records.length > 0 && (await this.assigned.run(group, (_, context) => seek(group, context, records)))
+    return result instanceof Refusal ? refuse(result.errorCode) : { errorCode: ErrorCode.NONE, response }
+  }
+
   /** Answers OffsetFetch. Waits until pending records are committed if the client requires stable offsets, or if a seek
    *  is pending. Below min.insync.replicas, waits only if a transaction marker is pending, because consumers may
    *  already see that transaction's records. Without a wait, returns the offsets that are committed now. */
   fetchOffsets(request: FetchRequest): Promise<Outcome<FetchedTopic[]>> {
     const { requireStable, groupId } = request
     const group = this.#live.get(groupId)
+    const assigned = this.assigned.all.get(groupId)
+    const refused = assigned ? checkMemberFetch(assigned, request) : ErrorCode.NONE
+    if (refused !== ErrorCode.NONE) return refuse(refused)
     const newest = (): FetchedTopic[] => fetchOffsets(this.#state, this.#state.offsets.get(groupId), request)
     if (requireStable && this.log.hasReplicatedTransactions) {
       // A coordinator that was replaced without noticing it has old offsets, with which a transactional program would
@@ -143,14 +169,20 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   deleteOffsets(request: DeleteRequest): Promise<Outcome<{ errorCode: number; topics: DeletedTopic[] }>> {
-    return this.write(() => decideDelete(this.#state, this.#live.get(request.groupId), request))
+    return this.write(() => decideDelete(this.#state, this.#committing(request.groupId), request))
   }
 
   /** Writes tombstones for all data of a group. Only a group without members can be deleted. */
   async deleteGroup(groupId: string): Promise<number> {
-    const group = this.#live.get(groupId)
+    const assigned = this.assigned.all.get(groupId)
+    if (assigned?.beforeDeletion && assigned.size === 0) {
+      const errorCode = await assigned.beforeDeletion(this.assigned.jobOf(assigned))
+      if (errorCode !== ErrorCode.NONE) return errorCode
+      if (this.assigned.all.get(groupId) !== assigned) return ErrorCode.NOT_COORDINATOR
+    }
+    const group = assigned ?? this.#live.get(groupId)
     const isKnown = this.#state.metadata.has(groupId) || this.#state.hasOffsets(groupId)
-    if ((!group && !isKnown) || this.isForeign(groupId)) return ErrorCode.GROUP_ID_NOT_FOUND
+    if (!group && !isKnown) return ErrorCode.GROUP_ID_NOT_FOUND
     if (group && group.state !== 'Empty') return ErrorCode.NON_EMPTY_GROUP
     const offsets = [...this.#state.offsetsOf(groupId), ...this.#state.pending.of(groupId)]
     const records = offsets.map(({ topic, partition }) => offsetTombstone(groupId, topic, partition))
@@ -162,13 +194,15 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   list(filters: { statesFilter: readonly string[]; typesFilter: readonly string[] }): ListedGroup[] {
-    return listGroups(this.#state, this.#live.all, filters)
+    return listGroups(this.#state, this.#live.all, this.assigned.all.values(), filters)
   }
 
   /** Deletes the offsets of deleted topics, including offsets without a topic id. */
   async forgetTopics(topics: readonly DeletedTopicId[]): Promise<void> {
     if (this.status === 'loading') this.#toForget.push(...topics)
     if (this.status !== 'active') return
+    for (const group of this.assigned.all.values())
+      void this.assigned.run(group, (_, context) => group.topicsMayBeGone(context))
     await this.#appendAll(offsetsOfDeleted(this.#state, topics))
   }
 
@@ -177,16 +211,51 @@ export class GroupShard extends Shard<GroupChange> {
     const { clock, settings } = this.#parts
     const retentionMs = settings.offsetsRetentionMs
     let inSlice = 0
-    for (const groupId of new Set([...this.#state.groupIds()])) {
+    for (const groupId of new Set([...this.#state.groupIds(), ...this.assigned.all.keys()])) {
       if (this.status !== 'active') return
-      if (this.isForeign(groupId)) continue
-      const group = this.#live.get(groupId)
+      // A share group has no offsets here, and stays until it is deleted.
+      if (this.assigned.all.get(groupId)?.type === 'share') continue
+      const group = this.#committing(groupId)
       const { records, allExpired } = expiredOffsets(this.#state, group, groupId, clock.nowMs(), retentionMs)
-      const isOver = allExpired && (!group || (group.state === 'Empty' && group.pendingJoins.size === 0))
+      const isOver = allExpired && (!group || (group.state === 'Empty' && !this.#live.get(groupId)?.pendingJoins.size))
       if (isOver) await this.#bury(records, groupId)
       else await this.#appendAll(records)
       if (++inSlice % GROUPS_PER_SLICE === 0) await new Promise<void>(resolve => clock.endOfTurn(resolve))
     }
+  }
+
+  #committing(groupId: string): ClassicGroup | CommittingGroup | undefined {
+    const assigned = this.assigned.all.get(groupId)
+    return assigned instanceof CommittingGroup ? assigned : this.#live.get(groupId)
+  }
+
+  #newAssigned(): AssignedGroups {
+    const { index, logger, clock, surroundings } = this.#parts
+    return new AssignedGroups({
+      partition: index,
+      logger,
+      clock,
+      surroundings,
+      now: () => this.#now(),
+      highWatermark: () => this.log.highWatermark,
+      append: records => this.#append(records),
+      committed: async () => (await this.write(() => ({ records: [], response: null }))).errorCode,
+      classic: groupId => this.#live.get(groupId) ?? (this.#state.hasOffsets(groupId) ? null : undefined),
+      classicChanged: groupId => this.#live.reload(groupId),
+      reschedule: () => this.schedule()
+    })
+  }
+
+  #append(records: readonly GroupRecord[]): Offset | Refusal {
+    if (this.log.hasTooFewReplicas) return new Refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const before = this.log.logEndOffset
+    void this.submit(() => ({ records, response: null }))
+    if (this.log.logEndOffset > before) return this.log.logEndOffset
+    const { length } = this.encode(records)
+    if (length <= this.#parts.surroundings.broker.get('message.max.bytes'))
+      return new Refusal(ErrorCode.NOT_COORDINATOR)
+    const message = `the change of the group has ${length} bytes: raise max.message.bytes of __consumer_offsets`
+    return new Refusal(ErrorCode.UNKNOWN_SERVER_ERROR, message)
   }
 
   #newLive(): LiveGroups {
@@ -209,24 +278,35 @@ export class GroupShard extends Shard<GroupChange> {
     const { clock } = this.#parts
     for (const [groupId, stored] of this.#state.metadata) {
       if (leadership !== this.leadership) return
-      if (this.#state.foreign.has(groupId)) continue
+      if (this.#state.assigned.has(groupId)) continue
       this.#live.add(groupId, stored)
       if (this.#live.size % GROUPS_PER_SLICE === 0) await new Promise<void>(resolve => clock.endOfTurn(resolve))
+    }
+    let inSlice = 0
+    for (const [groupId, records] of this.#state.assigned) {
+      if (leadership !== this.leadership) return
+      const type = groupTypeOf(records.keys())
+      if (type) this.assigned.add(new CLASSES[type](groupId), records, this.log.logEndOffset)
+      inSlice += records.size
+      if (inSlice < RECORDS_PER_SLICE) continue
+      inSlice = 0
+      await new Promise<void>(resolve => clock.endOfTurn(resolve))
     }
   }
 
   protected activated(load: Load | null): void {
     const { logger, index } = this.#parts
-    for (const [groupId, protocol] of this.#state.foreign) {
-      logger.warn({ partition: index, groupId, protocol }, 'group-protocol-unsupported')
-    }
+    this.assigned.start()
     this.#live.start()
     if (this.#toForget.length > 0) void this.forgetTopics(this.#toForget.splice(0))
-    if (load) logger.info({ partition: index, groups: this.#live.size, ...load }, 'groups-loaded')
+    if (load)
+      logger.info({ partition: index, groups: this.#live.size + this.assigned.all.size, ...load }, 'groups-loaded')
   }
 
   protected resigned(errorCode: number): void {
     this.#toForget.length = 0
+    this.assigned.close()
+    this.assigned = this.#newAssigned()
     this.#live.close(errorCode)
     this.#live = this.#newLive()
   }
@@ -236,11 +316,12 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   protected get earliestMs(): number {
-    return this.#live.earliestMs
+    return Math.min(this.#live.earliestMs, this.assigned.earliestMs)
   }
 
   protected judge(nowMs: number): void {
     this.#live.judge(nowMs)
+    this.assigned.judge(nowMs)
   }
 
   #now(): Now {
@@ -253,7 +334,11 @@ export class GroupShard extends Shard<GroupChange> {
     const done = this.#appendAll([...offsets, ...own])
     // Tombstones are applied when they are appended. If the metadata still exists, the append has failed.
     if (!this.#state.metadata.has(groupId)) this.#live.remove(groupId)
-    return done
+    const assigned = this.assigned.all.get(groupId)
+    if (!assigned) return done
+    return Promise.all([done, this.assigned.run(assigned, () => assigned.erase())]).then(([errorCode, erased]) =>
+      erased instanceof Refusal ? erased.errorCode : errorCode
+    )
   }
 
   async #appendAll(records: readonly GroupRecord[]): Promise<number> {

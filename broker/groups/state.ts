@@ -1,9 +1,9 @@
-// The state of one partition of __consumer_offsets: committed offsets and the last stored generation of each group.
+// The state of one partition of __consumer_offsets: committed offsets and the latest records of each group.
 // Only `apply` and `replay` change it. The changes of records that are not committed yet can be reverted.
 import type { Offset } from '../../protocol/types.ts'
 import type { GroupChange } from './changes.ts'
 import { type OnChange, PendingOffsets } from './pending-offsets.ts'
-import type { CommittedOffset, ForeignKind, GroupMetadata, OffsetRecord } from './records.ts'
+import type { CommittedOffset, GroupMetadata, OffsetRecord } from './records.ts'
 
 export type OffsetsByTopic = Map<string, Map<number, CommittedOffset>>
 
@@ -23,13 +23,14 @@ interface Overwritten {
 export class GroupsState {
   readonly metadata: Map<string, GroupMetadata> = new Map()
   readonly offsets: Map<string, OffsetsByTopic> = new Map()
-  /** Groups whose protocol this broker does not support. Their records stay in the log unchanged. */
-  readonly foreign: Map<string, ForeignKind> = new Map()
+  /** For each consumer, share and streams group: the encoded key -> the encoded value. */
+  readonly assigned: Map<string, Map<string, string>> = new Map()
   readonly pending = new PendingOffsets()
   /** Called for each applied generation, which may not be committed yet. */
   onGeneration: (groupId: string, value: GroupMetadata) => void = () => {}
   #undo: Undo[] = []
   #offsetCount = 0
+  #assignedCount = 0
 
   /** Applies a change that may have to be reverted. `endOffset` is the log end offset after its batch. */
   apply(change: GroupChange, endOffset: Offset): void {
@@ -85,11 +86,17 @@ export class GroupsState {
     return this.#offsetCount
   }
 
+  /** The number of records of consumer, share and streams groups. */
+  get assignedCount(): number {
+    return this.#assignedCount
+  }
+
   clear(): void {
     this.#offsetCount = 0
     this.metadata.clear()
     this.offsets.clear()
-    this.foreign.clear()
+    this.assigned.clear()
+    this.#assignedCount = 0
     this.pending.clear()
     this.#undo = []
   }
@@ -139,12 +146,24 @@ export class GroupsState {
         onChange(replace(this.metadata, change.group, change.value))
         if (change.value !== null) this.onGeneration(change.group, change.value)
         return []
-      case 'foreign':
-        onChange(replace(this.foreign, change.group, change.exists ? change.protocol : null))
+      case 'assigned': {
+        const before = this.#setAssigned(change, change.value)
+        onChange(() => this.#setAssigned(change, before))
         return []
+      }
       default:
         return change satisfies never
     }
+  }
+
+  #setAssigned({ group, key }: { group: string; key: string }, value: string | null): string | null {
+    const records = this.assigned.get(group) ?? new Map<string, string>()
+    const before = records.get(key) ?? null
+    this.#assignedCount -= records.size
+    replace(records, key, value)
+    this.#assignedCount += records.size
+    replace(this.assigned, group, records.size === 0 ? null : records)
+    return before
   }
 
   #setOffset(at: OffsetRecord, value: CommittedOffset | null): CommittedOffset | null {

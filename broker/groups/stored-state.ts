@@ -5,10 +5,10 @@ import { isControl, isTransactional, producerEpoch, producerId } from '../../pro
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { StoredState } from '../coordination/ports.ts'
-import { type CommittedOffset, decodeRecord, type ForeignKind, type GroupMetadata } from './records.ts'
+import { type CommittedOffset, decodeRecord, type GroupMetadata } from './records.ts'
 import type { GroupsState } from './state.ts'
 
-const OFFSETS_PER_CHUNK = 2_000
+const ENTRIES_PER_CHUNK = 2_000
 
 /** Offsets are stored as arrays, because a start may read a hundred thousand of them, and arrays are smaller than
  *  objects. */
@@ -24,7 +24,8 @@ type PackedOffset = [
 type PackedGroup = [
   group: string,
   metadata: GroupMetadata | null,
-  foreign: ForeignKind | null,
+  /** Data format 1 has only the name of the group's type here. */
+  assigned: [key: string, value: string][] | string | null,
   topics: [topic: string, partitions: PackedOffset[]][]
 ]
 
@@ -33,7 +34,7 @@ export function storedGroups(state: GroupsState): StoredState {
     topic: '__consumer_offsets',
     snapshotName: 'groups',
     clear: () => state.clear(),
-    size: () => state.offsetCount,
+    size: () => state.offsetCount + state.assignedCount,
     replay: (records, buffer, at) => replay(state, records, buffer, at),
     // Transactions that begin after the start of a snapshot are replayed from the log.
     allowsSnapshot: () => state.pending.isEmpty,
@@ -65,20 +66,27 @@ function replay(state: GroupsState, records: readonly LogRecord[], buffer: Buffe
 function* packInChunks(state: GroupsState): Generator<PackedGroup[]> {
   let groups: PackedGroup[] = []
   let size = 0
-  const ids = new Set([...state.groupIds(), ...state.foreign.keys()])
-  for (const id of ids) {
+  for (const [id, records] of [...state.assigned]) {
+    groups.push([id, null, [...records], []])
+    size += records.size
+    if (size < ENTRIES_PER_CHUNK) continue
+    yield groups
+    groups = []
+    size = 0
+  }
+  for (const id of [...state.groupIds()]) {
     let topics: PackedGroup[3] = []
     for (const [topic, partitions] of [...(state.offsets.get(id) ?? [])]) {
       topics.push([topic, [...partitions].map(pack)])
       size += partitions.size
-      if (size < OFFSETS_PER_CHUNK) continue
-      groups.push([id, state.metadata.get(id) ?? null, state.foreign.get(id) ?? null, topics])
+      if (size < ENTRIES_PER_CHUNK) continue
+      groups.push([id, state.metadata.get(id) ?? null, null, topics])
       yield groups
       groups = []
       topics = []
       size = 0
     }
-    groups.push([id, state.metadata.get(id) ?? null, state.foreign.get(id) ?? null, topics])
+    groups.push([id, state.metadata.get(id) ?? null, null, topics])
     size++
   }
   if (groups.length > 0) yield groups
@@ -89,14 +97,15 @@ function pack([partition, value]: [number, CommittedOffset]): PackedOffset {
   return [partition, offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId]
 }
 
-function unpack(state: GroupsState, [group, metadata, foreign, topics]: PackedGroup): void {
+function unpack(state: GroupsState, [group, metadata, assigned, topics]: PackedGroup): void {
   if (metadata)
     state.replay({
       kind: 'group',
       group,
       value: { ...metadata, members: metadata.members.map(member => ({ ...member })) }
     })
-  if (foreign) state.replay({ kind: 'foreign', group, protocol: foreign, exists: true })
+  if (typeof assigned === 'string') throw new Error(`the snapshot lacks the records of group ${group}`)
+  for (const [key, value] of assigned ?? []) state.replay({ kind: 'assigned', group, key, value })
   for (const [topic, partitions] of topics) {
     for (const [partition, offset, leaderEpoch, note, commitTimestamp, expireTimestamp, topicId] of partitions) {
       const value = { offset, leaderEpoch, metadata: note, commitTimestamp, expireTimestamp, topicId }

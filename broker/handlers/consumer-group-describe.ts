@@ -1,8 +1,10 @@
-// ConsumerGroupDescribe.
-import { ErrorCode } from '../../protocol/errors.ts'
+// ConsumerGroupDescribe, versions 0-1 (KIP-848).
 import { consumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
+import { describeConsumers } from '../groups/consumer/describe.ts'
+import { ConsumerGroup } from '../groups/consumer/group.ts'
+import { describeEach } from './assigned-groups.ts'
 import { handler } from './handler.ts'
 
-export const onConsumerGroupDescribe = handler(consumerGroupDescribe, request => ({
-  groups: request.groupIds.map(groupId => ({ groupId, errorCode: ErrorCode.UNSUPPORTED_VERSION }))
-}))
+export const onConsumerGroupDescribe = handler(consumerGroupDescribe, (request, context, services) =>
+  describeEach({ type: 'consumer', of: ConsumerGroup, describe: describeConsumers }, request, context, services)
+)

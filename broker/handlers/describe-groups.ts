@@ -3,6 +3,7 @@
 import { OPERATIONS_NOT_ASKED } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeGroups } from '../../protocol/messages/describe-groups.ts'
+import { historyResponse } from '../groups/history.ts'
 import { handler } from './handler.ts'
 
 export const onDescribeGroups = handler(describeGroups, (request, context, { groups, authorizer }) => ({
@@ -13,7 +14,7 @@ export const onDescribeGroups = handler(describeGroups, (request, context, { gro
         ? authorizer.operations(context, 'GROUP', group.groupId)
         : OPERATIONS_NOT_ASKED,
     ...(request.includeHistory && {
-      history: groups.historyOf(group.groupId).map(({ to, ...cause }) => ({ ...cause, state: to }))
+      history: historyResponse(groups.historyOf(group.groupId))
     })
   }))
 }))

@@ -1,5 +1,6 @@
 // JoinGroup, versions 0-9. The response is sent when the next generation begins, which may take minutes.
 import { joinGroup } from '../../protocol/messages/join-group.ts'
+import type { Client } from '../groups/classic/step-context.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { handler } from './handler.ts'
 
@@ -13,6 +14,6 @@ export const onJoinGroup = handler(joinGroup, async (request, context, { groups 
 })
 
 /** The host begins with a slash, because Java prints an address without a host name in this way. */
-function clientOf({ clientId, clientHost, apiVersion }: RequestContext) {
+export function clientOf({ clientId, clientHost, apiVersion }: RequestContext): Client {
   return { clientId: clientId ?? '', clientHost: `/${clientHost}`, apiVersion }
 }

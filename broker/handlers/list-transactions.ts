@@ -4,6 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { listTransactions } from '../../protocol/messages/list-transactions.ts'
 import { STATES } from '../transactions/transaction.ts'
 import { handler } from './handler.ts'
+import { matcherOf } from './patterns.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -11,13 +12,13 @@ type Needs = Pick<Services, 'transactions'>
 
 const KNOWN_STATES: ReadonlySet<string> = new Set(STATES)
 const OPEN_STATES: ReadonlySet<string> = new Set(['Ongoing', 'PrepareCommit', 'PrepareAbort', 'PrepareEpochFence'])
-/** The time of a match grows with the length of the id multiplied by the size of the compiled pattern. */
+/** Transactional ids can be much longer than topic names. */
 const PATTERN_SIZE_MAX = 1_000
 
 export const onListTransactions = handler(listTransactions, async (request, _context, { transactions }: Needs) => {
   const { stateFilters, durationFilter, transactionalIdPattern } = request
-  const matches = transactionalIdPattern ? await matcherOf(transactionalIdPattern) : () => true
-  if (matches === null) return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
+  const matches = transactionalIdPattern ? matcherOf(transactionalIdPattern, PATTERN_SIZE_MAX) : () => true
+  if (typeof matches === 'string') return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
   const states = new Set(stateFilters)
   const producerIds = new Set(request.producerIdFilters)
   const which = states.size > 0 && stateFilters.every(each => OPEN_STATES.has(each)) ? 'open' : 'all'
@@ -29,16 +30,3 @@ export const onListTransactions = handler(listTransactions, async (request, _con
   })
   return { errorCode, unknownStateFilters: [...states].filter(each => !KNOWN_STATES.has(each)), transactionStates }
 })
-
-/** Returns null if the pattern is invalid or too large. The library is loaded on first use, to keep the start short. */
-async function matcherOf(pattern: string): Promise<((id: string) => boolean) | null> {
-  if (pattern.length > PATTERN_SIZE_MAX) return null
-  const { RE2JS, RE2JSException } = await import('re2js')
-  try {
-    const compiled = RE2JS.compile(pattern)
-    return compiled.programSize() > PATTERN_SIZE_MAX ? null : id => compiled.testExact(id)
-  } catch (error) {
-    if (error instanceof RE2JSException) return null
-    throw error
-  }
-}

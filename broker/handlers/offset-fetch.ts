@@ -39,7 +39,7 @@ export const onOffsetFetch = handler(offsetFetch, async (request, { apiVersion }
 })
 
 async function fetchGroup(
-  { groupId, topics }: AskedGroup,
+  { groupId, topics, ...member }: AskedGroup,
   requireStable: boolean,
   apiVersion: number,
   services: Needs
@@ -52,7 +52,12 @@ async function fetchGroup(
     topicId: hasIds ? topicId : (topicsByName.get(name)?.topicId ?? ZERO_UUID),
     partitionIndexes
   }))
-  const { errorCode, response } = await services.groups.fetchOffsets({ groupId, topics: asked ?? null, requireStable })
+  const { errorCode, response } = await services.groups.fetchOffsets({
+    ...member,
+    groupId,
+    topics: asked ?? null,
+    requireStable
+  })
   if (!response) return { groupId, errorCode, topics: [] }
   const unknown = (topics ?? []).filter(topic => !isKnown(topic))
   const found = response.map(topic => ({ ...topic, topicId: topicsByName.get(topic.name)?.topicId ?? ZERO_UUID }))

@@ -1,8 +1,18 @@
-// StreamsGroupDescribe.
-import { ErrorCode } from '../../protocol/errors.ts'
+// StreamsGroupDescribe, versions 0-1 (KIP-1071). Only a plug-in can store descriptions of topologies (KIP-1331), so this
+// broker has none.
 import { streamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
+import { describeStreams } from '../groups/streams/describe.ts'
+import { StreamsGroup } from '../groups/streams/group.ts'
+import { describeEach } from './assigned-groups.ts'
 import { handler } from './handler.ts'
 
-export const onStreamsGroupDescribe = handler(streamsGroupDescribe, request => ({
-  groups: request.groupIds.map(groupId => ({ groupId, errorCode: ErrorCode.UNSUPPORTED_VERSION }))
-}))
+const Description = { NOT_ASKED: 0, NOT_STORED: 1 } as const
+
+export const onStreamsGroupDescribe = handler(streamsGroupDescribe, (request, context, services) => {
+  const topologyDescriptionStatus = request.includeTopologyDescription ? Description.NOT_STORED : Description.NOT_ASKED
+  const describe: typeof describeStreams = (group, ofGroup) => ({
+    ...describeStreams(group, ofGroup),
+    topologyDescriptionStatus
+  })
+  return describeEach({ type: 'streams', of: StreamsGroup, describe }, request, context, services)
+})

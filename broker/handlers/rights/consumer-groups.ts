@@ -2,10 +2,15 @@
 
 import type { consumerGroupDescribe } from '../../../protocol/messages/consumer-group-describe.ts'
 import type { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
-import type { Guard } from './check.ts'
+import { describeGuard, heartbeatGuard } from './assigned-groups.ts'
 
-export const guardConsumerGroupHeartbeat: Guard<typeof consumerGroupHeartbeat, 'group' | 'topic'> = (request, check) =>
-  check.pass(request)
+export const guardConsumerGroupHeartbeat = heartbeatGuard<typeof consumerGroupHeartbeat>(
+  request => request.subscribedTopicNames ?? []
+)
 
-export const guardConsumerGroupDescribe: Guard<typeof consumerGroupDescribe, 'group' | 'topic'> = (request, check) =>
-  check.pass(request)
+export const guardConsumerGroupDescribe = describeGuard<typeof consumerGroupDescribe>(({ members = [] }) =>
+  members
+    .flatMap(member => [member.assignment, member.targetAssignment])
+    .flatMap(assignment => assignment?.topicPartitions ?? [])
+    .map(each => each.topicName)
+)

@@ -2,10 +2,13 @@
 
 import type { streamsGroupDescribe } from '../../../protocol/messages/streams-group-describe.ts'
 import type { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
-import type { Guard } from './check.ts'
+import { type Topology, topicsIn } from '../../groups/streams/topology.ts'
+import { describeGuard, heartbeatGuard } from './assigned-groups.ts'
 
-export const guardStreamsGroupHeartbeat: Guard<typeof streamsGroupHeartbeat, 'group' | 'topic'> = (request, check) =>
-  check.pass(request)
+export const guardStreamsGroupHeartbeat = heartbeatGuard<typeof streamsGroupHeartbeat>(({ topology }) =>
+  topology ? topicsIn(topology) : []
+)
 
-export const guardStreamsGroupDescribe: Guard<typeof streamsGroupDescribe, 'group' | 'topic'> = (request, check) =>
-  check.pass(request)
+export const guardStreamsGroupDescribe = describeGuard<typeof streamsGroupDescribe>(({ topology }) =>
+  topology ? [...topicsIn(topology as Topology)] : []
+)

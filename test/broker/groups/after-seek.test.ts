@@ -1,7 +1,7 @@
 // After a seek, the waiting fetches of the group's partitions are ended once, if not all removed members have joined
 // again by then. A kafkajs client learns of its removal only after its fetch.
 import { test } from 'tap'
-import { AfterSeek } from '../../../broker/groups/after-seek.ts'
+import { AfterSeek } from '../../../broker/groups/classic/after-seek.ts'
 import type { GroupMetadata, GroupRecord } from '../../../broker/groups/records.ts'
 import { GroupsState } from '../../../broker/groups/state.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'

@@ -5,7 +5,7 @@
 // generation is never used again. Every waiting request is answered. Once the faults end, the clients make progress.
 import fc from 'fast-check'
 import { test } from 'tap'
-import type { JoinResponse, SyncResponse } from '../../../broker/groups/step-context.ts'
+import type { JoinResponse, SyncResponse } from '../../../broker/groups/classic/step-context.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { World } from './world.ts'

@@ -85,16 +85,13 @@ test('unknown records in __consumer_offsets are ignored', async t => {
     [[0, 2, 0, 1, 97], []]
   ]
   for (const [key, value] of unknown) t.equal(decodeRecord(Buffer.from(key), value && Buffer.from(value)), null)
-  t.same(decodeRecord(Buffer.from([0, 3, 0, 1, 97]), Buffer.from([0, 0])), {
-    kind: 'foreign',
-    group: 'a',
-    protocol: 'consumer',
-    exists: true
-  })
-  t.same(decodeRecord(Buffer.from([0, 17, 0, 1, 97]), null), {
-    kind: 'foreign',
-    group: 'a',
-    protocol: 'streams',
-    exists: false
-  })
+})
+
+test('records of consumer, share and streams groups keep their bytes', async t => {
+  for (const value of [Buffer.from([0, 0, 255, 128]), null]) {
+    const key = Buffer.from([0, 17, 0, 2, 0xc3, 0xa9])
+    const record = decodeRecord(key, value)
+    t.match(record, { kind: 'assigned', group: 'é' })
+    t.same(record && encodeRecord(record), { key, value })
+  }
 })

@@ -3,17 +3,12 @@
 import fc from 'fast-check'
 import { test } from 'tap'
 import { partitionFor } from '../../../broker/coordination/placement.ts'
-import {
-  type ClassicGroup,
-  createGroup,
-  earliestDeadline,
-  groupFrom,
-  HISTORY_MAX
-} from '../../../broker/groups/classic-group.ts'
+import { type ClassicGroup, createGroup, earliestDeadline, groupFrom } from '../../../broker/groups/classic/group.ts'
+import { step } from '../../../broker/groups/classic/step.ts'
+import type { Effect, Input, JoinResponse } from '../../../broker/groups/classic/step-context.ts'
+import { subscribedTopicsOf } from '../../../broker/groups/classic/subscription.ts'
 import { Deadlines } from '../../../broker/groups/deadlines.ts'
-import { step } from '../../../broker/groups/step.ts'
-import type { Effect, Input, JoinResponse } from '../../../broker/groups/step-context.ts'
-import { subscribedTopicsOf } from '../../../broker/groups/subscription.ts'
+import { HISTORY_MAX } from '../../../broker/groups/history.ts'
 
 const SETTINGS = { initialRebalanceDelayMs: 3_000, maxSize: 4 }
 const CLIENTS = 6

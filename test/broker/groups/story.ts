@@ -2,8 +2,8 @@
 // are the expected result. Actors are clients. Member ids are shown as name#n, in the order in which they were
 // assigned. UPDATE=1 writes the actual results into the file. Review them before you commit.
 import { readFileSync, writeFileSync } from 'node:fs'
+import type { JoinResponse, SyncResponse } from '../../../broker/groups/classic/step-context.ts'
 import type { CommitRequest } from '../../../broker/groups/offsets.ts'
-import type { JoinResponse, SyncResponse } from '../../../broker/groups/step-context.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'

@@ -13,6 +13,7 @@ import {
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
+import { TestSurroundings } from './surroundings.ts'
 
 export const WALL_AT_START: TimestampMs = 1_800_000_000_000
 
@@ -222,6 +223,7 @@ export class World {
     retentionCheckIntervalMs: 600_000,
     commitTimeoutMs: 5_000
   }
+  readonly surroundings = new TestSurroundings()
   readonly logs: MemoryLog[]
   readonly snapshots = new MemorySnapshots()
   readonly lines: { data: Record<string, unknown>; message: string }[] = []
@@ -276,6 +278,7 @@ export class World {
     }
     return new GroupCoordinator({
       settings: this.settings,
+      surroundings: this.surroundings,
       clock: this.clock,
       awakeMs: this.clock.awakeMs,
       random: { uuid: () => this.#uuid() },

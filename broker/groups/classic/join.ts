@@ -1,7 +1,7 @@
 // Handles JoinGroup requests of new members, of static members that return with a new id (KIP-345), and of members that
 // join again. The order of the checks and the responses follow GroupMetadataManager.classicGroupJoin* and the tests of
 // Kafka's group coordinator.
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import {
   addMember,
   type ClassicGroup,
@@ -15,7 +15,7 @@ import {
   setProtocols,
   supportsProtocols,
   type Token
-} from './classic-group.ts'
+} from './group.ts'
 import { completeJoinIfReady, prepareRebalance, rebalanceOrCompleteJoin } from './rebalance.ts'
 import {
   answer,
@@ -37,7 +37,7 @@ type Join = Extract<Input, { kind: 'join' }>
 
 /** The first version in which a new member joins in two steps: the first response assigns a member id, and the client
  *  repeats the request with this id (KIP-394). */
-const REQUIRES_MEMBER_ID_SINCE = 4
+export const REQUIRES_MEMBER_ID_SINCE = 4
 /** The first version in which the response can tell a returning static leader to skip the assignment (KIP-814). */
 const SKIPS_ASSIGNMENT_SINCE = 9
 

@@ -1,8 +1,8 @@
 // SyncGroup and Heartbeat. The leader sends the assignment for all members, and the other members wait for it. The
 // assignment is stored before any member receives it. The error codes for each state follow
 // GroupMetadataManager.classicGroupSync and classicGroupHeartbeat.
-import { ErrorCode } from '../../protocol/errors.ts'
-import { type ClassicGroup, isLeader, type Member, NO_ASSIGNMENT } from './classic-group.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { type ClassicGroup, isLeader, type Member, NO_ASSIGNMENT } from './group.ts'
 import { checkMember } from './join.ts'
 import { dropAssignments, rebalanceOrCompleteJoin, syncArrived } from './rebalance.ts'
 import {

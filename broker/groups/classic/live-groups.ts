@@ -1,11 +1,11 @@
 // The groups of one partition while this broker leads it. This class runs the steps of each group, resolves the
 // promises of delayed responses, and knows the next deadline of each group. Its owner (shard.ts) stores the records of
 // a step. When they are committed, the next step of the group runs.
-import { ErrorCode } from '../../protocol/errors.ts'
-import type { CoordinatorLogger } from '../coordination/ports.ts'
-import { type ClassicGroup, createGroup, groupFrom, type Now, type Token } from './classic-group.ts'
-import { Deadlines } from './deadlines.ts'
-import type { GroupMetadata, GroupRecord } from './records.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { CoordinatorLogger } from '../../coordination/ports.ts'
+import { Deadlines } from '../deadlines.ts'
+import type { GroupMetadata, GroupRecord } from '../records.ts'
+import { type ClassicGroup, createGroup, groupFrom, type Now, type Token } from './group.ts'
 import { step } from './step.ts'
 import type { Effect, Input, StepSettings } from './step-context.ts'
 
@@ -59,7 +59,15 @@ export class LiveGroups {
   /** Starts the sessions of the members of all restored groups. Each member must contact this coordinator before its
    *  session times out. */
   start(): void {
-    for (const group of [...this.#groups.values()]) this.run(group, { kind: 'loaded' })
+    for (const group of [...this.#groups.values()]) this.#start(group)
+  }
+
+  /** Called when a consumer or streams group has replaced this classic group, or when a consumer group has become it. */
+  reload(groupId: string): void {
+    const old = this.#groups.get(groupId)
+    if (old) this.#resign(old, ErrorCode.REBALANCE_IN_PROGRESS)
+    this.remove(groupId)
+    if (this.#owner.stored(groupId)) this.#start(this.#make(groupId))
   }
 
   /** Runs a step of a group, and creates the group if necessary. If this step produces the response, returns the
@@ -104,10 +112,18 @@ export class LiveGroups {
   /** Answers all waiting requests. */
   close(errorCode: number): void {
     this.#isClosed = true
-    for (const group of this.#groups.values()) {
-      this.#perform(group, step(group, { kind: 'resigned', errorCode }, this.#owner.now(), this.#owner.settings))
-    }
+    for (const group of this.#groups.values()) this.#resign(group, errorCode)
     this.#groups.clear()
+  }
+
+  #start(group: ClassicGroup): void {
+    // Only a consumer group that has become classic stores members without a leader.
+    const isDowngraded = group.members.size > 0 && this.#owner.stored(group.groupId)?.leader === null
+    this.run(group, { kind: 'loaded', isDowngraded })
+  }
+
+  #resign(group: ClassicGroup, errorCode: number): void {
+    this.#perform(group, step(group, { kind: 'resigned', errorCode }, this.#owner.now(), this.#owner.settings))
   }
 
   #make(groupId: string): ClassicGroup {

@@ -5,8 +5,8 @@
 //
 // Until members have joined again, the group is in PreparingRebalance, not Empty: an empty group accepts commits without
 // a member id, also from a client that has just lost its membership.
-import { ErrorCode } from '../../protocol/errors.ts'
-import { type ClassicGroup, checkBy } from './classic-group.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { type ClassicGroup, checkBy } from './group.ts'
 import { completeJoinIfReady, stopSyncWait } from './rebalance.ts'
 import { answer, changeState, evict, type Input, type StepContext, store } from './step-context.ts'
 

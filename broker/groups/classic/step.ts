@@ -1,8 +1,8 @@
 // The step function of a classic consumer group. It handles one input, changes the group, and returns effects. It uses
 // no clock, random numbers or I/O. The shard carries out the effects: it sends responses and appends records. It also
 // runs a step when `checkAtMs` is reached.
-import { ErrorCode } from '../../protocol/errors.ts'
-import { type ClassicGroup, earliestDeadline, NO_ASSIGNMENT, type Now } from './classic-group.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { type ClassicGroup, earliestDeadline, NO_ASSIGNMENT, type Now } from './group.ts'
 import { onJoin } from './join.ts'
 import { onLeave } from './leave.ts'
 import {
@@ -56,7 +56,7 @@ export function step(group: ClassicGroup, input: Input, now: Now, settings: Step
       onStored(context, input.ticket, input.errorCode)
       break
     case 'loaded':
-      onLoaded(context)
+      onLoaded(context, input.isDowngraded)
       break
     case 'resigned':
       onResigned(context, input.errorCode)
@@ -115,11 +115,12 @@ function onStored(context: StepContext, ticket: number, errorCode: number): void
   }
 }
 
-function onLoaded(context: StepContext): void {
+function onLoaded(context: StepContext, isDowngraded = false): void {
   const { group, settings } = context
   if (endsWithSeek(group)) onLoadedAfterSeek(context)
   for (const member of group.members.values()) startSession(context, member)
-  if (group.members.size > settings.maxSize) {
+  if (isDowngraded) prepareRebalance(context, 'the last member of the consumer protocol is gone')
+  else if (group.members.size > settings.maxSize) {
     prepareRebalance(context, `the loaded group has more than group.max.size=${settings.maxSize} members`)
   }
 }

@@ -3,7 +3,9 @@
 // last GroupMetadataValue are restored. Invariants: `joinedCount` is the number of members whose JoinGroup request is
 // waiting. `supportCounts` contains the number of members that support each protocol. Every instance id maps to a
 // member. No id in `pendingJoins` belongs to a member.
-import type { GroupMetadata } from './records.ts'
+
+import type { Cause } from '../history.ts'
+import type { GroupMetadata } from '../records.ts'
 import { subscribedTopicsOf } from './subscription.ts'
 
 /** Kafka's names, as DescribeGroups and ListGroups return them (ClassicGroupState.java). */
@@ -56,16 +58,6 @@ export type Store =
   | { readonly purpose: 'empty' }
   | { readonly purpose: 'seek' }
 
-/** Why a group changed its state, for example why it started a rebalance. Administrators use this to investigate
- *  rebalances. */
-export interface Cause {
-  readonly atMs: number
-  readonly generationId: number
-  readonly from: GroupState
-  readonly to: GroupState
-  readonly reason: string
-}
-
 /** The members that a group expects to join again after a seek. The seek (seek.ts) has set the group's offsets and
  *  removed its members. */
 export interface Returning {
@@ -115,7 +107,6 @@ export interface ClassicGroup {
   readonly history: Cause[]
 }
 
-export const HISTORY_MAX = 32
 export const NO_ASSIGNMENT: Buffer = Buffer.alloc(0)
 
 export function createGroup(groupId: string, wallMs: number): ClassicGroup {

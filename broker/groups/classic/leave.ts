@@ -1,6 +1,6 @@
 // LeaveGroup, for one or several members. A dynamic member is identified by its member id, and a static member by its
 // instance id, with or without the member id (KIP-345).
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { checkMember } from './join.ts'
 import { completeJoinIfReady, rebalanceOrCompleteJoin } from './rebalance.ts'
 import { onRemovedMemberLeft } from './seek.ts'

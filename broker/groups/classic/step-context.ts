@@ -1,17 +1,18 @@
 // Types and shared functions for the steps of a classic group (step.ts). A step handles one input and returns effects.
 
-import { ErrorCode } from '../../protocol/errors.ts'
-import type { heartbeat } from '../../protocol/messages/heartbeat.ts'
-import type { joinGroup } from '../../protocol/messages/join-group.ts'
-import type { leaveGroup } from '../../protocol/messages/leave-group.ts'
-import type { syncGroup } from '../../protocol/messages/sync-group.ts'
-import type { RequestOf } from '../../protocol/schema.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { heartbeat } from '../../../protocol/messages/heartbeat.ts'
+import type { joinGroup } from '../../../protocol/messages/join-group.ts'
+import type { leaveGroup } from '../../../protocol/messages/leave-group.ts'
+import type { syncGroup } from '../../../protocol/messages/sync-group.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { noteCause } from '../history.ts'
+import type { GroupMetadata, GroupRecord } from '../records.ts'
 import {
   type ClassicGroup,
   checkBy,
   computeSubscribedTopics,
   type GroupState,
-  HISTORY_MAX,
   type Member,
   metadataOf,
   NO_ASSIGNMENT,
@@ -19,8 +20,7 @@ import {
   removeMember,
   type Store,
   type Token
-} from './classic-group.ts'
-import type { GroupMetadata, GroupRecord } from './records.ts'
+} from './group.ts'
 
 export type JoinRequest = RequestOf<typeof joinGroup>
 export type SyncRequest = RequestOf<typeof syncGroup>
@@ -82,7 +82,7 @@ export type Input =
   | { readonly kind: 'stored'; readonly ticket: number }
   | { readonly kind: 'store-failed'; readonly ticket: number; readonly errorCode: number }
   /** The group was loaded from the log. Each member must contact this coordinator before its session times out. */
-  | { readonly kind: 'loaded' }
+  | { readonly kind: 'loaded'; readonly isDowngraded?: boolean }
   /** This broker no longer coordinates the group. */
   | { readonly kind: 'resigned'; readonly errorCode: number }
 
@@ -121,18 +121,19 @@ export interface StepContext {
 /** How long a member may wait for the response to its first JoinGroup request (GroupMetadataManager). */
 export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60_000
 
-const REASON_MAX = 500
-
 export function changeState(context: StepContext, to: GroupState, why: string): void {
   const { group, now, effects } = context
-  // Long reasons are cut off, because they may contain texts from clients, such as ids.
-  const reason = why.length > REASON_MAX ? `${why.slice(0, REASON_MAX)}...` : why
   const from = group.state
   group.previousState = from
   group.state = to
   group.stateTimestampMs = now.wallMs
-  group.history.push({ atMs: now.wallMs, generationId: group.generationId, from, to, reason })
-  if (group.history.length > HISTORY_MAX) group.history.shift()
+  const { reason } = noteCause(group.history, {
+    atMs: now.wallMs,
+    generationId: group.generationId,
+    from,
+    to,
+    reason: why
+  })
   effects.push({ kind: 'changed', from, to, reason })
 }
 

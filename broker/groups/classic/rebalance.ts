@@ -1,15 +1,8 @@
 // The phases of a rebalance: it starts, the members join, the next generation begins, and the leader sends the
 // assignment. The rules are those of Kafka's classic groups (GroupMetadataManager.java: prepareRebalance,
 // completeClassicGroupJoin, expirePendingSync).
-import { ErrorCode } from '../../protocol/errors.ts'
-import {
-  checkBy,
-  hasAllJoined,
-  NO_ASSIGNMENT,
-  type Returning,
-  rebalanceTimeoutMs,
-  selectProtocol
-} from './classic-group.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { checkBy, hasAllJoined, NO_ASSIGNMENT, type Returning, rebalanceTimeoutMs, selectProtocol } from './group.ts'
 import {
   changeState,
   completeJoin,

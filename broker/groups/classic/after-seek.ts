@@ -5,9 +5,9 @@
 // Each broker with a replica of the group's partition of __consumer_offsets does this for the fetches that it has
 // received, because the members may fetch from any broker. Other consumers of the same partitions also get one early
 // empty response.
-import type { CoordinatorClock } from '../coordination/ports.ts'
-import { type GroupMetadata, isSeekGeneration } from './records.ts'
-import type { GroupsState } from './state.ts'
+import type { CoordinatorClock } from '../../coordination/ports.ts'
+import { type GroupMetadata, isSeekGeneration } from '../records.ts'
+import type { GroupsState } from '../state.ts'
 
 /** The default heartbeat interval of kafkajs and other clients is 3 seconds. kafkajs sends no heartbeat earlier, and
  *  measures from the response to the previous one, which may arrive shortly after the seek. */

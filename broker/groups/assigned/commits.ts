@@ -1,0 +1,68 @@
+// Which members of consumer and streams groups may commit and fetch offsets (ConsumerGroup.java), and how the offsets
+// of a running group are set from outside.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { type CommitRequest, type FetchRequest, isFromOutside } from '../offsets.ts'
+import type { GroupRecord } from '../records.ts'
+import type { Context } from './context.ts'
+import { type AssignedGroup, AWAY_EPOCH, CommittingGroup, MemberState } from './group.ts'
+import { removeMembers } from './members.ts'
+
+/** The first versions of OffsetCommit and TxnOffsetCommit whose clients know STALE_MEMBER_EPOCH. */
+const MEMBER_EPOCHS_SINCE = 9
+const TRANSACTIONAL_EPOCHS_SINCE = 6
+
+export function checkMemberCommit(group: AssignedGroup, request: CommitRequest, apiVersion: number): number {
+  if (!(group instanceof CommittingGroup)) return ErrorCode.GROUP_ID_NOT_FOUND
+  const { generationIdOrMemberEpoch: epoch, memberId } = request
+  if (epoch < 0 && group.size === 0) return ErrorCode.NONE
+  const current = group.currents.get(memberId)
+  // After STALE_MEMBER_EPOCH, a client may repeat its commit in the next epoch. That would undo a seek.
+  if (!current || current.state === MemberState.MUST_REJOIN) return ErrorCode.UNKNOWN_MEMBER_ID
+  if (apiVersion < MEMBER_EPOCHS_SINCE && group.classicSessionMs(memberId) === null)
+    return ErrorCode.UNSUPPORTED_VERSION
+  if (epoch < 0 || epoch > current.memberEpoch) return staleCode(group, memberId)
+  if (epoch === current.memberEpoch) return ErrorCode.NONE
+  // An older epoch is accepted for partitions that the member has owned ever since (KIP-1251).
+  const isOwner = request.topics.every(topic =>
+    topic.partitions.every(each => epoch >= (group.ownedSince(memberId, topic, each.partitionIndex) ?? Infinity))
+  )
+  return isOwner ? ErrorCode.NONE : staleCode(group, memberId)
+}
+
+export function checkMemberTransaction(group: AssignedGroup, request: CommitRequest, apiVersion: number): number {
+  if (isFromOutside(request) && group instanceof CommittingGroup) return ErrorCode.NONE
+  const errorCode = checkMemberCommit(group, request, MEMBER_EPOCHS_SINCE)
+  const isTooNew = errorCode === ErrorCode.STALE_MEMBER_EPOCH && apiVersion < TRANSACTIONAL_EPOCHS_SINCE
+  return isTooNew ? ErrorCode.ILLEGAL_GENERATION : errorCode
+}
+
+export function checkMemberFetch(group: AssignedGroup, { memberId, memberEpoch = -1 }: FetchRequest): number {
+  if (!(group instanceof CommittingGroup) || (!memberId && memberEpoch < 0)) return ErrorCode.NONE
+  const current = group.currents.get(memberId ?? '')
+  if (!current) return ErrorCode.UNKNOWN_MEMBER_ID
+  return memberEpoch === current.memberEpoch ? ErrorCode.NONE : staleCode(group, memberId ?? '')
+}
+
+function staleCode(group: AssignedGroup, memberId: string): number {
+  return group.classicSessionMs(memberId) === null ? ErrorCode.STALE_MEMBER_EPOCH : ErrorCode.ILLEGAL_GENERATION
+}
+
+/** Stores offsets and fences all members in one batch. Each member joins again with its id, gets the same partitions in
+ *  a later epoch, and fetches their offsets. Classic members are removed, because they join again with a new id. */
+export function seek(group: CommittingGroup, context: Context, offsets: readonly GroupRecord[]): void {
+  for (const record of offsets) context.records.push(record)
+  const wasAssigning = group.epoch > group.assignmentEpoch
+  group.bump('offsets were set from outside, and all members have to join again')
+  group.targetHead.set('', { assignmentEpoch: group.epoch, assignmentTimestamp: 0 })
+  if (wasAssigning) group.bump('an assignment was pending')
+  const classic = new Map<string, string>()
+  for (const [memberId, current] of group.currents.all) {
+    if (group.classicSessionMs(memberId) !== null) classic.set(memberId, 'was removed')
+    else {
+      group.currents.set(memberId, { ...current, state: MemberState.MUST_REJOIN })
+      group.revokeAll(memberId)
+      if (current.memberEpoch === AWAY_EPOCH) group.endRevocation(memberId)
+    }
+  }
+  removeMembers(group, context, classic)
+}

@@ -1,0 +1,72 @@
+// What an operation on a group gets from the broker, and how it refuses a request.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Uuid } from '../../../protocol/types.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { GroupConfig } from '../../config/group-config.ts'
+import type { Persister } from '../../share-state/persister.ts'
+import type { Now } from '../classic/group.ts'
+import type { GroupRecord } from '../records.ts'
+
+export interface Topic {
+  readonly name: string
+  readonly topicId: Uuid
+  readonly partitions: { readonly length: number }
+}
+
+/** The topics of the cluster. */
+export interface Topics {
+  readonly byName: ReadonlyMap<string, Topic>
+  readonly byId: ReadonlyMap<Uuid, Topic>
+  /** Changes whenever a topic or the number of its partitions may have changed. */
+  readonly version: number
+  /** Changes whenever a topic or an ACL is created or deleted. */
+  readonly namesVersion: number
+}
+
+const MESSAGE_MAX = 1_000
+
+/** An operation throws this to refuse its request. The changes that the operation has made are then reverted. */
+export class Refusal {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+
+  constructor(errorCode: number, errorMessage: string | null = null) {
+    this.errorCode = errorCode
+    // A message may contain texts from a request, which together can be too long for a string of the protocol.
+    this.errorMessage = errorMessage?.slice(0, MESSAGE_MAX) ?? null
+  }
+}
+
+export function invalid(message: string): Refusal {
+  return new Refusal(ErrorCode.INVALID_REQUEST, message)
+}
+
+/** A promise only if the response has to wait until records are committed. */
+export type Result<T> = T | Refusal | Promise<T | Refusal>
+
+/** Converts a refusal to a response. */
+export function responseOf<T>(result: Result<T>, refused: (refusal: Refusal) => T): T | Promise<T> {
+  const convert = (each: T | Refusal): T => (each instanceof Refusal ? refused(each) : each)
+  return result instanceof Promise ? result.then(convert) : convert(result)
+}
+
+export interface Context {
+  readonly now: Now
+  readonly config: GroupConfig
+  readonly broker: Pick<BrokerConfig, 'get'>
+  readonly topics: Topics
+  /** Further records for the batch of this operation. */
+  readonly records: GroupRecord[]
+  /** Work that begins when the batch is appended. While it runs, its name is in `runningJobs` of the group. */
+  readonly jobs: { readonly name: string; readonly work: (job: Job) => Promise<void> }[]
+}
+
+/** Lets asynchronous work run further operations on its group. They are refused if the group has been deleted, or if
+ *  this broker has lost the leadership. */
+export interface Job {
+  readonly persister: Persister
+  /** The result arrives when all changes of the group are committed. */
+  run<T>(operation: (context: Context) => T): Result<T>
+  /** Resolves when the event loop has done its other work. */
+  pause(): Promise<void>
+}

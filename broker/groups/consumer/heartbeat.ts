@@ -1,0 +1,80 @@
+// ConsumerGroupHeartbeat (KIP-848). After a member has joined, a field that is null or -1 means "unchanged".
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
+import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import { type Context, invalid, Refusal } from '../assigned/context.ts'
+import { JOIN_EPOCH } from '../assigned/group.ts'
+import { admit, heartbeatFault, leave } from '../assigned/members.ts'
+import { ownsOnly } from '../assigned/ownership.ts'
+import { heartbeatIntervalMs, renewSession } from '../assigned/sessions.ts'
+import { sortedNames } from '../assigned/subscriptions.ts'
+import { isSame } from '../assigned/table.ts'
+import type { Client } from '../classic/step-context.ts'
+import { reconcile, updateMember, updateTarget } from './reconcile.ts'
+import { type Resolver, resolveIfDue } from './regexes.ts'
+import type { ConsumerState, Member } from './state.ts'
+
+export type ConsumerRequest = RequestOf<typeof consumerGroupHeartbeat>
+export type ConsumerResponse = ResponseDraft<typeof consumerGroupHeartbeat>
+
+/** The checks that need no group. */
+export function consumerFault(request: ConsumerRequest, assignors: readonly string[]): Refusal | null {
+  const fault = heartbeatFault(request)
+  if (fault) return fault
+  const { memberEpoch, serverAssignor } = request
+  if (memberEpoch === JOIN_EPOCH && (!isComplete(request) || request.topicPartitions?.length !== 0)) {
+    return invalid('to join, a member must send a rebalance time-out, a subscription and an empty list of partitions')
+  }
+  if (serverAssignor === null || assignors.includes(serverAssignor)) return null
+  const message = `ServerAssignor ${serverAssignor} is not supported; this broker has ${assignors.join(', ')}`
+  return new Refusal(ErrorCode.UNSUPPORTED_ASSIGNOR, message)
+}
+
+export function consumerHeartbeat(
+  group: ConsumerState,
+  context: Context,
+  request: ConsumerRequest,
+  client: Client,
+  resolve: Resolver
+): ConsumerResponse {
+  if (request.memberEpoch < 0) return leave(group, context, request)
+  const { memberId } = request
+  const before = group.currents.get(memberId)?.assignedPartitions ?? []
+  admit(group, context, request, () => ownsOnly(request.topicPartitions, before))
+  const member = memberFrom(request, client, group.members.get(memberId))
+  const hasNewSubscription = updateMember(group, context, memberId, member)
+  const isResolving = resolveIfDue(group, context, memberId, resolve)
+  updateTarget(group, context)
+  const { memberEpoch, assignedPartitions } = reconcile(group, context, request, hasNewSubscription)
+  renewSession(group, context, memberId)
+  const needsAssignment = isComplete(request) || !isSame(before, assignedPartitions)
+  return {
+    memberId,
+    memberEpoch,
+    heartbeatIntervalMs: heartbeatIntervalMs(group, context, memberId, isResolving),
+    assignment: needsAssignment ? { topicPartitions: assignedPartitions } : null
+  }
+}
+
+/** Clients send all fields when they join, and after a request has failed. */
+function isComplete(request: ConsumerRequest): boolean {
+  const hasSubscription = request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null
+  return hasSubscription && request.rebalanceTimeoutMs !== -1 && request.topicPartitions !== null
+}
+
+function memberFrom(request: ConsumerRequest, { clientId, clientHost }: Client, stored: Member | undefined): Member {
+  const { subscribedTopicNames: names, rebalanceTimeoutMs } = request
+  // A static member that restarts with other settings does not inherit those of its predecessor.
+  const old = request.memberEpoch === JOIN_EPOCH ? undefined : stored
+  return {
+    instanceId: request.instanceId ?? old?.instanceId ?? null,
+    rackId: request.rackId ?? old?.rackId ?? null,
+    clientId,
+    clientHost,
+    subscribedTopicNames: names ? sortedNames(names) : (old?.subscribedTopicNames ?? []),
+    subscribedTopicRegex: request.subscribedTopicRegex ?? old?.subscribedTopicRegex ?? '',
+    rebalanceTimeoutMs: old && rebalanceTimeoutMs === -1 ? old.rebalanceTimeoutMs : rebalanceTimeoutMs,
+    serverAssignor: request.serverAssignor ?? old?.serverAssignor ?? null,
+    classicMemberMetadata: null
+  }
+}

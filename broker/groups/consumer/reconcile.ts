@@ -1,0 +1,101 @@
+// Stores what a member reports, and moves the member towards its target (CurrentAssignmentBuilder.java). A member first
+// revokes what it loses, and gets a partition only when no other member has it.
+import type { Context } from '../assigned/context.ts'
+import { JOIN_EPOCH, MemberState, type TopicPartitions } from '../assigned/group.ts'
+import { nameOf } from '../assigned/members.ts'
+import { entriesOf, mayOwnAny, ownedOf, type Step, stepTowards } from '../assigned/ownership.ts'
+import type { Subscription } from '../assigned/subscriptions.ts'
+import { isSame } from '../assigned/table.ts'
+import { assignIfDue, followTopics } from '../assigned/target.ts'
+import { cohortsOf } from './assignor.ts'
+import { assignRanges } from './range-assignor.ts'
+import { dropUnusedRegexes } from './regexes.ts'
+import type { ConsumerState, Current, Member } from './state.ts'
+import { assignUniformly } from './uniform-assignor.ts'
+
+const NEW: Current = {
+  memberEpoch: JOIN_EPOCH,
+  previousMemberEpoch: -1,
+  state: MemberState.STABLE,
+  assignedPartitions: [],
+  partitionsPendingRevocation: []
+}
+
+/** Returns true if the member's subscription has changed. */
+export function updateMember(group: ConsumerState, context: Context, memberId: string, member: Member): boolean {
+  const before = group.subscriptions.of(memberId)
+  const assignor = group.assignorName(context)
+  if (!group.members.set(memberId, member)) return false
+  const after = group.subscriptions.of(memberId) as Subscription
+  if (before === undefined) {
+    // A member without topics needs no assignment yet. The resolution of its regular expression asks for one.
+    if (after.names.size > 0 || group.regexes.get(after.regex)) group.bump(`${nameOf(group, memberId)} joined`)
+  } else if (before !== after) {
+    dropUnusedRegexes(group)
+    group.bump(`${nameOf(group, memberId)} changed its subscription`)
+  }
+  if (assignor !== group.assignorName(context)) group.bump(`the assignor changed to ${group.assignorName(context)}`)
+  return before !== after
+}
+
+export function updateTarget(group: ConsumerState, context: Context): void {
+  followTopics(group, context)
+  assignIfDue(group, context, () => {
+    const assign = group.assignorName(context) === 'range' ? assignRanges : assignUniformly
+    return assign(cohortsOf(group, context.topics))
+  })
+}
+
+export interface Report {
+  readonly memberId: string
+  /** The epoch that the member knows. It stays acceptable, however many responses are lost. */
+  readonly memberEpoch: number
+  /** The partitions that the member owns; null if it has not said. */
+  readonly topicPartitions: readonly TopicPartitions[] | null
+}
+
+export function reconcile(
+  group: ConsumerState,
+  context: Context,
+  report: Report,
+  hasNewSubscription: boolean
+): Current {
+  const { memberId, memberEpoch: previousMemberEpoch, topicPartitions: owned } = report
+  const current = group.currents.get(memberId) ?? NEW
+  const isAtTarget = current.state === MemberState.STABLE && current.memberEpoch === group.assignmentEpoch
+  if (isAtTarget && !hasNewSubscription) return current
+  if (mayOwnAny(owned, ownedOf(current.partitionsPendingRevocation))) return current
+  const { kept, revoked, reached, isWaiting } = nextStep(group, context, memberId)
+  const next = mayOwnAny(owned, revoked)
+    ? {
+        memberEpoch: current.memberEpoch,
+        state: MemberState.UNREVOKED,
+        assignedPartitions: entriesOf(kept, 'topicId'),
+        partitionsPendingRevocation: entriesOf(revoked, 'topicId')
+      }
+    : {
+        memberEpoch: group.assignmentEpoch,
+        state: isWaiting ? MemberState.UNRELEASED : MemberState.STABLE,
+        assignedPartitions: entriesOf(reached, 'topicId'),
+        partitionsPendingRevocation: []
+      }
+  if (isSame(current, next)) return current
+  // A further revocation gets a time-out of its own.
+  group.duties.delete(memberId)
+  group.currents.set(memberId, { ...next, previousMemberEpoch })
+  return group.currents.get(memberId) as Current
+}
+
+export function nextStep(group: ConsumerState, { topics }: Context, memberId: string): Step {
+  const { assignedPartitions, memberEpoch } = group.currents.get(memberId) ?? NEW
+  const subscribed = group.topicsOf(group.subscriptions.of(memberId) as Subscription)
+  // The target may be older than the subscription.
+  const target = (group.targets.get(memberId)?.topicPartitions ?? []).filter(({ topicId }) =>
+    subscribed.has(topics.byId.get(topicId)?.name ?? '')
+  )
+  return stepTowards(
+    ownedOf(assignedPartitions, memberEpoch),
+    ownedOf(target, group.assignmentEpoch),
+    (topicId, partition) => group.owners.isFreeFor(memberId, topicId, partition)
+  )
+}

@@ -1,0 +1,113 @@
+// The assignor "uniform": members get equal numbers of partitions, as far as their subscriptions allow, and keep as many
+// of their partitions as possible. It first computes only numbers, and then moves each partition at most once.
+import { evenLoads } from '../assigned/even-loads.ts'
+import type { Work } from '../assigned/target.ts'
+import { type Assignee, type Cohort, NO_OWNER, type Pool, poolsOf, targetsOf } from './assignor.ts'
+import type { Target } from './state.ts'
+
+/** As in UniformHeterogeneousAssignmentBuilder.java. Equal subscriptions need only one round. */
+const ROUNDS_MAX = 16
+
+/** The part of a pool that one member has. */
+interface Share {
+  readonly index: number
+  /** The member's quotas in all pools together. */
+  readonly total: { load: number }
+  held: number
+  quota: number
+}
+
+export function* assignUniformly(cohorts: readonly Cohort[]): Work<Map<string, Target>> {
+  const pools = yield* poolsOf(cohorts)
+  const totals = new Map<Assignee, Share['total']>()
+  const shares = new Map<Pool, Share[]>()
+  for (const pool of pools) shares.set(pool, yield* keepPrevious(pool, totals))
+  for (let round = 0, hasChanged = true; hasChanged && round < ROUNDS_MAX; round++) {
+    hasChanged = false
+    for (const [pool, ofPool] of shares) {
+      if (balance(pool, ofPool)) hasChanged = true
+      yield 5 * ofPool.length
+    }
+  }
+  for (const [pool, ofPool] of shares) {
+    yield* revokeExcess(pool, ofPool)
+    yield* handOut(pool, ofPool)
+  }
+  return yield* targetsOf(cohorts, pools)
+}
+
+function* keepPrevious({ members, topics }: Pool, totals: Map<Assignee, Share['total']>): Work<Share[]> {
+  const ownersOf = new Map(topics.map(({ topicId, owners }) => [topicId, owners]))
+  const shares: Share[] = []
+  for (const [index, member] of members.entries()) {
+    let held = 0
+    for (const { topicId, partitions } of member.previous) {
+      const owners = ownersOf.get(topicId)
+      if (!owners) continue
+      for (const partition of partitions) {
+        if (owners[partition] !== NO_OWNER) continue
+        owners[partition] = index
+        held++
+      }
+    }
+    const total = totals.get(member) ?? { load: 0 }
+    totals.set(member, total)
+    total.load += held
+    shares.push({ index, total, held, quota: held })
+    yield 5 + held + member.previous.length
+  }
+  return shares
+}
+
+/** Sets the quotas of one pool so that the members' loads are as even as possible. Returns true if a quota changed. */
+function balance({ topics }: Pool, shares: readonly Share[]): boolean {
+  const elsewhere = ({ total, quota }: Share): number => total.load - quota
+  const partitionCount = topics.reduce((sum, { owners }) => sum + owners.length, 0)
+  let { level, extras } = evenLoads(shares.map(elsewhere), partitionCount)
+  // Members that are already above the level get the extra partitions, so that fewer partitions move.
+  const ordered = [
+    ...shares.filter(each => each.total.load > level),
+    ...shares.filter(each => each.total.load <= level)
+  ]
+  let hasChanged = false
+  for (const share of ordered) {
+    const room = level - elsewhere(share)
+    const quota = room < 0 ? 0 : room + (extras-- > 0 ? 1 : 0)
+    hasChanged ||= quota !== share.quota
+    share.total.load += quota - share.quota
+    share.quota = quota
+  }
+  return hasChanged
+}
+
+/** Takes partitions at even distances, so that a member gives up a part of each topic and not whole topics. */
+function* revokeExcess({ topics }: Pool, shares: readonly Share[]): Work<void> {
+  const credits = new Int32Array(shares.length)
+  for (const { owners } of topics) {
+    for (let partition = 0; partition < owners.length; partition++) {
+      const index = owners[partition] as number
+      if (index === NO_OWNER) continue
+      const { held, quota } = shares[index] as Share
+      if (held <= quota) continue
+      const credit = (credits[index] as number) + held - quota
+      credits[index] = credit % held
+      if (credit >= held) owners[partition] = NO_OWNER
+    }
+    yield owners.length
+  }
+}
+
+/** Gives the free partitions in turn to the members that are below their quota. */
+function* handOut({ topics }: Pool, shares: readonly Share[]): Work<void> {
+  const queue = shares.filter(({ held, quota }) => held < quota)
+  let next = 0
+  for (const { owners } of topics) {
+    for (let partition = 0; partition < owners.length; partition++) {
+      if (owners[partition] !== NO_OWNER) continue
+      const share = queue[next++] as Share
+      owners[partition] = share.index
+      if (++share.held < share.quota) queue.push(share)
+    }
+    yield owners.length
+  }
+}

@@ -1,0 +1,171 @@
+// StreamsGroupHeartbeat (KIP-1071). After a member has joined, a field that is null or -1 means "unchanged".
+import type { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
+import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import { type Context, invalid, type Refusal } from '../assigned/context.ts'
+import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
+import { admit, heartbeatFault, leave, nameOf } from '../assigned/members.ts'
+import { type Entry, ownsOnly } from '../assigned/ownership.ts'
+import { heartbeatIntervalMs, renewSession } from '../assigned/sessions.ts'
+import { isSame, type ValueOf } from '../assigned/table.ts'
+import { assignIfDue, followTopics } from '../assigned/target.ts'
+import type { Client } from '../classic/step-context.ts'
+import { endpointsOf } from './describe.ts'
+import { type Member, NO_TASKS, ROLES, STATE_BASE, type StreamsGroup } from './group.ts'
+import { reconcile } from './reconcile.ts'
+import { createMissingTopics, statusesOf, type TopicCreator } from './statuses.ts'
+import { assignTasks } from './sticky-assignor.ts'
+import { type Topology, topologyFault } from './topology.ts'
+
+export type StreamsRequest = RequestOf<typeof streamsGroupHeartbeat>
+export type StreamsResponse = ResponseDraft<typeof streamsGroupHeartbeat>
+
+/** The checks that need no group. */
+export function streamsFault(request: StreamsRequest): Refusal | null {
+  const fault = heartbeatFault(request)
+  if (fault) return fault
+  const { memberEpoch, topology, rebalanceTimeoutMs } = request
+  if (memberEpoch !== JOIN_EPOCH) {
+    if (topology !== null) return invalid('only a member that joins may send a topology')
+    const isMixed = ROLES.some(role => (request[role] === null) !== (request.activeTasks === null))
+    return isMixed ? invalid('the three lists of tasks must be all null or all given') : null
+  }
+  if (topology === null || rebalanceTimeoutMs === -1 || ROLES.some(role => request[role]?.length !== 0)) {
+    return invalid('to join, a member must send a topology, a rebalance time-out and three empty lists of tasks')
+  }
+  return topologyFault(topology)
+}
+
+export function streamsHeartbeat(
+  group: StreamsGroup,
+  context: Context,
+  request: StreamsRequest,
+  client: Client,
+  createTopics: TopicCreator
+): StreamsResponse {
+  const { memberId } = request
+  const { config, topics } = context
+  if (request.memberEpoch < 0) {
+    const response = leave(group, context, request)
+    if (request.shutdownApplication) group.shutdownBy ??= memberId
+    return { ...response, status: [] }
+  }
+  const before = group.currents.get(memberId) ?? NO_TASKS
+  admit(group, context, request, () => ROLES.every(role => ownsOnly(request[role], before[role])))
+  if (request.topology) acceptTopology(group, context, request.topology)
+  const member = updateMember(group, request, client)
+  if (request.shutdownApplication) group.shutdownBy ??= memberId
+  const reported = group.offsets.get(memberId)
+  group.offsets.set(memberId, {
+    taskOffsets: request.taskOffsets ?? reported?.taskOffsets ?? [],
+    taskEndOffsets: request.taskEndOffsets ?? reported?.taskEndOffsets ?? []
+  })
+  updateTarget(group, context)
+  const isCreating = createMissingTopics(group, context, createTopics)
+  const current = reconcile(group, request)
+  renewSession(group, context, memberId)
+  // A member that reports other tasks than it should have may have missed a response.
+  const needsTasks =
+    request.memberEpoch === JOIN_EPOCH ||
+    ROLES.some(role => !isSame(before[role], current[role]) || differs(request[role], current[role]))
+  // The epoch of the endpoints is not stored, so that of another coordinator says nothing.
+  const knowsEndpoints =
+    request.endpointInformationEpoch === group.endpointEpoch && (reported !== undefined || group.endpointEpoch === 0)
+  // Kafka Streams gives up if source topics are missing for two intervals, so the interval is not shortened then.
+  const isBlocked = group.layout(topics).problem !== null && !isCreating
+  return {
+    memberId,
+    memberEpoch: current.memberEpoch,
+    heartbeatIntervalMs: isBlocked
+      ? config.get('streams.heartbeat.interval.ms')
+      : heartbeatIntervalMs(group, context, memberId, isCreating),
+    taskOffsetIntervalMs: config.get('streams.task.offset.interval.ms'),
+    acceptableRecoveryLag: Math.min(config.get('streams.acceptable.recovery.lag'), Number.MAX_SAFE_INTEGER),
+    status: statusesOf(group, context, member, client.apiVersion),
+    activeTasks: needsTasks ? current.activeTasks : null,
+    standbyTasks: needsTasks ? current.standbyTasks : null,
+    warmupTasks: needsTasks ? current.warmupTasks : null,
+    endpointInformationEpoch: group.endpointEpoch,
+    partitionsByUserEndpoint: knowsEndpoints ? null : endpointsOf(group, topics)
+  }
+}
+
+function differs(reported: readonly Entry[] | null, assigned: readonly Entry[]): boolean {
+  return reported !== null && !(ownsOnly(reported, assigned) && ownsOnly(assigned, reported))
+}
+
+function acceptTopology(group: StreamsGroup, { now, config }: Context, { epoch, subtopologies }: Topology): void {
+  const sorted = (list: Topology['subtopologies']) =>
+    [...list].sort((a, b) => (a.subtopologyId < b.subtopologyId ? -1 : 1))
+  const stored = group.topologies.get('')
+  if (!stored) group.topologies.set('', { epoch, subtopologies })
+  else if (
+    epoch > stored.epoch ||
+    (epoch === stored.epoch && !isSame(sorted(stored.subtopologies), sorted(subtopologies)))
+  ) {
+    throw invalid(
+      "the topology differs from the group's, and updates are not supported yet: delete the group, or use another application.id"
+    )
+  }
+  if (group.size > 0) return
+  group.shutdownBy = null
+  group.assignFromMs = now.monotonicMs + config.get('streams.initial.rebalance.delay.ms')
+}
+
+function updateMember(group: StreamsGroup, request: StreamsRequest, { clientId, clientHost }: Client): Member {
+  const { memberId, rebalanceTimeoutMs } = request
+  const stored = group.members.get(memberId)
+  const old = request.memberEpoch === JOIN_EPOCH ? undefined : stored
+  const forAssignor = {
+    topologyEpoch: request.topology?.epoch ?? old?.topologyEpoch ?? 0,
+    processId: request.processId ?? old?.processId ?? memberId
+  }
+  const member = {
+    instanceId: request.instanceId ?? old?.instanceId ?? null,
+    rackId: request.rackId ?? old?.rackId ?? null,
+    clientId,
+    clientHost,
+    rebalanceTimeoutMs: old && rebalanceTimeoutMs === -1 ? old.rebalanceTimeoutMs : rebalanceTimeoutMs,
+    userEndpoint: request.userEndpoint ?? old?.userEndpoint ?? null,
+    clientTags: request.clientTags ?? old?.clientTags ?? [],
+    ...forAssignor
+  }
+  group.members.set(memberId, member)
+  if (isSame(stored, forAssignor)) return member
+  group.bump(`${nameOf(group, memberId)} ${stored ? 'has another process id or topology epoch' : 'joined'}`)
+  const current = group.currents.get(memberId)
+  if (current) {
+    // Another member of the new process may have a copy of the same tasks.
+    group.currents.set(memberId, { ...current, state: STATE_BASE + MemberState.UNREVOKED })
+    group.revokeAll(memberId)
+  }
+  return member
+}
+
+function updateTarget(group: StreamsGroup, context: Context): void {
+  followTopics(group, context)
+  const { problem, subtopologies } = group.layout(context.topics)
+  const { epoch } = group.topology
+  const standbys = context.config.get('streams.num.standby.replicas')
+  const basis = {
+    validatedTopologyEpoch: problem === null ? epoch : -1,
+    lastAssignmentConfigs: [{ key: 'num.standby.replicas', value: String(standbys) }]
+  }
+  if (!isSame(group.head.get(''), basis)) {
+    if (group.reasons.length === 0) group.bump(`streams.num.standby.replicas changed to ${standbys}`)
+    group.head.set('', { ...(group.head.get('') as ValueOf<'StreamsGroupMetadata'>), ...basis })
+  }
+  assignIfDue(group, context, () => {
+    const usable = problem === null && subtopologies ? [...subtopologies.values()] : []
+    const members = []
+    for (const [memberId, { processId, topologyEpoch }] of group.members.all) {
+      const previous = group.targets.get(memberId) ?? NO_TASKS
+      if (topologyEpoch < epoch) group.targets.set(memberId, NO_TASKS)
+      else members.push({ memberId, processId, previous, taskOffsets: group.offsets.get(memberId)?.taskOffsets ?? [] })
+    }
+    return assignTasks(
+      members,
+      usable.map(each => ({ ...each, hasState: each.stateChangelogTopics.length > 0 })),
+      standbys
+    )
+  })
+}
