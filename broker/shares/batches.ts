@@ -10,7 +10,7 @@ import {
 } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { AbortFinder } from '../../storage/log/committed-read.ts'
-import type { Warn } from './parts.ts'
+import type { ShareLogger } from './parts.ts'
 import type { Acquisition, OfferedBatch } from './window/acquire.ts'
 import { notBeforeHeaders } from './window/not-before.ts'
 
@@ -25,7 +25,7 @@ export interface Selection {
 }
 
 export class BatchSelector {
-  readonly #warn: Warn
+  readonly #logger: ShareLogger
   /** The averages of the previous selection; 0 if it was empty. */
   #bytesPerOffset = 0
   #bytesPerBatch = 0
@@ -33,8 +33,8 @@ export class BatchSelector {
   /** The headers of the latest batch, because members with record_limit acquire one batch in many parts. */
   #latest: Pick<OfferedBatch, 'first' | 'notBefore'> | null = null
 
-  constructor(warn: Warn) {
-    this.#warn = warn
+  constructor(logger: ShareLogger) {
+    this.#logger = logger
   }
 
   /** Estimates how much has to be read. The byte limits of clients are far larger than the records that they ask for. */
@@ -82,7 +82,7 @@ export class BatchSelector {
   #notBefore(piece: Buffer, at: number, first: Offset): OfferedBatch['notBefore'] {
     if (this.#latest?.first !== first) {
       const { times, malformedOffset, examinedBytes } = notBeforeHeaders(piece, at)
-      if (malformedOffset !== null) this.#warn('not-before-header-malformed', { offset: malformedOffset })
+      if (malformedOffset !== null) this.#logger.warn({ offset: malformedOffset }, 'not-before-header-malformed')
       this.#examinedBytes += examinedBytes
       this.#latest = { first, notBefore: times.size === 0 ? null : times }
     }

@@ -6,7 +6,7 @@ import type { Partition } from '../partitions/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { batchOfLetters, type Letter, withOriginals } from './dead-letter-records.ts'
 import type { DeadLetterTopics } from './dead-letter-topics.ts'
-import type { ShareParts, Warn } from './parts.ts'
+import type { ShareLogger, ShareParts } from './parts.ts'
 import type { ShareSettings } from './settings.ts'
 import { deadLettered } from './window/expiry.ts'
 import type { Window } from './window/window.ts'
@@ -21,7 +21,7 @@ export interface DeadLetterOptions {
   readonly partition: Partition
   readonly deadLetterTopics: DeadLetterTopics
   readonly settings: () => ShareSettings
-  readonly warn: Warn
+  readonly logger: ShareLogger
   readonly onChange: () => void
 }
 
@@ -56,7 +56,7 @@ export class DeadLetters {
   }
 
   async #attempt(window: Window): Promise<void> {
-    const { parts, settings, warn, onChange } = this.#o
+    const { parts, settings, logger, onChange } = this.#o
     const { deadLetterTopic } = settings()
     this.#isSending = true
     const reason = await this.#sendAll(window).catch(error => {
@@ -68,7 +68,7 @@ export class DeadLetters {
     window.deadLetterFault = reason === null ? null : `${deadLetterTopic}: ${reason}`
     if (reason !== null) {
       this.failures++
-      warn('dead-letters-not-written', { deadLetterTopic, reason, records: window.summary.archiving })
+      logger.warn({ deadLetterTopic, reason, records: window.summary.archiving }, 'dead-letters-not-written')
       this.#pause = parts.dataClock.after(this.#pauseMs, () => {
         this.#pause = null
         onChange()

@@ -26,4 +26,6 @@ export interface ShareParts {
 }
 
 /** Logs a warning about a share partition, at most once a minute for each event and group. */
-export type Warn = (event: string, details: object) => void
+export interface ShareLogger {
+  warn(details: object, event: string): void
+}

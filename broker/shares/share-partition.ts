@@ -15,7 +15,7 @@ import type { Waiting } from '../runtime/waiters.ts'
 import { BatchSelector, type Selection } from './batches.ts'
 import type { DeadLetterTopics } from './dead-letter-topics.ts'
 import { DeadLetters } from './dead-letters.ts'
-import type { ShareParts, Warn } from './parts.ts'
+import type { ShareLogger, ShareParts } from './parts.ts'
 import { initialOffset, type ShareSettings } from './settings.ts'
 import { NOT_LEADER, StoredWindow } from './stored-window.ts'
 import { type Acknowledgements, acknowledge } from './window/acknowledge.ts'
@@ -33,7 +33,7 @@ export interface SharePartitionOptions {
   readonly partition: Partition
   readonly deadLetterTopics: DeadLetterTopics
   readonly settings: () => ShareSettings
-  readonly warn: Warn
+  readonly logger: ShareLogger
   readonly onClose: () => void
 }
 
@@ -75,20 +75,20 @@ export class SharePartition implements Waiting {
   #empty: { readonly from: Offset; readonly upto: Offset } | null = null
 
   constructor(o: SharePartitionOptions) {
-    const { parts, groupId, partition, warn } = o
+    const { parts, groupId, partition, logger } = o
     this.#o = o
     this.groupId = groupId
     this.partition = partition
     this.createdMs = Math.floor(parts.dataClock.nowMs())
     this.#leaderEpoch = partition.leaderEpoch
-    this.#selector = new BatchSelector(warn)
+    this.#selector = new BatchSelector(logger)
     this.deadLetters = new DeadLetters({ ...o, onChange: () => this.wake() })
     this.stored = new StoredWindow({
       key: { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition },
       leaderEpoch: partition.leaderEpoch,
       persister: parts.persister,
       clock: parts.clock,
-      warn,
+      logger,
       rules: o.settings,
       initialOffset: () => initialOffset(partition, o.settings().offsetReset, parts),
       onChange: () => this.look(),

@@ -6,7 +6,7 @@ import type { Partition } from '../partitions/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { DeadLetterTopics } from './dead-letter-topics.ts'
-import type { ShareParts, Warn } from './parts.ts'
+import type { ShareLogger, ShareParts } from './parts.ts'
 import { type ShareSettings, shareSettings } from './settings.ts'
 import { SharePartition } from './share-partition.ts'
 import { NOT_LEADER, OUTDATED } from './stored-window.ts'
@@ -79,7 +79,7 @@ export class SharePartitions {
 
   #create(groupId: string, partition: Partition): SharePartition {
     const group = this.#groups.get(groupId) ?? new Map<Partition, SharePartition>()
-    const warn: Warn = (event, details) => {
+    const warn: ShareLogger['warn'] = (details, event) => {
       if (!this.#quiet.mayLog(`${event} ${groupId}`)) return
       this.#parts.logger.warn({ groupId, ...partition.topicPartition, ...details }, event)
     }
@@ -89,7 +89,7 @@ export class SharePartitions {
       partition,
       deadLetterTopics: this.#deadLetterTopics,
       settings: () => this.settingsOf(groupId),
-      warn,
+      logger: { warn },
       onClose: () => {
         group.delete(partition)
         if (group.size === 0) this.#groups.delete(groupId)

@@ -7,7 +7,7 @@ import { DONE, type Outcome, refused } from '../../replication/controller/decisi
 import { errorCodeOf } from '../net/error-code.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Persister, ReadResult, SharePartitionKey } from '../share-state/persister.ts'
-import type { Warn } from './parts.ts'
+import type { ShareLogger } from './parts.ts'
 import type { Rules } from './window/status.ts'
 import { beginWrite, endWrite, restore } from './window/stored.ts'
 import type { Window } from './window/window.ts'
@@ -23,7 +23,7 @@ export interface StoredWindowOptions {
   readonly leaderEpoch: LeaderEpoch
   readonly persister: Pick<Persister, 'read' | 'write'>
   readonly clock: Pick<Clock, 'endOfTurn'>
-  readonly warn: Warn
+  readonly logger: ShareLogger
   readonly rules: () => Rules
   readonly initialOffset: () => Promise<Offset>
   readonly onChange: () => void
@@ -167,7 +167,8 @@ export class StoredWindow {
       case ErrorCode.INVALID_REQUEST:
         return this.window === null ? NO_STATE : OUTDATED
       default:
-        if (this.#closedWith === null) this.#o.warn('share-state-unavailable', { errorCode, reason: errorMessage })
+        if (this.#closedWith === null)
+          this.#o.logger.warn({ errorCode, reason: errorMessage }, 'share-state-unavailable')
         return UNAVAILABLE
     }
   }

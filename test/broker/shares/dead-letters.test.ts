@@ -1,0 +1,108 @@
+// Dead letters: their records, and that a record stays until its dead letter is written.
+import { randomBytes } from 'node:crypto'
+import { test } from 'tap'
+import { sharePieces } from '../../../broker/http/share-metrics.ts'
+import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
+import { batchesOf } from '../../../protocol/records/batch.ts'
+import { decodeRecords } from '../../../protocol/records/records.ts'
+import { ResourceType } from '../../../replication/metadata/delta.ts'
+import type { World } from '../broker-fixture.ts'
+import { eventually } from '../transactions/raw-producer.ts'
+import { queueOf } from './fixture.ts'
+
+const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
+const NAME = 'errors.deadletterqueue.topic.name'
+const ENABLE = 'errors.deadletterqueue.group.enable'
+const COPYING = { [NAME]: 'dlq.jobs', 'errors.deadletterqueue.copy.record.enable': 'true' }
+
+async function lettersOf(world: World) {
+  const bytes = (await world.fetch('dlq.jobs', 0)).records as Buffer
+  return [...batchesOf(bytes)].flatMap(at => [...decodeRecords(bytes, at)])
+}
+
+test('rejected and exhausted records are copied to a topic that is created for them', async t => {
+  const { world, worker, view } = await queueOf(
+    t,
+    { ...COPYING, 'share.delivery.count.limit': '2' },
+    'errors.deadletterqueue.auto.create.topics.enable=true'
+  )
+  const a = await worker('a')
+  await world.produce('jobs', [{ key: 'k', value: 'rejected' }, { value: 'exhausted' }], { compression: 'lz4' })
+  await a.take()
+  await a.acknowledge(0, 0, REJECT)
+  t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '1-1#2')
+  t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '')
+  t.match(await eventually(view, each => each.startOffset === 2), { rejected: 1, exhausted: 1, deadLettered: 2 })
+  const letters = await lettersOf(world)
+  t.same(
+    letters.map(({ key, value }) => `${key} ${value}`),
+    ['k rejected', 'null exhausted']
+  )
+  t.same(
+    letters[1]?.headers.map(({ key, value }) => `${key}=${value}`),
+    [
+      'topic=jobs',
+      'partition=0',
+      'offset=1',
+      'group=billing',
+      'delivery.count=2',
+      'message=Offset delivery count exceeded the threshold.'
+    ].map(each => `__dlq.errors.${each}`)
+  )
+})
+
+test('while the topic cannot be written, the record stays and later records are delivered', async t => {
+  const { world, worker, view, add, set, shares } = await queueOf(t, {
+    [NAME]: 'failed',
+    'share.partition.max.record.locks': '100'
+  })
+  const untilFault = (reason: RegExp) => eventually(view, each => reason.test(each.deadLetterFault))
+  const metrics = async () => (await view()) && [...sharePieces({ shares })].join('')
+  const a = await worker('a')
+  await add(100)
+  await add(100)
+  t.equal(await a.take(), '0-99#1')
+  await a.acknowledge(1, 99, ACCEPT)
+  await a.acknowledge(0, 0, REJECT)
+  t.match(await untilFault(/must begin with "dlq."/), { startOffset: 0, ranges: [{ cause: 'rejected' }] })
+  t.equal(await a.take(), '100-199#1')
+  world.clock.advance(1000)
+  const text = await eventually(metrics, each => /failures_total\{.*\} 2/.test(each))
+  t.match(text, 'moldau_share_records{consumergroup="billing",topic="jobs",partition="0",state="archiving"} 1\n')
+  t.match(text, 'event="accepted"} 99\n')
+  await set(NAME, 'dlq.jobs')
+  await untilFault(/does not exist/)
+  await world.create('dlq.jobs')
+  await untilFault(/needs errors/)
+  await world.set(ResourceType.TOPIC, 'dlq.jobs', ENABLE, 'true')
+  t.equal((await eventually(view, each => each.startOffset === 100)).deadLetterFault, '')
+  t.same(
+    (await lettersOf(world)).map(each => each.value),
+    [null]
+  )
+  t.equal(world.lines.filter(each => each.msg === 'dead-letters-not-written').length, 1)
+})
+
+test('a letter that is too large waits alone, until the limit is raised or dead letters are switched off', async t => {
+  const { world, worker, view, set } = await queueOf(t, COPYING)
+  await world.create('dlq.jobs', { [ENABLE]: 'true', 'max.message.bytes': '1000' })
+  const a = await worker('a')
+  await world.produce(
+    'jobs',
+    [randomBytes(2000), randomBytes(9000), Buffer.alloc(5000), 'small'].map(value => ({ value }))
+  )
+  await a.take()
+  await a.acknowledge(0, 3, REJECT)
+  t.match(await eventually(view, each => each.deadLettered === 2), {
+    archiving: 2,
+    deadLetterFault: /offset 0 .* raise max.message.bytes/
+  })
+  await world.set(ResourceType.TOPIC, 'dlq.jobs', 'max.message.bytes', '3000')
+  await eventually(view, each => each.startOffset === 1)
+  await set(NAME, null)
+  await eventually(view, each => each.startOffset === 4)
+  t.same(
+    (await lettersOf(world)).map(each => each.value?.length),
+    [5000, 5, 2000]
+  )
+})

@@ -1,0 +1,162 @@
+// The rules of a share partition, each with an example.
+import { test } from 'tap'
+import { AcknowledgeType, formFault } from '../../../broker/shares/window/acknowledge.ts'
+import { DELIVERED_MAX } from '../../../broker/shares/window/acquire.ts'
+import { RANGES_MAX } from '../../../broker/shares/window/delays.ts'
+import { releaseMember } from '../../../broker/shares/window/expiry.ts'
+import { Model, textOf } from './model.ts'
+
+const { GAP, ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
+const HOUR = 3_600_000
+
+test('whole batches are acquired, except with record_limit', async t => {
+  const model = new Model(100)
+  t.equal(model.take(11), '0-19#1')
+  t.equal(model.take(3, { isStrict: true }), '20-22#1')
+  t.equal(model.take(1), '23-29#1')
+  t.equal(new Model(50_000, {}, 50_000).take(1), `0-${DELIVERED_MAX - 1}#1`, 'a huge batch is divided')
+})
+
+test('a full window delivers only released records until its start moves', async t => {
+  const model = new Model(1000, { maxLocks: 100 })
+  t.equal(model.take(500), '0-99#1')
+  model.acknowledge(1, 98, ACCEPT)
+  model.acknowledge(99, 99, RELEASE)
+  t.equal(model.take(500), '', 'the release is not stored yet')
+  t.match(model.write(), { startOffset: 0, deliveryCompleteCount: 98 })
+  t.equal(model.take(500), '99-99#2')
+  model.acknowledge(0, 0, ACCEPT)
+  t.match(model.write(), { startOffset: 99, deliveryCompleteCount: 0 })
+  t.equal(model.take(500, { isStrict: true }), '100-198#1')
+})
+
+test('an acknowledgement needs the locks of all its offsets', async t => {
+  const model = new Model(100)
+  t.equal(model.acknowledge(0, 0, ACCEPT), 'INVALID_RECORD_STATE')
+  model.take(10)
+  model.take(10, { memberId: 'b' })
+  t.equal(model.acknowledge(0, 10, ACCEPT), 'INVALID_RECORD_STATE')
+  t.equal(model.acknowledge(0, 2 ** 62, ACCEPT), 'INVALID_REQUEST')
+  t.equal(model.acknowledge(0, 4, [ACCEPT, RELEASE, REJECT, GAP, ACCEPT]), 'NONE', 'the errors have changed nothing')
+  t.equal(model.acknowledge(0, 0, ACCEPT), 'INVALID_RECORD_STATE', 'during the write')
+  t.same(
+    model.write().stateBatches.map(each => each.deliveryState),
+    [0, 4, 4, 2]
+  )
+  t.equal(model.acknowledge(0, 0, REJECT), 'NONE', 'before the start offset')
+  t.equal(model.acknowledge(4, 5, ACCEPT), 'INVALID_RECORD_STATE', 'finished')
+})
+
+test('malformed acknowledgements are recognised', async t => {
+  const batch = (firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]) => ({
+    firstOffset,
+    lastOffset,
+    acknowledgeTypes
+  })
+  for (const each of [
+    batch(-1, 0, 1),
+    batch(2, 1, 1),
+    batch(0, 1),
+    batch(0, 2, 1, 1),
+    batch(0, 0, 5),
+    batch(0, 0, RENEW)
+  ]) {
+    t.type(formFault([each], false), 'string', JSON.stringify(each))
+  }
+  t.type(formFault([batch(0, 1, 1), batch(1, 2, 1)], false), 'string')
+  t.equal(formFault([batch(0, 1, 1, 2), batch(2, 9, RENEW)], true), null)
+})
+
+test('a failed write restores the lock, but does not undo a time-out or the end of a session', async t => {
+  const model = new Model(10)
+  model.take(10)
+  model.acknowledge(0, 4, ACCEPT)
+  model.write(false)
+  t.equal(model.acknowledge(0, 4, ACCEPT), 'NONE')
+  releaseMember(model.window, 'a', model.rules, model.time)
+  model.write(false)
+  model.advance(0)
+  model.write(false)
+  t.equal(model.take(10), '0-9#2')
+})
+
+test('a renewal restarts the lock of its records only', async t => {
+  const model = new Model(10)
+  model.take(10)
+  model.advance(29_999)
+  t.equal(model.acknowledge(3, 4, RENEW), 'NONE')
+  model.advance(1)
+  model.write()
+  t.equal(model.take(10), '0-2#2 5-9#2')
+  model.rules = { ...model.rules, allowsRenewal: false }
+  t.equal(model.acknowledge(3, 4, RENEW), 'INVALID_RECORD_STATE')
+})
+
+test('failing records are delivered in halves, alone at the last attempt, and then archived', async t => {
+  const model = new Model(40, { deliveryLimit: 7 }, 40)
+  const deliveries = Array.from({ length: 8 }, () => {
+    const ranges = model.acquire(40)
+    model.settle(ranges, RELEASE)
+    return textOf(ranges)
+  })
+  t.same(deliveries.slice(3), ['0-39#4', '0-19#5', '0-9#6', '0-0#7', '1-1#7'])
+  t.equal(model.window.totals.exhausted, 2)
+  t.equal(model.take(40, { isFirst: false }), '', 'not together with records of another partition')
+})
+
+test('the retry pause doubles up to its maximum, also on a new leader', async t => {
+  const model = new Model(1, { backoffMs: 1000, backoffMaxMs: 3000 }, 1)
+  for (const pauseMs of [1000, 2000, 3000]) {
+    model.settle(model.acquire(1), RELEASE)
+    model.changeLeader()
+    model.advance(pauseMs - 1)
+    t.equal(model.take(1), '')
+    model.advance(1)
+  }
+  model.settle(model.acquire(1), RELEASE)
+  model.advance(-HOUR)
+  model.advance(3000)
+  t.equal(model.take(1), '0-0#5', 'a clock that is set back does not lengthen the pause')
+})
+
+test('100,000 delayed records need 100 ranges, and do not hold back later records', async t => {
+  const model = new Model(100_010, { obeysNotBefore: true })
+  for (let offset = 0; offset < 100_000; offset++) model.notBefore.set(offset, HOUR + 100_000 - offset)
+  t.equal(model.take(500), '100000-100009#1')
+  t.equal(model.window.ranges.filter(each => each.status.kind === 'delayed').length, 100)
+  model.advance(HOUR + 2)
+  t.equal(model.take(500), '99998-99999#1')
+  model.rules = { ...model.rules, obeysNotBefore: false }
+  model.advance(0)
+  t.equal(model.take(10), '0-9#1', 'switching the setting off ends the delays')
+})
+
+test('the finished records behind a delayed one are stored as one batch', async t => {
+  const model = new Model(5000, { obeysNotBefore: true })
+  model.notBefore.set(0, HOUR)
+  for (let round = 0; round < 500; round++) model.settle(model.acquire(1), round % 2 === 0 ? ACCEPT : REJECT)
+  t.same(
+    model.storedBatches.map(each => [each.firstOffset, each.lastOffset]),
+    [[1, 4999]]
+  )
+})
+
+test('scattered delays stay within the limit of ranges, and all records are delivered in the end', async t => {
+  const model = new Model(30_000, { obeysNotBefore: true })
+  for (let offset = 0; offset < 30_000; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
+  for (let hour = 0; hour <= 2; hour++) {
+    for (let ranges = model.acquire(2000); ranges.length > 0; ranges = model.acquire(2000)) model.settle(ranges, ACCEPT)
+    t.ok(model.window.ranges.length <= RANGES_MAX + 1)
+    model.advance(HOUR)
+  }
+  t.equal(model.window.totals.accepted, 30_000)
+})
+
+test('an extended window limits the locks, and the records in a retry pause', async t => {
+  const model = new Model(50_000, { backoffMs: 1000 })
+  for (let round = 0; round < 10; round++) model.settle(model.acquire(5000), RELEASE)
+  t.equal(model.window.endOffset, DELIVERED_MAX)
+  model.advance(1000)
+  t.equal(model.take(5000), '0-1999#2')
+  t.equal(model.take(5000), '')
+})
