@@ -167,7 +167,8 @@ export class SharePartition implements Waiting {
     const result = acknowledge(window, acknowledgements, this.#o.settings(), this.time)
     if (typeof result !== 'boolean') return result
     this.wake()
-    return result ? this.stored.write() : DONE
+    const isLate = (acknowledgements.batches[0]?.firstOffset ?? NEVER) < window.startOffset
+    return result || (isLate && !this.stored.isStartStored) ? this.stored.write() : DONE
   }
 
   release(memberId: string): void {

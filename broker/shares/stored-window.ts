@@ -51,6 +51,11 @@ export class StoredWindow {
     this.#o = options
   }
 
+  /** False if the next leader could deliver records again that are before the start of the window. */
+  get isStartStored(): boolean {
+    return this.window?.startOffset === this.#storedStart
+  }
+
   /** Loads the window, or checks that the stored state has not been reset or deleted since it was loaded. */
   verify(): Promise<Outcome> {
     return this.#enqueue(this.#awaitingRead)

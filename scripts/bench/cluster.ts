@@ -112,3 +112,9 @@ export class Cluster {
     })
   }
 }
+
+export async function tearDown(cluster: Cluster, pipes: readonly Pipe[], topics: readonly string[]): Promise<void> {
+  for (const pipe of pipes) pipe.close()
+  await cluster.deleteTopics(topics)
+  cluster.close()
+}

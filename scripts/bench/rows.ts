@@ -3,6 +3,7 @@ import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, livePartitions, liveStart } from './lives.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
+import { QUEUES } from './queues.ts'
 import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
 import { setUpCatchUp, setUpFanOut } from './tail.ts'
@@ -354,6 +355,7 @@ const LIVES: readonly Row[] = [
 
 export const ROWS: readonly Row[] = [
   ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...VARIANTS],
+  ...QUEUES,
   ...SECURITY
 ]
 

@@ -4,12 +4,12 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { ask, Cluster, pause, untilDone } from './cluster.ts'
+import { ask, Cluster, pause, tearDown, untilDone } from './cluster.ts'
 import { Histogram } from './histogram.ts'
 import { Pipe } from './pipe.ts'
 import { batchOf } from './request.ts'
 import { RECORD_BYTES, succeeded, TransactionalProducer } from './transactional-producer.ts'
-import type { Goal, Outcome, Row, Scene, Stage } from './workload.ts'
+import { type Goal, inBothDurabilities, type Outcome, type Row, type Scene, type Stage } from './workload.ts'
 
 interface CommitShape {
   readonly producers: number
@@ -44,12 +44,6 @@ async function repeat(
   const records = requests * recordsEach
   const took = (performance.now() - startedMs) / 1000
   return { seconds: took, requests, records, bytes: records * RECORD_BYTES, wireBytes: wire() - wireBefore, latency }
-}
-
-async function tearDown(cluster: Cluster, pipes: readonly Pipe[], topics: readonly string[]): Promise<void> {
-  for (const pipe of pipes) pipe.close()
-  await cluster.deleteTopics(topics)
-  cluster.close()
 }
 
 async function setUpCommits(scene: Scene, { producers, partitions, recordsPerBatch }: CommitShape): Promise<Stage> {
@@ -120,13 +114,8 @@ const SHOWN = [
   { name: 'cpuMicrosPerRequest', unit: 'us' }
 ]
 
-/** One row with page-cache acknowledgements on both brokers, and one with the defaults of each. */
 function rowsOf(name: string, what: string, goal: Omit<Goal, 'label'>, more: Partial<Row>): Row[] {
-  const row = { group: 'transactions', unit: 'requests', what, shows: SHOWN, ...more } as const
-  return [
-    { ...row, name, durability: 'page-cache', goal: { label: what, ...goal } },
-    { ...row, name: `${name}-default`, durability: 'default', goal: { label: `${what}; only moldau syncs` } }
-  ]
+  return inBothDurabilities({ name, group: 'transactions', unit: 'requests', what, shows: SHOWN, ...more }, goal)
 }
 
 const AT_MOST = { cpu: 0.5, p50: 0.5 }

@@ -123,6 +123,14 @@ export interface Row {
   readonly live?: (scene: LifeScene) => Promise<Outcome>
 }
 
+/** One row with page-cache acknowledgements on both brokers, and one with the defaults of each. */
+export function inBothDurabilities(row: Omit<Row, 'durability'>, goal: Omit<Goal, 'label'>): Row[] {
+  return [
+    { ...row, durability: 'page-cache', goal: { label: row.what, ...goal } },
+    { ...row, name: `${row.name}-default`, durability: 'default', goal: { label: `${row.what}; only moldau syncs` } }
+  ]
+}
+
 /** Thrown if a row cannot run on this machine or broker. The row is then left out, and the reason is printed. */
 export class CannotRun extends Error {
   override readonly name = 'CannotRun'

@@ -15,6 +15,10 @@ const ONE = { maxRecords: 1, shareAcquireMode: 1 }
 test('records are acquired, acknowledged, renewed, and delivered again after their lock', async t => {
   const { world, worker, add, view } = await queueOf(t, { 'share.record.lock.duration.ms': '20000' })
   const [a, b] = [await worker('a'), await worker('b')]
+  // A long step would count as a pause of the process, which does not shorten locks.
+  const advance = (ms: number): void => {
+    for (let passed = 0; passed < ms; passed += 50) world.clock.advance(50)
+  }
   await add(4)
   const stored = (await world.fetch('jobs', 0)).records
   await add(1)
@@ -27,7 +31,7 @@ test('records are acquired, acknowledged, renewed, and delivered again after the
   t.match((await b.fetch(b.acknowledging(2, 2, ACCEPT))).responses[0]?.partitions, [
     { errorCode: 0, acknowledgeErrorCode: ErrorCode.INVALID_RECORD_STATE }
   ])
-  world.clock.advance(15_000)
+  advance(15_000)
   t.equal(await a.acknowledge(2, 2, RENEW), 'INVALID_REQUEST')
   t.equal(await a.take({ ...a.acknowledging(2, 2, RENEW), isRenewAck: true, maxRecords: 0, maxBytes: 0 }), '')
   t.match(await view(), {
@@ -37,7 +41,7 @@ test('records are acquired, acknowledged, renewed, and delivered again after the
     released: 1,
     ranges: [{ memberId: 'a', lastOffset: 2, lockLeftMs: 20_000 }]
   })
-  world.clock.advance(5000)
+  advance(5000)
   t.equal(await b.take(LONG), '3-4#2')
 })
 
