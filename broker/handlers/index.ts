@@ -70,14 +70,21 @@ import { onSaslAuthenticate, onSaslHandshake } from './sasl.ts'
 import { onShareAcknowledge } from './share-acknowledge.ts'
 import { onShareFetch } from './share-fetch.ts'
 import {
+  onAlterShareGroupOffsets,
+  onDeleteShareGroupOffsets,
+  onDescribeShareGroupOffsets
+} from './share-group-offsets.ts'
+import {
   onDeleteShareGroupState,
   onInitializeShareGroupState,
   onReadShareGroupState,
   onReadShareGroupStateSummary,
   onWriteShareGroupState
 } from './share-group-state.ts'
+import { onShareGroupDescribe, onShareGroupHeartbeat } from './share-groups.ts'
 import { onStreamsGroupDescribe } from './streams-group-describe.ts'
 import { onStreamsGroupHeartbeat } from './streams-group-heartbeat.ts'
+import { onTopologyDescriptionUpdate } from './streams-topology-description.ts'
 import { onSyncGroup } from './sync-group.ts'
 import { onTxnOffsetCommit } from './txn-offset-commit.ts'
 import { onUnregisterBroker } from './unregister-broker.ts'
@@ -170,7 +177,13 @@ const UNGUARDED = [
   onReadShareGroupState,
   onWriteShareGroupState,
   onDeleteShareGroupState,
-  onReadShareGroupStateSummary
+  onReadShareGroupStateSummary,
+  onShareGroupHeartbeat,
+  onShareGroupDescribe,
+  onDescribeShareGroupOffsets,
+  onAlterShareGroupOffsets,
+  onDeleteShareGroupOffsets,
+  onTopologyDescriptionUpdate
 ] as unknown as readonly Handler[]
 
 export const HANDLERS: readonly Handler[] = UNGUARDED.map(each => withRights(each))

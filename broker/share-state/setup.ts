@@ -5,6 +5,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { BrokerConfig } from '../config/config.ts'
 import type { ControllerChannel } from '../controller/channel.ts'
 import { linkTo } from '../controller/links.ts'
+import type { CallOptions } from '../coordination/broker-calls.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'
 import type { Snapshots } from '../coordination/ports.ts'
 import type { Network } from '../net/network.ts'
@@ -13,6 +14,7 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
 import { ShareCoordinator } from './coordinator.ts'
+import { EndOffsets } from './end-offsets.ts'
 import { OrderedPersister } from './ordered-persister.ts'
 import type { Persister, SharePartitionKey } from './persister.ts'
 import { Routing } from './routing.ts'
@@ -37,6 +39,7 @@ export interface ShareStateOptions {
 export interface ShareStateServices {
   readonly coordinator: ShareCoordinator
   readonly persister: Persister
+  readonly endOffsets: EndOffsets
   /** Answers the waiting operations. */
   close(): Promise<void>
 }
@@ -62,15 +65,13 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
     deleteRecordsBefore: (topicId, index, offset) => partitions.get(topicId, index)?.deleteRecordsBefore(offset),
     onLoaded: () => persister.retryNow()
   })
-  const routing = new Routing({
-    nodeId: config.nodeId,
+  const calls: CallOptions = {
     clock,
-    metadata,
-    channel,
-    coordinator,
     denials: new PeerDenials(o),
     openLink: brokerId => linkTo(brokerId, o, 'share-state', () => commitTimeoutMs + LINK_MARGIN_MS)
-  })
+  }
+  const routing = new Routing({ ...calls, nodeId: config.nodeId, metadata, channel, coordinator })
+  const endOffsets = new EndOffsets(partitions, calls)
   const persister = new OrderedPersister({
     clock,
     logger,
@@ -84,7 +85,9 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
   return {
     coordinator,
     persister,
+    endOffsets,
     async close() {
+      endOffsets.close()
       persister.close()
       await coordinator.close()
       routing.close()

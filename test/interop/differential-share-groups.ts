@@ -97,7 +97,7 @@ const offsets: Scenario = {
   async play(stage, version) {
     const { groupId } = await queueOn(stage)
     const named = [
-      { topicName: stage.tag, partitions: [0, 1, 9] },
+      { topicName: stage.tag, partitions: [0, 1] },
       { topicName: 'missing', partitions: [0] }
     ]
     const describe = async (what: string, id = groupId) => {

@@ -32,6 +32,7 @@ const settings = {
   'group.share.assignment.interval.ms': '0',
   'group.streams.assignment.interval.ms': '0',
   'group.streams.initial.rebalance.delay.ms': '0',
+  'moldau.group.rebalance.heartbeat.interval.ms': '0',
   'auto.create.topics.enable': 'false',
   // The records are from the year 2023, and retention must not delete them.
   'log.retention.ms': '-1'

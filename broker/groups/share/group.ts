@@ -1,20 +1,19 @@
-// The records of a share group (KIP-932).
-import { AssignedGroup } from '../assigned/group.ts'
-import { Subscriptions } from '../assigned/subscriptions.ts'
+// A share group (KIP-932): its state, and what happens when the group or one of its topics is deleted.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { type Context, type Job, Refusal } from '../assigned/context.ts'
+import { deleteStates } from './partition-states.ts'
+import { ShareGroupState } from './state.ts'
 
-export class ShareGroup extends AssignedGroup {
-  readonly type = 'share'
-  readonly subscriptions = new Subscriptions(() => {
-    this.topicsVersion = -1
-  })
-  readonly head = this.table('ShareGroupMetadata')
-  readonly partitions = this.table('ShareGroupStatePartitionMetadata')
-  readonly members = this.table('ShareGroupMemberMetadata', this.subscriptions.watch)
-  readonly targetHead = this.table('ShareGroupTargetAssignmentMetadata')
-  readonly targets = this.table('ShareGroupTargetAssignmentMember')
-  readonly currents = this.table('ShareGroupCurrentMemberAssignment', this.watchProgress)
+export class ShareGroup extends ShareGroupState {
+  override topicsMayBeGone({ topics }: Context): void {
+    this.unlist([...this.listedTopicIds].filter(topicId => !topics.byId.has(topicId)))
+  }
 
-  subscribedTopics(): ReadonlySet<string> {
-    return new Set([...this.subscriptions.all].flatMap(({ names }) => [...names]))
+  override beforeDeletion(job: Job): Promise<number> {
+    return this.inTurn(async () => {
+      const failures = await deleteStates(this, job, this.listedTopicIds)
+      const [failure] = failures instanceof Refusal ? [failures] : failures.values()
+      return failure?.errorCode ?? ErrorCode.NONE
+    })
   }
 }

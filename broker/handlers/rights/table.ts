@@ -39,6 +39,13 @@ import {
   guardListOffsets,
   guardProduce
 } from './records.ts'
+import {
+  guardAlterShareOffsets,
+  guardDeleteShareOffsets,
+  guardDescribeShareOffsets,
+  guardShareGroupDescribe,
+  guardShareGroupHeartbeat
+} from './share-groups.ts'
 import { guardShareAcknowledge, guardShareFetch } from './share-records.ts'
 import { guardStreamsGroupDescribe, guardStreamsGroupHeartbeat } from './streams-groups.ts'
 import {
@@ -154,6 +161,14 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
   }),
   DeleteGroups: row(guardDeleteGroups, { group: on('GROUP', 'DELETE') }),
 
+  ShareGroupHeartbeat: row(guardShareGroupHeartbeat, { group: on('GROUP', 'READ'), topic: on('TOPIC', 'DESCRIBE') }),
+  ShareGroupDescribe: row(guardShareGroupDescribe, { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE') }),
+  DescribeShareGroupOffsets: row(guardDescribeShareOffsets, {
+    group: on('GROUP', 'DESCRIBE'),
+    topic: on('TOPIC', 'DESCRIBE')
+  }),
+  AlterShareGroupOffsets: row(guardAlterShareOffsets, { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') }),
+  DeleteShareGroupOffsets: row(guardDeleteShareOffsets, { group: on('GROUP', 'DELETE'), topic: on('TOPIC', 'READ') }),
   ShareFetch: row(guardShareFetch, { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') }),
   ShareAcknowledge: row(guardShareAcknowledge, { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') }),
   ConsumerGroupHeartbeat: row(guardConsumerGroupHeartbeat, {
@@ -172,6 +187,7 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
     group: on('GROUP', 'DESCRIBE'),
     topic: on('TOPIC', 'DESCRIBE')
   }),
+  StreamsGroupTopologyDescriptionUpdate: OF_MEMBERS,
 
   InitProducerId: row(guardInitProducerId, {
     transaction: on('TRANSACTIONAL_ID', 'WRITE', 'for a transactional producer'),

@@ -1,0 +1,166 @@
+// Creates and deletes the states of a group's partitions at the share coordinator. The group first commits what it is
+// about to do, so after a failure it still lists every state that may exist, and assigns no partition without a state.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Offset, Uuid } from '../../../protocol/types.ts'
+import type { StateResult } from '../../share-state/persister.ts'
+import { type Context, type Job, Refusal, type Topic } from '../assigned/context.ts'
+import type { ListedTopic, ShareGroupState } from './state.ts'
+
+export interface TopicStart {
+  readonly topic: Topic
+  /** Partition -> start offset. */
+  readonly offsets: ReadonlyMap<number, Offset>
+}
+
+/** An error of each topic for which the work has failed. */
+export type Failures = Map<Uuid, StateResult>
+
+const INITIALIZING = 'initializing'
+/** With this start offset, the partition leader applies share.auto.offset.reset. */
+export const BY_RESET_POLICY = -1
+/** Limits the work in one turn of the event loop. */
+const CALLS_AT_ONCE = 256
+
+/** Starts to initialize the subscribed partitions that have no state. Returns true while there are such partitions. */
+export function initializeIfDue(group: ShareGroupState, context: Context): boolean {
+  const { topics, jobs } = context
+  if (group.initializedVersion === topics.version) return false
+  if (group.runningJobs.has(INITIALIZING)) return true
+  if (missingStarts(group, context).length === 0) {
+    group.initializedVersion = topics.version
+    return false
+  }
+  const work = async (job: Job): Promise<void> => {
+    // An earlier AlterShareGroupOffsets may have initialized the partitions meanwhile.
+    const starts = await job.run(later => missingStarts(group, later))
+    if (!(starts instanceof Refusal)) await initialize(group, job, starts, 'subscription')
+  }
+  jobs.push({ name: INITIALIZING, work: job => group.inTurn(() => work(job)) })
+  return true
+}
+
+/** A partition that was added to a known topic starts at offset 0, so that the group misses none of its records. */
+function missingStarts(group: ShareGroupState, { topics }: Context): TopicStart[] {
+  return [...group.subscribedTopics()].flatMap(name => {
+    const topic = topics.byName.get(name)
+    const known = (topic && group.initialized.get(topic.topicId)) ?? []
+    if (!topic || known.length >= topic.partitions.length) return []
+    const offsets = new Map(partitionsOf(topic).map(each => [each, known.length > 0 ? 0 : BY_RESET_POLICY]))
+    for (const partition of known) offsets.delete(partition)
+    return [{ topic, offsets }]
+  })
+}
+
+/** A reset needs an empty group. For a subscription, a start offset that an interrupted attempt has stored is kept. */
+export async function initialize(
+  group: ShareGroupState,
+  job: Job,
+  starts: readonly TopicStart[],
+  cause: 'subscription' | 'reset'
+): Promise<Failures | Refusal> {
+  const { persister } = job
+  const deleting = new Set(group.lists.deletingTopics.map(({ topicId }) => topicId))
+  const failures = await finishDeletion(
+    group,
+    job,
+    starts.map(({ topic }) => topic).filter(({ topicId }) => deleting.has(topicId))
+  )
+  if (failures instanceof Refusal) return failures
+  const remaining = (): ListedTopic[] => starts.map(listed).filter(({ topicId }) => !failures.has(topicId))
+  const keys = starts.flatMap(({ topic: { topicId }, offsets }) =>
+    Array.from(offsets, ([partition, startOffset]) => ({ groupId: group.groupId, topicId, partition, startOffset }))
+  )
+  let storedEpoch = 0
+  await callForEach(job, keys, failures, async key => {
+    const stored = await persister.summary(key)
+    storedEpoch = Math.max(storedEpoch, stored.stateEpoch)
+    if (cause === 'subscription' && stored.stateEpoch > 0) key.startOffset = stored.startOffset
+    return stored
+  })
+  if (remaining().length === 0) return failures
+  const stateEpoch = await job.run(() => {
+    if (cause === 'reset') requireEmpty(group)
+    // The share coordinator ignores an initialization unless its epoch is higher than those of all earlier ones.
+    if (cause === 'reset') raiseEpoch(group, 'its offsets were set', storedEpoch)
+    else if (group.epoch <= storedEpoch) raiseEpoch(group, 'an initialization is repeated', storedEpoch)
+    group.listAs('initializingTopics', remaining())
+    return group.epoch
+  })
+  if (stateEpoch instanceof Refusal) return stateEpoch
+  await callForEach(job, keys, failures, ({ startOffset, ...key }) =>
+    persister.initialize(key, { stateEpoch, startOffset })
+  )
+  return job.run(({ topics }) => {
+    const done = remaining().filter(({ topicId }) => topics.byId.has(topicId))
+    group.listAs('initializedTopics', done)
+    if (done.length > 0 && group.size > 0) raiseEpoch(group, 'partitions were initialized')
+    return failures
+  })
+}
+
+/** Raises the group epoch, also above `floor`. The next assignment does not wait for the assignment interval. */
+function raiseEpoch(group: ShareGroupState, reason: string, floor = 0): void {
+  if (group.epoch < floor) group.head.set('', { metadataHash: 0n, ...group.head.get(''), epoch: floor })
+  group.bump(reason)
+  const assignmentEpoch = group.size === 0 ? group.epoch : group.assignmentEpoch
+  group.targetHead.set('', { assignmentEpoch, assignmentTimestamp: 0 })
+}
+
+/** Deletes the states of an empty group in these topics. */
+export async function deleteStates(
+  group: ShareGroupState,
+  job: Job,
+  topicIds: Iterable<Uuid>
+): Promise<Failures | Refusal> {
+  const topics = await job.run(context => {
+    requireEmpty(group)
+    // The share coordinator deletes the states of a deleted topic by itself.
+    const existing = [...topicIds].flatMap(topicId => context.topics.byId.get(topicId) ?? [])
+    group.listAsDeleting(existing.map(({ topicId, name }) => ({ topicId, topicName: name })))
+    return existing
+  })
+  return topics instanceof Refusal ? topics : finishDeletion(group, job, topics)
+}
+
+async function finishDeletion(group: ShareGroupState, job: Job, topics: readonly Topic[]): Promise<Failures | Refusal> {
+  const { groupId } = group
+  const failures: Failures = new Map()
+  const keys = topics.flatMap(topic =>
+    partitionsOf(topic).map(partition => ({ groupId, topicId: topic.topicId, partition }))
+  )
+  await callForEach(job, keys, failures, key => job.persister.delete(key))
+  return job.run(context => {
+    for (const topicId of failures.keys()) if (!context.topics.byId.has(topicId)) failures.delete(topicId)
+    group.unlist(topics.map(({ topicId }) => topicId).filter(topicId => !failures.has(topicId)))
+    return failures
+  })
+}
+
+/** Adds the errors of the calls to `failures`, and skips the topics that are in it. */
+async function callForEach<K extends { readonly topicId: Uuid }>(
+  job: Job,
+  keys: readonly K[],
+  failures: Failures,
+  call: (key: K) => Promise<StateResult>
+): Promise<void> {
+  for (let at = 0; at < keys.length; at += CALLS_AT_ONCE) {
+    if (at > 0) await job.pause()
+    const calls = keys.slice(at, at + CALLS_AT_ONCE).map(async key => {
+      const { errorCode, errorMessage } = failures.get(key.topicId) ?? (await call(key))
+      if (errorCode !== ErrorCode.NONE) failures.set(key.topicId, { errorCode, errorMessage })
+    })
+    await Promise.all(calls)
+  }
+}
+
+export function requireEmpty({ size, groupId }: ShareGroupState): void {
+  if (size > 0) throw new Refusal(ErrorCode.NON_EMPTY_GROUP, `group ${groupId} is not empty; stop its members first`)
+}
+
+function partitionsOf({ partitions: { length } }: Topic): number[] {
+  return Array.from({ length }, (_, partition) => partition)
+}
+
+function listed({ topic, offsets }: TopicStart): ListedTopic {
+  return { topicId: topic.topicId, topicName: topic.name, partitions: [...offsets.keys()] }
+}
