@@ -47,7 +47,7 @@ async function answer(
   const wantsRecords = request.maxRecords > 0 && session.targets.size > 0
   const poll = wantsRecords ? new SharePoll({ parts, request, context, session, arrivedMs, locate }) : null
   const acknowledged = pending.length === 0 ? [] : await Promise.all(pending)
-  const fetched: Fetched = poll === null ? new Map() : await poll.begin()
+  const fetched: Fetched = poll === null ? new Map() : await poll.begin(pending.length > 0)
   count(fetched, services)
   return responseOf(listPartitions(acknowledged, fetched), member, context, services)
 }

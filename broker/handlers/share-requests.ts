@@ -27,7 +27,6 @@ export type Acknowledged = PartitionId & Outcome
 const MEMBER_ID_LENGTH_MAX = 36
 /** The longest text that the records of coordinators can hold. */
 const GROUP_ID_LENGTH_MAX = 32_767
-const NO_LEADER = { leaderId: -1, leaderEpoch: -1 }
 
 export function memberOf({ groupId, memberId }: Request, services: Needs): Member | Outcome {
   if (shareVersion(services) === 0) {
@@ -83,7 +82,7 @@ export function acknowledgeAll(
 interface Listed extends PartitionId {
   readonly errorCode: number
   readonly acknowledgeErrorCode?: number
-  currentLeader?: typeof NO_LEADER
+  currentLeader?: { readonly leaderId: number; readonly leaderEpoch: number }
 }
 
 export function responseOf<P extends Listed>(
@@ -98,8 +97,10 @@ export function responseOf<P extends Listed>(
     const { topicId, partitionIndex, errorCode, acknowledgeErrorCode } = each
     const hasMoved =
       errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || acknowledgeErrorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
-    each.currentLeader = hasMoved ? services.partitions.locate(null, topicId, partitionIndex) : NO_LEADER
-    if (each.currentLeader.leaderId >= 0) leaders.add(each.currentLeader.leaderId)
+    if (hasMoved) {
+      each.currentLeader = services.partitions.locate(null, topicId, partitionIndex)
+      if (each.currentLeader.leaderId >= 0) leaders.add(each.currentLeader.leaderId)
+    }
     const topic = topics.get(topicId) ?? { topicId, partitions: [] }
     topic.partitions.push(each)
     topics.set(topicId, topic)

@@ -37,6 +37,8 @@ export interface Session extends Member {
   readonly signal: AbortSignal
   nextEpoch: number
   isOpen: boolean
+  /** The monotonic time at which the latest fetch has ended. */
+  fetchedMs: number
   /** The fetch that is in progress. */
   fetch: Waiting | null
 }
@@ -75,7 +77,15 @@ export class ShareSessions {
       this.refused++
       return refused(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
     }
-    const session: Session = { ...member, targets: new Map(), signal, nextEpoch: 1, isOpen: true, fetch: null }
+    const session: Session = {
+      ...member,
+      targets: new Map(),
+      signal,
+      nextEpoch: 1,
+      isOpen: true,
+      fetchedMs: 0,
+      fetch: null
+    }
     this.#sessions.set(memberKey(member), session)
     this.#sessionsOf(signal).add(session)
     return session

@@ -71,6 +71,7 @@ export class SharePartition implements Waiting {
   #timer: Timer | null = null
   #timerEndMs = NEVER
   #isWoken = false
+  #readsWithoutDelivery = 0
   /** Offsets in which the log had no batch. They are read again when the log has grown. */
   #empty: { readonly from: Offset; readonly upto: Offset } | null = null
 
@@ -136,6 +137,7 @@ export class SharePartition implements Waiting {
     const maxBytes = responseMemory.ask(Math.max(0, Math.min(demand.maxBytes, estimate)), demand.isFirst)
     const end = (result: AcquireResult): AcquireResult => {
       responseMemory.settle(maxBytes, result !== null && 'bytes' in result ? result.bytes : 0)
+      if (result === null) this.#readsWithoutDelivery++
       this.isReading = false
       this.wake()
       return result
@@ -203,8 +205,10 @@ export class SharePartition implements Waiting {
     }
     this.#appliedSettings = settings
     this.#followLogStart(window)
+    // After a read without a delivery, the next `look` continues. So a long search does not block other requests.
+    const readsWithoutDelivery = this.#readsWithoutDelivery
     for (const fetch of this.fetches) {
-      if (this.isReading || !this.hasRecords) break
+      if (this.isReading || this.#readsWithoutDelivery > readsWithoutDelivery || !this.hasRecords) break
       fetch.look()
     }
     this.stored.schedule()

@@ -16,6 +16,9 @@ import { OUTDATED, UNAVAILABLE } from './stored-window.ts'
 export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
 /** Even with a shorter MaxWaitMs, a fetch may take this long to load its partitions and to pass undeliverable records. */
 const PREPARATION_MS = 1000
+/** A member that has not fetched for this long may have left its group for a reset, and kept its session. Its partitions
+ *  are then compared with their stored state again. */
+const ABSENCE_MS = 1000
 
 export type Fetched = Map<Target, Delivery | Outcome>
 
@@ -52,7 +55,12 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     plan.session.fetch = this
   }
 
-  begin(): this {
+  begin(hasAcknowledged: boolean): this {
+    const { session, arrivedMs } = this.#plan
+    // Storing an acknowledgement would have shown a reset.
+    if (!hasAcknowledged && arrivedMs - session.fetchedMs >= ABSENCE_MS) {
+      for (const target of session.targets.values()) if (target.verification === DONE) target.share = null
+    }
     this.#isSuspended = false
     this.look()
     return this
@@ -216,6 +224,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   #end(): void {
     const { parts, context, session } = this.#plan
     this.#isAnswered = true
+    // A comparison that outlasts its fetch is not repeated, or a member that fetches rarely would never get a record.
+    session.fetchedMs = this.#isVerifying ? Number.POSITIVE_INFINITY : parts.clock.monotonicMs()
     if (session.fetch === this) session.fetch = null
     if (this.#deadline !== null) parts.partitions.deadlines.cancel(this.#deadline)
     waitersFor(context.signal).delete(this)

@@ -7,11 +7,12 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { RawProducer } from '../transactions/raw-producer.ts'
+import { eventually, RawProducer } from '../transactions/raw-producer.ts'
 import { LONG, queueOf } from './fixture.ts'
 import { Model, textOf } from './model.ts'
 
 const { ACCEPT, RELEASE } = AcknowledgeType
+const unavailable = async () => ({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null })
 
 test('share.auto.offset.reset chooses the start offset at the first fetch, which stores it', async t => {
   const { world, worker, add, persister, key, set, view } = await queueOf(t)
@@ -33,7 +34,7 @@ test('share.auto.offset.reset chooses the start offset at the first fetch, which
 })
 
 test('after a reset or a deletion, the old window is not used', async t => {
-  const { worker, add, persister, key, shares } = await queueOf(t)
+  const { world, worker, add, persister, key, shares } = await queueOf(t)
   const [a, b, c] = [await worker('a'), await worker('b'), await worker('c')]
   await add(5)
   await a.take()
@@ -43,6 +44,9 @@ test('after a reset or a deletion, the old window is not used', async t => {
   await persister.delete(key)
   await persister.initialize(key, { stateEpoch: 2, startOffset: 0 })
   t.equal(await c.take(), '0-4#1', 'a new group with the same epoch and start offset')
+  await persister.initialize(key, { stateEpoch: 3, startOffset: 2 })
+  world.clock.advance(1000)
+  t.equal(await c.take(), '2-4#1', 'a session that was idle during the reset')
   await persister.delete(key)
   t.equal(await c.acknowledge(0, 4, ACCEPT), 'NOT_LEADER_OR_FOLLOWER')
   t.equal(await c.take(), 'UNKNOWN_TOPIC_OR_PARTITION')
@@ -56,7 +60,6 @@ test('without the coordinator, acknowledgements fail and can be repeated, and ne
   await a.take()
   await add(1)
   const { read, write } = persister
-  const unavailable = async () => ({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null })
   Object.assign(persister, { read: unavailable, write: unavailable })
   t.equal(await a.acknowledge(0, 1, ACCEPT), 'COORDINATOR_NOT_AVAILABLE')
   t.equal(await b.take(), '')
@@ -64,6 +67,19 @@ test('without the coordinator, acknowledgements fail and can be repeated, and ne
   t.match(await view(), { acquired: 2, accepted: 0 })
   t.equal(await a.acknowledge(0, 1, ACCEPT), 'NONE')
   t.equal(await b.take(), '2-2#1')
+})
+
+test('an acknowledgement before the start offset succeeds only if that offset is stored', async t => {
+  const { worker, add, persister, view } = await queueOf(t, { 'share.delivery.count.limit': '2' })
+  const [a, again] = [await worker('a'), await worker('a')]
+  await add(1)
+  await a.take()
+  t.equal(await a.take(a.acknowledging(0, 0, RELEASE)), '0-0#2')
+  persister.write = unavailable
+  await a.fetch({ shareSessionEpoch: -1 })
+  await eventually(view, each => each.exhausted === 1)
+  await again.take()
+  t.equal(await again.acknowledge(0, 0, ACCEPT), 'COORDINATOR_NOT_AVAILABLE')
 })
 
 test('markers are never delivered, and with read_committed neither are open or aborted records', async t => {

@@ -13,7 +13,11 @@ const { ACCEPT, RELEASE, RENEW } = AcknowledgeType
 const ONE = { maxRecords: 1, shareAcquireMode: 1 }
 
 test('records are acquired, acknowledged, renewed, and delivered again after their lock', async t => {
-  const { world, worker, add, view } = await queueOf(t, { 'share.record.lock.duration.ms': '20000' })
+  const { world, worker, add, view } = await queueOf(
+    t,
+    { 'share.record.lock.duration.ms': '20000' },
+    'broker.session.timeout.ms=60000'
+  )
   const [a, b] = [await worker('a'), await worker('b')]
   // A long step would count as a pause of the process, which does not shorten locks.
   const advance = (ms: number): void => {
