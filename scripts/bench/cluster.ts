@@ -9,7 +9,7 @@ import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import { Pipe } from './pipe.ts'
 
 const PATIENCE_MS = 60_000
-const COORDINATOR_ERRORS = new Set([14, 15, 16])
+export const COORDINATOR_ERRORS = new Set([14, 15, 16])
 
 export const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 

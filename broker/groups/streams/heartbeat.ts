@@ -52,6 +52,7 @@ export function streamsHeartbeat(
   const before = group.currents.get(memberId) ?? NO_TASKS
   admit(group, context, request, () => ROLES.every(role => ownsOnly(request[role], before[role])))
   if (request.topology) acceptTopology(group, context, request.topology)
+  checkTasks(group, context, request)
   const member = updateMember(group, request, client)
   if (request.shutdownApplication) group.shutdownBy ??= memberId
   const reported = group.offsets.get(memberId)
@@ -86,6 +87,17 @@ export function streamsHeartbeat(
     warmupTasks: needsTasks ? current.warmupTasks : null,
     endpointInformationEpoch: group.endpointEpoch,
     partitionsByUserEndpoint: knowsEndpoints ? null : endpointsOf(group, topics)
+  }
+}
+
+/** A member may still have a task that has ceased to exist, because a topic was created again with fewer partitions. */
+function checkTasks(group: StreamsGroup, { topics }: Context, request: StreamsRequest): void {
+  const { problem, subtopologies } = group.layout(topics)
+  if (problem !== null) return
+  for (const { subtopologyId: id, partitions } of ROLES.flatMap(role => request[role] ?? [])) {
+    const taskCount = subtopologies?.get(id)?.taskCount ?? 0
+    const unknown = partitions.find(each => (each < 0 || each >= taskCount) && group.holders.of(id, each).length === 0)
+    if (unknown !== undefined) throw invalid(`the topology has no task ${id}_${unknown}`)
   }
 }
 

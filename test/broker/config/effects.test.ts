@@ -9,6 +9,8 @@ const CONNECTIONS = 'test/broker/config/effects-connections.test.ts'
 const TOPICS = 'test/broker/config/effects-topics.test.ts'
 const GROUPS = 'test/broker/config/effects-groups.test.ts'
 const TRANSACTIONS = 'test/broker/transactions/settings.test.ts'
+const CONSUMERS = 'test/broker/groups/consumer-groups.test.ts'
+const STREAMS = 'test/broker/groups/streams-groups.test.ts'
 const CONFIG = 'test/broker/config/config.test.ts'
 const TABLE = 'test/broker/config/table.test.ts'
 const CLEANER = 'test/storage/cleaner/cleaner.test.ts'
@@ -111,6 +113,16 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'group.max.session.timeout.ms': [GROUPS],
   'group.initial.rebalance.delay.ms': [GROUPS],
   'group.max.size': [GROUPS],
+  'group.consumer.assignment.interval.ms': [CONSUMERS],
+  'group.consumer.assignors': [CONSUMERS],
+  'group.consumer.heartbeat.interval.ms': [CONSUMERS],
+  'group.consumer.max.size': [CONSUMERS],
+  'group.consumer.session.timeout.ms': [CONSUMERS],
+  'moldau.group.rebalance.heartbeat.interval.ms': [CONSUMERS],
+  'group.consumer.migration.policy': ['test/broker/groups/migration.test.ts'],
+  'group.streams.initial.rebalance.delay.ms': [STREAMS],
+  'group.streams.num.standby.replicas': [STREAMS],
+  'group.streams.rack.aware.assignment.tags': [STREAMS],
   'group.coordinator.rebalance.protocols': [CONFIG],
   'transaction.state.log.num.partitions': [TRANSACTIONS],
   'transaction.state.log.replication.factor': [TRANSACTIONS],
@@ -162,13 +174,7 @@ const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.thread
   controlled.shutdown.enable initial.broker.registration.timeout.ms
   controller.quorum.append.linger.ms controller.quorum.retry.backoff.ms
   controller.quorum.auto.join.enable metadata.max.idle.interval.ms
-  group.consumer.session.timeout.ms group.consumer.min.session.timeout.ms group.consumer.max.session.timeout.ms
-  group.consumer.heartbeat.interval.ms group.consumer.min.heartbeat.interval.ms group.consumer.max.heartbeat.interval.ms
-  group.consumer.assignors group.consumer.migration.policy group.consumer.regex.refresh.interval.ms group.consumer.assignment.interval.ms
   group.coordinator.threads group.coordinator.append.linger.ms
-  group.share.record.lock.duration.ms group.share.delivery.count.limit group.share.partition.max.record.locks group.share.max.size
-  group.share.session.timeout.ms share.coordinator.state.topic.num.partitions share.coordinator.state.topic.replication.factor
-  share.coordinator.state.topic.min.isr share.coordinator.snapshot.update.records.per.snapshot
   transaction.two.phase.commit.enable`.split(/\s+/)
 
 test('every setting with an effect has a test that mentions it', async t => {

@@ -138,7 +138,7 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
   const theirs = new Set(rows.map(each => `${each.scope}|${each.name}`))
   const all = Object.entries(SCOPES).flatMap(([scope, settings]) => Object.keys(settings).map(key => `${scope}|${key}`))
   t.same(
-    all.filter(id => !theirs.has(id) && !id.startsWith('broker|moldau.')),
+    all.filter(id => !theirs.has(id) && !id.includes('|moldau.')),
     // Kafka's authorizer reads these two itself.
     ['broker|super.users', 'broker|allow.everyone.if.no.acl.found'],
     'every setting that Kafka does not have begins with moldau.'

@@ -1,0 +1,50 @@
+// Measures assignments of 10,000 partitions to 1,000 members of a consumer group, in a coordinator with its log in memory:
+// the time until the new target is appended, and the longest turn of the event loop in that time.
+import { beatTogether, Consumer, Scene } from '../test/broker/groups/consumer-fixture.ts'
+
+const MEMBERS = 1_000
+const PARTITIONS = 10_000
+const ROUNDS = 9
+const INTERVAL_MS = 1_000
+
+async function measure(scene: Scene, member: Consumer): Promise<{ totalMs: number; turnMs: number }> {
+  await scene.clock.advance(INTERVAL_MS)
+  const beganMs = performance.now()
+  let lastMs = beganMs
+  let turnMs = 0
+  const watch = (): void => {
+    const nowMs = performance.now()
+    turnMs = Math.max(turnMs, nowMs - lastMs)
+    lastMs = nowMs
+    if (scene.listed.endsWith('Assigning')) scene.clock.endOfTurn(watch)
+  }
+  scene.clock.endOfTurn(watch)
+  await member.beat()
+  return { totalMs: lastMs - beganMs, turnMs }
+}
+
+const median = (values: number[]): string => (values.sort((a, b) => a - b)[values.length >> 1] as number).toFixed(1)
+
+for (const topics of [1, 100]) {
+  for (const assignor of ['uniform', 'range']) {
+    const scene = await Scene.open({
+      'group.consumer.assignors': assignor,
+      'group.consumer.assignment.interval.ms': INTERVAL_MS
+    })
+    const subscribedTopicNames = Array.from({ length: topics }, (_, i) => `topic-${i}`)
+    for (const name of subscribedTopicNames) scene.surroundings.setTopic(name, PARTITIONS / topics)
+    const members = Array.from({ length: MEMBERS }, (_, i) => new Consumer(scene, `m${i}`, { subscribedTopicNames }))
+    await beatTogether(scene, members)
+    const last = members.at(-1) as Consumer
+    const first = await measure(scene, last)
+    const later = []
+    for (const member of members.slice(0, ROUNDS)) {
+      await member.beat({ memberEpoch: -1 })
+      later.push(await measure(scene, last))
+    }
+    console.log(
+      `${assignor}, ${topics} topics: all join ${first.totalMs.toFixed(1)} ms (longest turn ${first.turnMs.toFixed(1)}); ` +
+        `one leaves ${median(later.map(each => each.totalMs))} ms (${median(later.map(each => each.turnMs))}), median of ${ROUNDS}`
+    )
+  }
+}

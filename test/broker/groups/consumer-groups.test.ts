@@ -1,0 +1,230 @@
+// Consumer groups (KIP-848) on one coordinator with a simulated clock.
+import { test } from 'tap'
+import { ErrorCode as E } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { beatTogether, Consumer, Scene } from './consumer-fixture.ts'
+
+async function pair(settings = {}, ofSecond = {}) {
+  const scene = await Scene.open(settings)
+  const a = await scene.joined('a')
+  const b = await scene.joined('b', ofSecond)
+  return { scene, a, b }
+}
+
+test('a partition moves only after its owner has reported that it is revoked', async t => {
+  const { scene, a, b } = await pair()
+  t.same([a.partitions, b.partitions, scene.listed], [[0, 1, 2, 3], [], 'consumer Reconciling'])
+  await a.beat()
+  t.same([a.partitions, a.epoch], [[0, 2], 2])
+  await a.beat({ topicPartitions: null })
+  await b.beat()
+  t.same(b.partitions, [], 'a heartbeat without a list of partitions is no report')
+  await scene.converge(a, b)
+  t.same([b.partitions, a.epoch, scene.listed], [[1, 3], 3, 'consumer Stable'])
+  const { appends } = scene.log
+  await a.beat()
+  t.same([a.last.assignment, scene.log.appends], [null, appends], 'an idle heartbeat writes nothing')
+  t.match(scene.reasons, 'member b (client) joined')
+})
+
+test('the heartbeat interval is short while a member waits, and for a minute after a member has left', async t => {
+  const { scene, a, b } = await pair({ 'group.consumer.heartbeat.interval.ms': 6000 })
+  t.same([a.last.heartbeatIntervalMs, b.last.heartbeatIntervalMs], [6000, 100])
+  await b.beat({ memberEpoch: -1 })
+  scene.surroundings.ofGroups.set('consumer.heartbeat.interval.ms', '7000')
+  for (const expected of [500, 7000]) {
+    await scene.clock.advance(31_000)
+    await a.beat()
+    t.equal(a.last.heartbeatIntervalMs, expected)
+  }
+  const plain = await pair({ 'moldau.group.rebalance.heartbeat.interval.ms': 0 })
+  t.equal(plain.b.last.heartbeatIntervalMs, 5000)
+})
+
+test('the previous epoch is accepted only from a member that owns nothing beyond its assignment', async t => {
+  const { scene, a } = await pair()
+  const all = a.owned
+  await a.beat()
+  await scene.done(a.send())
+  t.equal(await a.beat({ topicPartitions: all }), E.FENCED_MEMBER_EPOCH)
+  t.equal(await a.beat({ memberEpoch: 9 }), E.FENCED_MEMBER_EPOCH)
+  t.same([await a.beat(), a.epoch], [0, 3])
+})
+
+test('a member is removed after its session time-out, or if it does not revoke within its rebalance time-out', async t => {
+  const { scene, a, b } = await pair({ 'group.consumer.session.timeout.ms': 50_000 })
+  const all = a.owned
+  await a.beat()
+  await scene.clock.advance(19_999)
+  t.equal(await a.beat({ topicPartitions: all }), 0)
+  await scene.clock.advance(1)
+  t.equal(await a.beat(), E.UNKNOWN_MEMBER_ID)
+  await b.beat()
+  t.same(b.partitions, [0, 1, 2, 3])
+  await scene.clock.advance(49_999)
+  t.equal(scene.listed, 'consumer Stable')
+  await scene.clock.advance(1)
+  t.equal(scene.listed, 'consumer Empty')
+  t.match(scene.reasons, /did not revoke.*no heartbeat for 50 s/s)
+})
+
+test('the assignment interval delays an assignment, and a full group refuses a new member', async t => {
+  const { scene, b } = await pair({ 'group.consumer.assignment.interval.ms': 800, 'group.consumer.max.size': 2 })
+  t.same([scene.listed, b.last.heartbeatIntervalMs], ['consumer Assigning', 800])
+  await scene.clock.advance(800)
+  await b.beat()
+  t.equal(scene.listed, 'consumer Reconciling')
+  t.equal((await scene.joined('c')).last.errorCode, E.GROUP_MAX_SIZE_REACHED)
+})
+
+test('a static member that restarts gets its partitions again without a new epoch', async t => {
+  const { scene, a, b } = await pair({ 'group.consumer.max.size': 2 }, { instanceId: 'i' })
+  await scene.converge(a, b)
+  const successor = new Consumer(scene, 'c', { instanceId: 'i' })
+  t.equal(await successor.beat(), E.UNRELEASED_INSTANCE_ID)
+  await b.beat({ memberEpoch: -2 })
+  await scene.restart('crash')
+  await scene.converge(a, successor)
+  t.same([a.partitions, successor.partitions, successor.epoch, scene.listed], [[0, 2], [1, 3], 3, 'consumer Stable'])
+  t.equal(await b.beat({ memberEpoch: 3 }), E.FENCED_INSTANCE_ID)
+  await scene.done(scene.coordinator.leaveGroup('g', [{ memberId: '', groupInstanceId: 'i', reason: null }]))
+  t.equal(await successor.beat(), E.UNKNOWN_MEMBER_ID, 'an administrator can remove it')
+})
+
+test('assignments follow regular expressions, new partitions, deleted topics and the chosen assignor', async t => {
+  const scene = await Scene.open({ 'group.consumer.assignors': 'range,uniform' })
+  const a = await scene.joined('a', { subscribedTopicNames: [], subscribedTopicRegex: 't.*' })
+  for (const [topic, partitions, expected] of [
+    ['u', 1, 4],
+    ['t2', 2, 6],
+    ['t2', 3, 7],
+    ['t2', 0, 4]
+  ] as const) {
+    scene.surroundings.setTopic(topic, partitions)
+    await scene.clock.advance(100)
+    await scene.converge(a)
+    t.equal(a.partitions.length, expected)
+  }
+  const b = await scene.joined('b')
+  await scene.converge(a, b)
+  t.same(b.partitions, [2, 3])
+  await b.beat({ serverAssignor: 'uniform' })
+  t.match(scene.reasons, 'the assignor changed to uniform')
+  await a.beat({ subscribedTopicRegex: '' })
+  t.same(a.partitions, [])
+})
+
+test('a commit with an older epoch is accepted only for partitions that the member had in that epoch', async t => {
+  const { scene, a, b } = await pair()
+  await scene.converge(a, b)
+  await b.beat({ memberEpoch: -1 })
+  await a.beat()
+  await scene.restart('clean')
+  t.equal(await scene.commit('a', 2, 0), 0)
+  t.equal(await scene.commit('a', 3, 1), E.STALE_MEMBER_EPOCH)
+  t.equal(await scene.commit('a', 4, 1), 0)
+  t.equal(await scene.commit('a', 5, 1), E.STALE_MEMBER_EPOCH)
+  t.equal(await scene.commit('a', 4, 1, 8), E.UNSUPPORTED_VERSION)
+  t.equal(await scene.commit('', -1, 1), E.UNKNOWN_MEMBER_ID)
+  for (const [version, expected] of [
+    [5, E.ILLEGAL_GENERATION],
+    [6, E.STALE_MEMBER_EPOCH]
+  ] as const) {
+    const outcome = scene.coordinator.commitInTransaction(
+      scene.commitRequest('a', 3, 1),
+      { producerId: 1, producerEpoch: 0 },
+      version
+    )
+    t.equal((await scene.done(outcome)).errorCode, expected)
+  }
+  const fetch = { groupId: 'g', topics: null, requireStable: false, memberId: 'a', memberEpoch: 3 }
+  t.equal((await scene.coordinator.fetchOffsets(fetch)).errorCode, E.STALE_MEMBER_EPOCH)
+})
+
+test('after a seek, no coordinator accepts an earlier commit, and members get the same partitions again', async t => {
+  const { scene, a, b } = await pair()
+  await scene.converge(a, b)
+  t.equal(await scene.seek(77), 0)
+  await scene.restart('crash')
+  for (const epoch of [3, -1]) t.equal(await scene.commit('a', epoch, 0), E.UNKNOWN_MEMBER_ID)
+  t.equal(await a.beat(), E.FENCED_MEMBER_EPOCH)
+  await a.rejoin()
+  await b.rejoin()
+  t.equal(await scene.commit('a', 3, 0), E.STALE_MEMBER_EPOCH)
+  t.same([a.partitions, await scene.offsets(), scene.listed], [[0, 2], [77], 'consumer Stable'])
+})
+
+test('offsets expire only without subscribers, and the empty group is deleted with them', async t => {
+  const scene = await Scene.open()
+  scene.settings.offsetsRetentionMs = 1
+  const a = await scene.joined('a')
+  await scene.commit('a', a.epoch, 0)
+  for (let i = 0; i < 16; i++) await scene.clock.advance(40_000).then(() => a.beat())
+  t.same(await scene.offsets(), [1])
+  t.match(await scene.coordinator.deleteGroups(['g']), [{ errorCode: E.NON_EMPTY_GROUP }])
+  await scene.clock.advance(600_000)
+  await scene.restart('crash')
+  t.same([await scene.offsets(), scene.listed], [[], ''])
+})
+
+test('a change that cannot be appended is reverted, and the removal of a member is tried again', async t => {
+  const { scene, a, b } = await pair()
+  await scene.converge(a, b)
+  scene.log.failAppends = new MoldauError('ERR_LOG_OFFLINE', 'the disk is full')
+  t.equal(await b.beat({ memberEpoch: -1 }), E.NOT_COORDINATOR)
+  t.same([await a.beat(), a.partitions], [0, [0, 2]])
+  await scene.clock.advance(50_000)
+  t.equal(scene.listed, 'consumer Stable')
+  scene.log.failAppends = null
+  await scene.clock.advance(1_000)
+  t.equal(scene.listed, 'consumer Empty')
+})
+
+test('a member does not learn of a change that is not committed', async t => {
+  const { scene, a, b } = await pair()
+  await scene.converge(a, b)
+  scene.log.isHeld = true
+  const responses = Promise.all([b.send({ memberEpoch: -1 }), a.send(), a.send()])
+  await scene.restart('crash')
+  t.same(
+    (await responses).map(each => each.errorCode),
+    Array(3).fill(E.NOT_COORDINATOR)
+  )
+  t.same([await b.beat(), scene.listed], [0, 'consumer Stable'])
+})
+
+test('a follower that becomes the leader knows the owners without reading the log', async t => {
+  const { scene, a, b } = await pair()
+  await a.beat()
+  scene.reboot()
+  scene.coordinator.followPartition(0, scene.log.lead())
+  await scene.clock.settle()
+  const { reads } = scene.log
+  await scene.start()
+  t.same([await b.beat(), b.partitions, scene.log.reads], [0, [], reads])
+})
+
+test('1,000 members and 10,000 partitions', async t => {
+  const scene = await Scene.open()
+  scene.surroundings.setTopic('t', 10_000)
+  const members = Array.from({ length: 1000 }, (_, i) => new Consumer(scene, `m${i}`, { instanceId: `i${i}` }))
+  const converge = () => scene.converge(...Array(2).fill({ beat: () => beatTogether(scene, members) }))
+  const sizes = () => [...new Set(members.map(each => each.partitions.length))].sort()
+  await converge()
+  t.same([sizes(), new Set(members.flatMap(each => each.partitions)).size], [[10], 10_000])
+
+  const gone = members.pop() as Consumer
+  const before = members.map(each => each.partitions)
+  await gone.beat({ memberEpoch: -1 })
+  const first = members[0] as Consumer
+  void first.send()
+  t.equal(scene.listed, 'consumer Assigning', 'the assignment takes more than one turn of the event loop')
+  void first.send({ memberEpoch: -2 })
+  members[0] = await scene.joined('successor', { instanceId: 'i0' })
+  await converge()
+  t.equal(members.flatMap(each => each.partitions).length, 10_000, 'a static member was replaced during the assignment')
+  t.ok(
+    members.every((each, i) => before[i]?.every(partition => each.partitions.includes(partition))),
+    'no other member loses a partition'
+  )
+})

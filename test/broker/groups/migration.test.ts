@@ -1,0 +1,99 @@
+// Classic members and members of the consumer protocol in one group.
+import { test } from 'tap'
+import { ErrorCode as E } from '../../../protocol/errors.ts'
+import { ClassicConsumer, Scene } from './consumer-fixture.ts'
+
+async function mixed(policy = 'bidirectional', fields: Partial<ClassicConsumer> = {}) {
+  const scene = await Scene.open({ 'group.consumer.migration.policy': policy })
+  const old = Object.assign(new ClassicConsumer(scene), fields)
+  await old.join()
+  return { scene, old, modern: await scene.joined('modern') }
+}
+
+test('a classic member keeps its partitions and can commit while its group becomes a consumer group', async t => {
+  const { scene, old, modern } = await mixed()
+  await scene.restart('crash')
+  t.same([scene.listed, modern.partitions], ['consumer Reconciling', []])
+  t.equal(await scene.commit(old.memberId, old.generationId, 1, 5), 0)
+  await old.beat()
+  await modern.beat()
+  t.same([old.partitions, modern.partitions], [[0, 2], []])
+  await scene.converge(old, modern)
+  t.same([modern.partitions, scene.listed], [[1, 3], 'consumer Stable'])
+  t.equal(await scene.commit(old.memberId, 1, 1, 5), E.ILLEGAL_GENERATION)
+  t.equal(await new ClassicConsumer(scene).join('other'), E.INCONSISTENT_GROUP_PROTOCOL)
+})
+
+test('the group becomes classic again and rebalances, even if its coordinator restarts first', async t => {
+  const { scene, old, modern } = await mixed()
+  await scene.converge(old, modern)
+  await modern.beat({ memberEpoch: -1 })
+  t.equal(scene.listed, 'classic PreparingRebalance')
+  await scene.restart('crash')
+  t.equal(await scene.commit(old.memberId, old.generationId, 0, 5), 0)
+  await old.beat()
+  t.same([old.partitions, scene.listed], [[0, 1, 2, 3], 'classic Stable'])
+})
+
+test('a waiting JoinGroup request is answered when the group is converted', async t => {
+  const scene = await Scene.open()
+  await new ClassicConsumer(scene).join()
+  const waiting = new ClassicConsumer(scene).join()
+  await scene.joined('modern')
+  t.equal(await waiting, E.REBALANCE_IN_PROGRESS)
+})
+
+test('a classic member that does not join again is removed, and cannot keep its partitions afterwards', async t => {
+  const { scene, old, modern } = await mixed()
+  for (let i = 0; i < 4; i++) {
+    t.equal(await old.heartbeat(), E.REBALANCE_IN_PROGRESS)
+    await scene.clock.advance(5_000)
+  }
+  await modern.beat()
+  t.same([modern.partitions, await old.join()], [[0, 1, 2, 3], E.UNKNOWN_MEMBER_ID])
+})
+
+test('a static member can restart with the other protocol and keep its partitions', async t => {
+  const { scene, old, modern } = await mixed('bidirectional', { groupInstanceId: 'i' })
+  await scene.converge(old, modern)
+  const successor = await scene.joined('successor', { instanceId: 'i' })
+  t.same([successor.partitions, await old.heartbeat()], [[0, 2], E.FENCED_INSTANCE_ID])
+  const back = Object.assign(new ClassicConsumer(scene), { groupInstanceId: 'i' })
+  await back.join()
+  t.same(back.partitions, [0, 2])
+})
+
+test('a seek removes the classic members of a consumer group', async t => {
+  const { scene, old } = await mixed()
+  await scene.seek(5)
+  t.equal(await scene.commit(old.memberId, old.generationId, 0, 5), E.UNKNOWN_MEMBER_ID)
+})
+
+test('a refused conversion leaves the classic group unchanged', async t => {
+  const userData = Buffer.from('x')
+  for (const { scene, old, modern } of [
+    await mixed('downgrade'),
+    await mixed('DISABLED'),
+    await mixed('upgrade', { userData })
+  ]) {
+    t.same([modern.last.errorCode, await old.heartbeat(), scene.listed], [E.GROUP_ID_NOT_FOUND, 0, 'classic Stable'])
+  }
+  const { scene, old, modern } = await mixed('upgrade')
+  await modern.beat({ memberEpoch: -1 })
+  await old.beat()
+  t.equal(scene.listed, 'consumer Stable', 'the policy "upgrade" allows no way back')
+})
+
+test('an empty group changes its type under every policy, and keeps its offsets', async t => {
+  const scene = await Scene.open({ 'group.consumer.migration.policy': 'disabled' })
+  const modern = await scene.joined('modern')
+  await scene.commit('modern', modern.epoch, 0)
+  const old = new ClassicConsumer(scene)
+  t.equal(await old.join(), E.INCONSISTENT_GROUP_PROTOCOL)
+  await modern.beat({ memberEpoch: -1 })
+  t.same([await old.join(), scene.listed], [0, 'classic Stable'])
+  await scene.clock.advance(10_000)
+  await modern.rejoin()
+  await scene.restart('crash')
+  t.same([scene.listed, await scene.offsets()], ['consumer Stable', [1]])
+})
