@@ -213,7 +213,7 @@ export class SharePartition implements Waiting {
     }
     this.stored.schedule()
     this.deadLetters.send(window)
-    this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time)), time)
+    this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time)))
   }
 
   #followLogStart(window: Window): void {
@@ -242,11 +242,13 @@ export class SharePartition implements Waiting {
   }
 
   /** An earlier timer is kept, so that not every request has to set one. */
-  #setTimer(afterMs: number, { monotonicMs }: Time): void {
-    if (monotonicMs + afterMs >= this.#timerEndMs - 1) return
+  #setTimer(afterMs: number): void {
+    const { dataClock } = this.#o.parts
+    const endMs = dataClock.monotonicMs() + afterMs
+    if (endMs >= this.#timerEndMs - 1) return
     this.#timer?.cancel()
-    this.#timerEndMs = monotonicMs + afterMs
-    this.#timer = this.#o.parts.dataClock.after(afterMs, () => {
+    this.#timerEndMs = endMs
+    this.#timer = dataClock.after(afterMs, () => {
       this.#timerEndMs = NEVER
       this.#appliedSettings = null
       this.look()

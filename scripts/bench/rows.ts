@@ -1,4 +1,5 @@
 // All rows of the benchmark with their goals. The table in the documentation contains the rows that have a goal.
+import { CONSUMER_GROUPS } from './consumer-groups.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, livePartitions, liveStart } from './lives.ts'
@@ -355,6 +356,7 @@ const LIVES: readonly Row[] = [
 
 export const ROWS: readonly Row[] = [
   ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...VARIANTS],
+  ...CONSUMER_GROUPS,
   ...QUEUES,
   ...SECURITY
 ]

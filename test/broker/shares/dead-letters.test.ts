@@ -72,9 +72,15 @@ test('while the topic cannot be written, the record stays and later records are 
   t.match(text, 'event="accepted"} 99\n')
   await set(NAME, 'dlq.jobs')
   await untilFault(/does not exist/)
-  await world.create('dlq.jobs')
+  await world.create('dlq.jobs', { 'cleanup.policy': 'compact' })
   await untilFault(/needs errors/)
   await world.set(ResourceType.TOPIC, 'dlq.jobs', ENABLE, 'true')
+  t.match(
+    await eventually(view, each => !each.deadLetterFault.includes(ENABLE)),
+    { archiving: 1, deadLetterFault: /key|record/i },
+    'a compacted topic refuses a letter without a key'
+  )
+  await world.set(ResourceType.TOPIC, 'dlq.jobs', 'cleanup.policy', 'delete')
   t.equal((await eventually(view, each => each.startOffset === 100)).deadLetterFault, '')
   t.same(
     (await lettersOf(world)).map(each => each.value),

@@ -31,6 +31,9 @@ test('share.auto.offset.reset chooses the start offset at the first fetch, which
     t.equal(await (await worker(reset)).take(), acquired)
     t.match(await persister.summary(key), { startOffset })
   }
+  await persister.initialize(key, { stateEpoch: 9, startOffset: -1 })
+  persister.write = unavailable
+  t.equal(await (await worker('a')).take(), '', 'nothing is delivered until the start offset is stored')
 })
 
 test('after a reset or a deletion, the old window is not used', async t => {

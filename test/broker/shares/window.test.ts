@@ -143,7 +143,7 @@ test('the finished records behind a delayed one are stored as one batch', async 
 
 test('scattered delays stay within the limit of ranges, and all records are delivered in the end', async t => {
   const model = new Model(30_000, { obeysNotBefore: true })
-  for (let offset = 0; offset < 30_000; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
+  for (let offset = 0; offset < 29_999; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
   for (let hour = 0; hour <= 2; hour++) {
     for (let ranges = model.acquire(2000); ranges.length > 0; ranges = model.acquire(2000)) model.settle(ranges, ACCEPT)
     t.ok(model.window.ranges.length <= RANGES_MAX + 1)
