@@ -1,5 +1,6 @@
-// Counts words with Kafka Streams and exactly_once_v2. Arguments: the address of the broker, a name, and a folder for
-// the state store. It reads the topic NAME-lines and writes every change of a count to NAME-counts.
+// Counts words with Kafka Streams and exactly_once_v2. Arguments: the address of the broker, a name, a folder for
+// the state store, and further settings as KEY=VALUE.
+// It reads the topic NAME-lines and writes every change of a count to NAME-counts.
 import java.util.List;
 import java.util.Properties;
 import org.apache.kafka.common.serialization.Serdes;
@@ -22,8 +23,7 @@ public final class WordCount {
     // Long transactions, so that a kill hits one that has written records.
     settings.put("commit.interval.ms", 1000);
     settings.put("producer.linger.ms", 5);
-    // The next process does not have to wait for the session of a killed one.
-    settings.put("group.instance.id", "counter");
+    for (int i = 3; i < arguments.length; i++) settings.put(arguments[i].split("=")[0], arguments[i].split("=")[1]);
 
     StreamsBuilder builder = new StreamsBuilder();
     builder.<String, String>stream(name + "-lines")

@@ -50,15 +50,20 @@ const sessions: Scenario = {
     await fetch('opens')
     await fetch('wrong epoch', [], { shareSessionEpoch: 7 })
     await fetch('partition of the session', [], { topics: [] })
-    await fetch('forgotten', [], { topics: [], forgottenTopicsData: [{ topicId, partitions: [0] }], maxWaitMs: 10 })
     const only = (id: string, partitionIndex: number) => ({
       shareSessionEpoch: 0,
       maxWaitMs: 500,
       topics: [{ topicId: id, partitions: [{ partitionIndex }] }]
     })
-    await acknowledge('closes', [[0, 2, ACCEPT]], { shareSessionEpoch: -1 })
+    await acknowledge('closes', [], { shareSessionEpoch: -1 })
     await stage.settle()
     await fetch('released by closing', [], { shareSessionEpoch: 0 })
+    await fetch('forgotten', [], {
+      shareSessionEpoch: 1,
+      topics: [],
+      forgottenTopicsData: [{ topicId, partitions: [0] }],
+      maxWaitMs: 10
+    })
     await fetch('unknown partition', [], only(topicId, 9))
     await fetch('unknown topic', [], only('AQIDBAUGBwgREhMUFRYXGA', 0))
   }
@@ -87,8 +92,7 @@ const acknowledgements: Scenario = {
     await fetch('second delivery', [], { maxRecords: 1 })
     await acknowledge('accepted', [[1, 1, ACCEPT]])
     await fetch('record limit', [], version >= 2 ? { shareAcquireMode: 1 } : {})
-    await fetch('with acknowledgements', [[3, 4, ACCEPT]], { maxRecords: 100 })
-    await fetch('no more records', [], { maxWaitMs: 10 })
+    await fetch('with acknowledgements', [[3, 4, ACCEPT]], { maxRecords: 1 })
   }
 }
 

@@ -100,7 +100,20 @@ const ON_PURPOSE: [path: RegExp, why: string][] = [
     /^broker broker\.(heartbeat\.interval|session\.timeout)\.ms /,
     'heartbeats are cheap here, and changes of a broker are reported with them'
   ],
-  [/^broker listener\.security\.protocol\.map \.readOnly/, 'listeners are opened only at the start']
+  [/^broker listener\.security\.protocol\.map \.readOnly/, 'listeners are opened only at the start'],
+  [/^previous epoch: ShareGroupHeartbeat v1 .assignment/, 'the lost response may have contained the assignment'],
+  [
+    /^(created|initialized group): ShareGroup.*Epoch/,
+    'each reset of offsets has its own epoch, which fences older writes'
+  ],
+  [/^unknown partition: (Read|Write)ShareGroupState .*42 \| 3/, 'the error for an unknown partition is more precise'],
+  [/^after the reset: .*leaderEpoch/, 'a former partition leader stays fenced after a reset'],
+  [/Share(Fetch|Acknowledge) .*currentLeader .*: 0 \| -1/, '0 is a valid broker id, so an unknown leader is -1'],
+  [/^one record is released: .*startOffset/, 'the start offset is stored with the write that moves it'],
+  [
+    /StreamsGroupHeartbeat .*(statusDetail|endpointInformationEpoch)/,
+    'members only log the text, and send the epoch back'
+  ]
 ]
 
 async function rangesOf(target: Target): Promise<Map<number, readonly [number, number]>> {

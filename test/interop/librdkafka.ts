@@ -21,13 +21,13 @@ const settings = { 'num.partitions': '4', 'group.initial.rebalance.delay.ms': '3
 export const librdkafka: Suite = {
   name: 'librdkafka',
   settings: { ...settings, 'auto.create.topics.enable': 'true' },
-  run: (target, checks) => runAll(target, checks, false)
+  run: (target, checks) => runAll(target, checks, 'classic')
 }
 
 export const librdkafkaNoAutoCreate: Suite = {
   name: 'librdkafka-noautocreate',
   settings: { ...settings, 'auto.create.topics.enable': 'false' },
-  run: (target, checks) => runAll(target, checks, true)
+  run: (target, checks) => runAll(target, checks, 'noautocreate')
 }
 
 /** Runs the same tests as `librdkafka`, and also the tests that need three brokers. */
@@ -38,6 +38,28 @@ export const librdkafkaThreeNoAutoCreate: Suite = {
   nodes: 3
 }
 
+export const librdkafkaConsumer: Suite = {
+  ...librdkafkaThree,
+  name: 'librdkafka-consumer',
+  run: (target, checks) => runAll(target, checks, 'consumer')
+}
+
+export const librdkafkaShare: Suite = {
+  name: 'librdkafka-share',
+  settings: { ...librdkafka.settings, 'group.share.min.record.lock.duration.ms': '1000' },
+  nodes: 3,
+  run: (target, checks) => runAll(target, checks, 'share')
+}
+
+/** The environment of each pass through the list. A pass other than `classic` runs the tests with its name as a flag. */
+const PASSES = {
+  classic: {},
+  noautocreate: {},
+  consumer: { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
+  share: { TEST_KAFKA_VERSION: '4.3.0' }
+}
+type Pass = keyof typeof PASSES
+
 /** Reads a list that is beside this file. Returns the words of each line, without comments after `#`. */
 export function rowsOf(file: string): string[][] {
   return readFileSync(resolve('test/interop', file), 'utf8')
@@ -47,15 +69,14 @@ export function rowsOf(file: string): string[][] {
     .map(line => line.split(/\s+/))
 }
 
-function entriesOf(noAutoCreate: boolean, { fast, bootstrap }: Target): Entry[] {
+function entriesOf(pass: Pass, { fast, bootstrap }: Target): Entry[] {
   const isCluster = bootstrap.includes(',')
   return rowsOf('librdkafka-allow.txt')
     .map(entryOf)
-    .filter(
-      entry =>
-        entry.flags.includes('noautocreate') === noAutoCreate &&
-        (!fast || entry.flags.includes(isCluster ? 'cluster' : 'fast'))
+    .filter(({ flags }) =>
+      pass === 'classic' ? !flags.includes('noautocreate') && !flags.includes('share') : flags.includes(pass)
     )
+    .filter(({ flags }) => !fast || flags.includes(isCluster ? 'cluster' : 'fast'))
     .filter(({ flags }) => isCluster || !flags.includes('three'))
 }
 
@@ -66,12 +87,12 @@ function entryOf([number = '', name = '', ...flags]: string[]): Entry {
   return { number, title, subtest, limitMs: Number(option('limit') ?? 300) * 1000, flags }
 }
 
-async function runAll(target: Target, checks: Checks, noAutoCreate: boolean): Promise<void> {
+async function runAll(target: Target, checks: Checks, pass: Pass): Promise<void> {
   if (!existsSync(join(librdkafkaTests, 'test-runner'))) {
     return checks.skip('all', `librdkafka's tests are not built in ${librdkafkaTests}: npm run interop -- --build`)
   }
-  const environment = await prepare(target)
-  const entries = entriesOf(noAutoCreate, target).filter(entry => checks.wants(entry.title))
+  const environment = { ...(await prepare(target)), ...PASSES[pass] }
+  const entries = entriesOf(pass, target).filter(entry => checks.wants(entry.title))
   if (entries.length === 0) return checks.skip('all', 'the options select no test of this suite')
   // The tests spend most of their time waiting, so several of them run at the same time. The tests that are marked
   // `alone` must not do so.

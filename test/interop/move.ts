@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import type { Kafka } from 'kafkajs'
 import { noTools } from './java-tools.ts'
 import { createTopic, kafkaOf, read, send } from './kafkajs-client.ts'
+import { MovedGroups } from './move-groups.ts'
 import { MovedTransactions } from './move-transactions.ts'
 import { run } from './process.ts'
 import type { Suite, Target } from './suite.ts'
@@ -17,6 +18,8 @@ const settings = {
   'group.initial.rebalance.delay.ms': '0',
   'offsets.topic.num.partitions': '3',
   'transaction.state.log.num.partitions': '3',
+  'share.coordinator.state.topic.num.partitions': '1',
+  'group.streams.initial.rebalance.delay.ms': '0',
   'num.partitions': '1'
 }
 const TOPICS = ['plain', 'compacted']
@@ -32,6 +35,7 @@ export const move: Suite = {
     const moldau = () => startBroker({ kind: 'moldau' }, home, settings)
     const kafka = () => startKafkaOn(tools.program, home)
     const transactions = new MovedTransactions()
+    const groups = new MovedGroups()
     let written = 0
     const live = async (name: string, start: () => Promise<RunningBroker>, isKilled = false): Promise<boolean> =>
       checks.check(
@@ -40,6 +44,7 @@ export const move: Suite = {
           const broker = await start()
           try {
             await prove({ ...target, bootstrap: broker.bootstrap }, written)
+            await groups.continueOn(broker.bootstrap)
             await transactions.continueOn(broker.bootstrap)
             written += 100
           } finally {

@@ -10,6 +10,7 @@ import { compression } from './compression.ts'
 import { container } from './container.ts'
 import { differential } from './differential.ts'
 import { differentialRights } from './differential-rights.ts'
+import { groupProtocols, groupProtocolsThree } from './group-protocols.ts'
 import { javaCluster } from './java-cluster.ts'
 import { javaFiles } from './java-files.ts'
 import { javaGroups } from './java-groups.ts'
@@ -17,11 +18,19 @@ import { javaTools } from './java-tools.ts'
 import { javaTransactions } from './java-transactions.ts'
 import { kafkajs } from './kafkajs.ts'
 import { kcat } from './kcat.ts'
-import { librdkafka, librdkafkaNoAutoCreate, librdkafkaThree, librdkafkaThreeNoAutoCreate } from './librdkafka.ts'
+import {
+  librdkafka,
+  librdkafkaConsumer,
+  librdkafkaNoAutoCreate,
+  librdkafkaShare,
+  librdkafkaThree,
+  librdkafkaThreeNoAutoCreate
+} from './librdkafka.ts'
 import { move } from './move.ts'
 import { nodeRdkafka } from './node-rdkafka.ts'
 import { endAll } from './process.ts'
 import { python } from './python.ts'
+import { queueClient } from './queue.ts'
 import { runningGroups } from './running-groups.ts'
 import { securing } from './securing.ts'
 import { security } from './security.ts'
@@ -52,6 +61,9 @@ const suites: Suite[] = [
   javaFiles,
   javaCluster,
   runningGroups,
+  groupProtocols,
+  groupProtocolsThree,
+  queueClient,
   compression,
   transactions,
   javaTransactions,
@@ -67,8 +79,13 @@ const suites: Suite[] = [
   librdkafkaNoAutoCreate,
   librdkafkaThree,
   librdkafkaThreeNoAutoCreate,
+  librdkafkaConsumer,
+  librdkafkaShare,
   nodeRdkafka
 ]
+
+/** The fast run leaves these suites out. */
+const longSuites: Suite[] = [groupProtocols, queueClient, securing, librdkafkaConsumer, librdkafkaShare]
 
 /** These suites mostly wait for the timers of their clients. The fast run has two of them running at a time, the longest
  *  first, and never beside a suite that keeps the processor busy. */
@@ -161,7 +178,9 @@ export async function interop(): Promise<number> {
   }
   const program = findTools()
   const kind = brokerKind(options, program)
-  const chosen = suites.filter(suite => options.only?.includes(suite.name) ?? !(options.fast && suite === securing))
+  const chosen = suites.filter(
+    suite => options.only?.includes(suite.name) ?? !(options.fast && longSuites.includes(suite))
+  )
   if (chosen.length === 0) throw new Error(`--only: the suites are ${suites.map(suite => suite.name).join(', ')}`)
   const tools = program === undefined ? undefined : new Tools(program)
   if (options.build === true) await Promise.all([buildSuites(options.fast === true), tools?.install()])

@@ -1,5 +1,6 @@
 // Kafka Streams counts words with exactly_once_v2 (WordCount.java), on this broker and on Apache Kafka. While it runs,
 // it is restarted and killed, and the brokers are killed. For each word, the output must be 1, 2, 3, ... up to its count.
+// With group.protocol=streams (KIP-1071), a second process runs all the time, and each process has standby tasks.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,11 +13,23 @@ import { kafkaJars, launchJava } from './java-program.ts'
 import { noTools } from './java-tools.ts'
 import { send } from './kafkajs-client.ts'
 import { end, onLines } from './process.ts'
+import { deleteWithTools, describeWithTools, untilStandbys } from './streams-groups.ts'
 import { type Suite, type Target, until } from './suite.ts'
 import { startBroker } from './target.ts'
 import type { Tools } from './tools.ts'
 import { patientKafka } from './transaction-clients.ts'
 import { transactionSettings } from './transactions.ts'
+
+const settings = {
+  ...transactionSettings,
+  'group.streams.num.standby.replicas': '1',
+  'group.streams.min.heartbeat.interval.ms': '1000',
+  'group.streams.heartbeat.interval.ms': '1000',
+  'group.streams.min.session.timeout.ms': '10000',
+  'group.streams.session.timeout.ms': '10000'
+}
+const PROTOCOLS = ['classic', 'streams'] as const
+type Protocol = (typeof PROTOCOLS)[number]
 
 const PARTITIONS = 3
 const FAULTS = ['restart', 'kill', 'kill all brokers', 'kill and delete the store', 'kill'] as const
@@ -32,7 +45,7 @@ type Output = Record<string, number[]>
 
 export const streams: Suite = {
   name: 'streams',
-  settings: transactionSettings,
+  settings,
   nodes: 3,
   async run(target, checks) {
     const { tools } = target
@@ -42,14 +55,24 @@ export const streams: Suite = {
       return checks.skip('all', 'Kafka Streams is missing: npm run interop -- --build')
     const expected: Output = {}
     for (const word of WORDS) append(expected, word, (expected[word]?.length ?? 0) + 1)
-    const check = (name: string, on: Target): Promise<boolean> =>
-      checks.check(name, async () => assert.deepEqual(await countWords(on, tools), expected), { limitMs: 600_000 })
-    await check('each word is counted exactly once', target)
+    const checkBoth = async (where: string, on: Target): Promise<void> => {
+      for (const protocol of PROTOCOLS) {
+        const count = async () =>
+          assert.deepEqual(await countWords({ ...on, tag: `${on.tag}-${protocol}` }, tools, protocol), expected)
+        await checks.check(titleOf(where, protocol), count, { limitMs: 600_000 })
+      }
+    }
+    await checkBoth('this broker', target)
+    if (!PROTOCOLS.some(protocol => checks.wants(titleOf('Apache Kafka', protocol)))) return
     const scratch = join(target.scratch, 'kafka')
-    const kafka = await startBroker({ kind: 'kafka', program: tools.program }, scratch, transactionSettings)
-    await check('Apache Kafka has the same output', { ...target, ...kafka, scratch })
+    const kafka = await startBroker({ kind: 'kafka', program: tools.program }, scratch, settings)
+    await checkBoth('Apache Kafka', { ...target, ...kafka, scratch })
     await kafka.stop()
   }
+}
+
+function titleOf(where: string, protocol: Protocol): string {
+  return `${where}, group.protocol=${protocol}: each word is counted exactly once`
 }
 
 function append(output: Output, word: string, count: number): void {
@@ -57,17 +80,23 @@ function append(output: Output, word: string, count: number): void {
   output[word].push(count)
 }
 
-async function countWords({ bootstrap, nodes, scratch, tag }: Target, tools: Tools): Promise<Output> {
+async function countWords(target: Target, tools: Tools, protocol: Protocol): Promise<Output> {
+  const { bootstrap, nodes, scratch, tag } = target
   const topic = `${tag}-counts`
   await createTopics(bootstrap, [`${tag}-lines`, topic], PARTITIONS)
   const classPath = [...(await kafkaJars(tools)), ...streamsJars]
-  const store = join(scratch, 'store')
+  const store = join(scratch, protocol)
+  const launch = (folder: string, setting: string): ChildProcess =>
+    launchJava('WordCount', classPath, [bootstrap, tag, folder, setting], { output: `${folder}.out` })
+  // A static member of the classic protocol does not have to wait for the session of a killed process.
   const start = (): ChildProcess =>
-    launchJava('WordCount', classPath, [bootstrap, tag, store], { output: join(scratch, 'streams.out') })
+    launch(store, protocol === 'classic' ? 'group.instance.id=counter' : 'group.protocol=streams')
+  const second = protocol === 'streams' ? launch(`${store}-second`, 'group.protocol=streams') : null
   const reader = startReader(bootstrap, topic, tools)
   let application = start()
   try {
     for (const [i, part] of PARTS.entries()) {
+      if (second) await untilStandbys(target)
       const before = await endOf(bootstrap, topic)
       await send(
         patientKafka(bootstrap),
@@ -88,7 +117,12 @@ async function countWords({ bootstrap, nodes, scratch, tag }: Target, tools: Too
       const count = ((i + 1) * WORDS.length) / PARTS.length
       await until(`${count} counts`, LIMIT_MS, () => Object.values(reader.output).flat().length >= count || undefined)
     }
+    if (second) await describeWithTools(target, tools)
     await stop(application, 'SIGTERM')
+    if (second) {
+      await stop(second, 'SIGTERM')
+      await deleteWithTools(target, tools)
+    }
     // A reader that has these records has read everything that the application has written.
     const ends = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, key: 'end', value: '0' }))
     await send(patientKafka(bootstrap), topic, ends)
@@ -99,6 +133,7 @@ async function countWords({ bootstrap, nodes, scratch, tag }: Target, tools: Too
     return output
   } finally {
     end(application)
+    if (second) end(second)
     end(reader.child)
   }
 }
