@@ -7,7 +7,8 @@ import { deleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../protocol/messages/describe-acls.ts'
 import type { Api, RequestDraft } from '../../protocol/schema.ts'
 import { FILTERS, INVALID_ACLS, STORED_ACLS } from '../broker/rights/acl-cases.ts'
-import { type Need, type Sample, samplesOf } from '../broker/rights/samples.ts'
+import type { Need, Sample } from '../broker/rights/sample.ts'
+import { samplesOf } from '../broker/rights/samples.ts'
 import {
   aclOf,
   addAcls,

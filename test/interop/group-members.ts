@@ -10,7 +10,7 @@ import type { Target } from './suite.ts'
 export interface Group {
   readonly name: string
   readonly client: 'kafkajs' | 'java' | 'librdkafka'
-  /** The assignment strategies, separated by commas; kafkajs uses its default. */
+  /** The assignment strategies, separated by commas; kafkajs uses its default. Without one, Java uses group.protocol=consumer. */
   readonly strategy?: string
   readonly isStatic?: boolean
   /** The group reads a topic to which no records are added. */
@@ -132,7 +132,9 @@ async function startJava(options: MemberOptions): Promise<Stop> {
   for (const { name, group } of members) {
     const groupId = groupIdOf(target, group.name)
     const words = ['--bootstrap-server', target.bootstrap, '--topic', topicOf(group), '--group-id', groupId]
-    words.push('--reset-policy', 'earliest', '--assignment-strategy', assignorsOf(group))
+    words.push('--reset-policy', 'earliest')
+    if (group.strategy === undefined) words.push('--group-protocol', 'consumer')
+    else words.push('--assignment-strategy', assignorsOf(group))
     if (group.isStatic === true) words.push('--group-instance-id', name)
     child.stdin?.write(`${[name, ...words].join(' ')}\n`)
   }

@@ -23,6 +23,7 @@ const groups: readonly Group[] = [
   { name: 'java-eager', client: 'java', strategy: 'RangeAssignor' },
   { name: 'java-cooperative', client: 'java', strategy: 'CooperativeStickyAssignor' },
   { name: 'java-static', client: 'java', strategy: 'RangeAssignor', isStatic: true },
+  { name: 'java-consumer-protocol', client: 'java' },
   { name: 'librdkafka-eager', client: 'librdkafka', strategy: 'range' },
   { name: 'librdkafka-cooperative', client: 'librdkafka', strategy: 'cooperative-sticky' }
 ]

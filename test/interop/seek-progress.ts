@@ -67,7 +67,7 @@ export class Progress {
 
 /** Returns the commits that undid a seek, from all records of the group in the order of the log. Between two seeks, the
  *  committed offset of a partition only increases. A seek stores one offset for each partition, then a generation
- *  that has a protocol but no members. */
+ *  that has a protocol but no members, or the new states of the members of a consumer group. */
 export function undoneSeeks(records: readonly GroupRecord[], partitions: number): readonly string[] {
   const undone: string[] = []
   const committed = new Map<number, number>()
@@ -83,4 +83,4 @@ export function undoneSeeks(records: readonly GroupRecord[], partitions: number)
 }
 
 const isSeek = (record: GroupRecord): boolean =>
-  record.kind === 'group' && record.value !== null && isSeekGeneration(record.value)
+  record.kind === 'assigned' || (record.kind === 'group' && record.value !== null && isSeekGeneration(record.value))

@@ -11,7 +11,8 @@ import type { Connection } from '../../../clients/connection.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import type { Api, RequestDraft } from '../../../protocol/schema.ts'
 import { securedCluster } from './fixture.ts'
-import { type Need, type Sample, samplesOf } from './samples.ts'
+import type { Need, Sample } from './sample.ts'
+import { samplesOf } from './samples.ts'
 import { aclOf, createResources, DENY, errorsIn, setAcls, UNKNOWN_ID } from './users.ts'
 
 const NAME = 'present'
@@ -68,7 +69,7 @@ test('every API has a row in the table of rights, and every row with a guard has
       .filter(name => RIGHTS[name]?.guard)
       .sort()
   )
-  t.match(rightsAsMarkdown(), '| OffsetDelete | Delete on the group; Read on the topic |')
+  t.match(rightsAsMarkdown(), '| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |')
 })
 
 test('with an authorizer, a handler without a row is not called', async t => {

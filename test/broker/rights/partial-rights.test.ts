@@ -23,7 +23,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import { until } from '../broker-fixture.ts'
 import { securedCluster } from './fixture.ts'
-import type { Need } from './samples.ts'
+import type { Need } from './sample.ts'
 import { aclOf, addAcls, createResources, errorsIn, oneRecordTo, setAcls } from './users.ts'
 
 const DENIED = 'TOPIC_AUTHORIZATION_FAILED'

@@ -1,7 +1,7 @@
 // One or more requests for each API that needs rights. The rights are written here independently of the broker's table.
 
 import { envelopeOf } from '../../../broker/net/envelopes.ts'
-import { AclOperation, AclPermission, AclResource, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
+import { AclOperation, AclPermission, AclResource } from '../../../protocol/acls.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
@@ -65,42 +65,11 @@ import { updateFeatures } from '../../../protocol/messages/update-features.ts'
 import { vote } from '../../../protocol/messages/vote.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import type { Api, RequestDraft } from '../../../protocol/schema.ts'
+import type { Api } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
+import { ofAssignedGroups } from './group-samples.ts'
+import { type Need, NODE, type Sample, sample } from './sample.ts'
 
-export type Need = `${Operation | 'ALL'} ${ResourceKind}`
-
-export interface Sample {
-  readonly api: Api
-  readonly needs: readonly Need[]
-  readonly request: (version: number) => object
-  readonly versions: readonly number[]
-  readonly listeners: Api['listeners']
-  /** Another right on the same resource that would also be enough. */
-  readonly alternative?: Need
-  /** True if the response to a caller without rights has no error, but omits the resource. */
-  readonly isList?: boolean
-}
-
-function sample<A extends Api>(
-  api: A,
-  needs: readonly Need[],
-  request: RequestDraft<A> | ((version: number) => RequestDraft<A>),
-  more: Partial<Sample> = {}
-): Sample {
-  const [lowest, highest] = api.versions
-  const versions = Array.from({ length: highest - lowest + 1 }, (_, index) => lowest + index)
-  return {
-    api,
-    needs,
-    versions,
-    listeners: api.listeners,
-    request: typeof request === 'function' ? request : () => request,
-    ...more
-  }
-}
-
-const NODE: readonly Need[] = ['CLUSTER_ACTION CLUSTER']
 const ADMIN: readonly Need[] = ['ALTER CLUSTER']
 const PARTITIONS = [{ partitionIndex: 0 }]
 const RECORDS = [{ timestamp: Date.now(), key: null, value: Buffer.from('value') }]
@@ -109,8 +78,8 @@ const timeoutMs = 10_000
 
 /** The topic, the group and the transactional id are all called `name`. The request that deletes the topic is the last. */
 export function samplesOf(name: string, topicId: Uuid): Sample[] {
-  return [ofRecords, ofGroups, ofTransactions, ofSettings, ofCluster, ofNodes, ofTopics].flatMap(each =>
-    each(name, topicId)
+  return [ofRecords, ofAssignedGroups, ofGroups, ofTransactions, ofSettings, ofCluster, ofNodes, ofTopics].flatMap(
+    each => each(name, topicId)
   )
 }
 

@@ -27,7 +27,7 @@ import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
-import type { Need } from './samples.ts'
+import type { Need } from './sample.ts'
 
 const PASSWORD = 'test-password'
 const JAAS = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="${PASSWORD}" user_admin="${PASSWORD}" user_alice="${PASSWORD}" user_bob="${PASSWORD}";`
@@ -45,6 +45,8 @@ export const SECURED = {
   'listener.name.plaintext.plain.sasl.jaas.config': JAAS,
   'listener.name.controller.plain.sasl.jaas.config': JAAS,
   'offsets.topic.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+  'group.consumer.assignment.interval.ms': '0',
   'transaction.state.log.num.partitions': '1'
 }
 

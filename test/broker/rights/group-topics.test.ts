@@ -1,0 +1,88 @@
+// Rights on the topics of consumer, share and streams groups. The user has all rights on groups, and none on the topic `hidden`.
+
+import { test } from 'tap'
+import { consumerGroupDescribe } from '../../../protocol/messages/consumer-group-describe.ts'
+import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
+import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.ts'
+import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
+import { streamsGroupDescribe } from '../../../protocol/messages/streams-group-describe.ts'
+import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
+import { RawShareGroup } from '../share-groups/fixture.ts'
+import { eventually } from '../transactions/raw-producer.ts'
+import { securedCluster } from './fixture.ts'
+import { aclOf, addAcls, createResources, errorsIn, setAcls } from './users.ts'
+
+const DENIED = 'TOPIC_AUTHORIZATION_FAILED'
+const JOINING = { memberId: 'a', rebalanceTimeoutMs: 60_000, topicPartitions: [] }
+const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] }
+
+test('topics of groups', async t => {
+  const { admin, alice, active } = await securedCluster(t)
+  const ids: Record<string, string> = {}
+  for (const name of ['open', 'visible', 'hidden']) ids[name] = await createResources([admin], name)
+  await setAcls(admin, [aclOf('ALL GROUP'), aclOf('READ TOPIC', 'open'), aclOf('DESCRIBE TOPIC', 'visible')])
+  const ofAdmin = new RawShareGroup(admin)
+  const ofAlice = new RawShareGroup(alice)
+  for (const name of Object.keys(ids)) await ofAdmin.alter(name, 0)
+
+  await t.test('the records of a share group need Read', async t => {
+    const member = { groupId: 'g', memberId: 'a' }
+    const topics = [ids.visible, ids.hidden].map(topicId => ({ topicId, partitions: [{ partitionIndex: 0 }] }))
+    t.same(errorsIn(await alice.send(shareFetch, 2, { ...member, topics, maxRecords: 1 })), [
+      DENIED,
+      'UNKNOWN_TOPIC_ID'
+    ])
+    const accepted = [{ topicId: ids.visible, partitions: [{ acknowledgementBatches: [{ acknowledgeTypes: [1] }] }] }]
+    t.same(errorsIn(await alice.send(shareAcknowledge, 2, { ...member, shareSessionEpoch: -1, topics: accepted })), [
+      DENIED
+    ])
+  })
+
+  await t.test('the offsets of a share group need Describe to be seen, and Read to be changed', async t => {
+    t.equal(await ofAlice.offsets(), 'open 0+1 visible 0+1')
+    const named = ['hidden', 'absent', 'open'].map(topicName => ({ topicName, partitions: [0] }))
+    t.equal(await ofAlice.offsets(named), `hidden ${DENIED} absent ${DENIED} open 0+1`)
+    t.same([await ofAlice.alter('open', 1), await ofAlice.alter('visible', 1)], ['NONE', DENIED])
+    t.equal(await ofAlice.deleteOffsets('open', 'visible'), DENIED)
+    t.equal(await ofAdmin.offsets(), 'visible 0+1 hidden 0+1')
+  })
+
+  await t.test('a group that uses a hidden topic is not described', async t => {
+    await ofAdmin.join('a', ['hidden'])
+    await admin.send(consumerGroupHeartbeat, 1, { ...JOINING, groupId: 'c', subscribedTopicNames: ['hidden'] })
+    const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['hidden'] }] }
+    await admin.send(streamsGroupHeartbeat, 1, { ...JOINING, ...NO_TASKS, groupId: 's', processId: 'p', topology })
+    const responses = [
+      await ofAlice.describe(),
+      await alice.send(consumerGroupDescribe, 1, { groupIds: ['c'] }),
+      await alice.send(streamsGroupDescribe, 0, { groupIds: ['s'] })
+    ]
+    t.same(errorsIn(responses), [DENIED, DENIED, DENIED])
+    t.notMatch(JSON.stringify(responses), 'hidden')
+  })
+
+  await t.test('a regular expression matches only topics that the member may describe', async t => {
+    const { assignment } = await eventually(
+      () => alice.send(consumerGroupHeartbeat, 1, { ...JOINING, groupId: 'r', subscribedTopicRegex: '.*en' }),
+      each => Boolean(each.assignment?.topicPartitions.length)
+    )
+    t.same(assignment?.topicPartitions, [{ topicId: ids.open, partitions: [0] }])
+  })
+
+  await t.test('an internal topic of a streams group needs Create', async t => {
+    await addAcls(admin, [aclOf('DESCRIBE TOPIC', 'refused'), aclOf('ALL TOPIC', 'created')])
+    const join = (name: string) => {
+      const topology = {
+        subtopologies: [{ subtopologyId: '0', sourceTopics: ['open'], stateChangelogTopics: [{ name }] }]
+      }
+      return alice.send(streamsGroupHeartbeat, 1, { ...JOINING, ...NO_TASKS, groupId: name, processId: 'p', topology })
+    }
+    const exists = (name: string): boolean => active.metadata.image.topicsByName.has(name)
+    t.same(errorsIn(await join('refused')), [])
+    await eventually(
+      () => join('created'),
+      () => exists('created')
+    )
+    t.notOk(exists('refused'))
+  })
+})

@@ -1,0 +1,63 @@
+// The order and the repetitions of the persister, with attempts that the test answers.
+import { test } from 'tap'
+import { createLogger } from '../../../broker/runtime/logger.ts'
+import { DONE, failure, type OperationResult } from '../../../broker/share-state/operations.ts'
+import { OrderedPersister, RETRY_LIMIT_MS } from '../../../broker/share-state/ordered-persister.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { SimulatedClock } from '../groups/world.ts'
+import { KEY, writeOf } from './fixture.ts'
+
+const UNAVAILABLE = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+
+/** The attempts get these results, and then no response. Only the partitions 0 and 1 exist. */
+function persisterWith(...results: (OperationResult | null)[]) {
+  const clock = new SimulatedClock()
+  const attempts: string[] = []
+  const lines: string[] = []
+  const persister = new OrderedPersister({
+    clock,
+    logger: createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line).msg) } }),
+    exists: ({ partition }) => partition < 2,
+    async attempt({ partition }, { kind }) {
+      attempts.push(`${kind} ${partition}`)
+      return results.shift() ?? null
+    }
+  })
+  return { clock, attempts, lines, persister }
+}
+
+test('a repeated operation delays the later operations of its share partition, and no others', async t => {
+  const { clock, attempts, persister } = persisterWith(null, DONE, failure(ErrorCode.NOT_COORDINATOR), DONE, DONE)
+  const results = Promise.all([
+    persister.write(KEY, writeOf()),
+    persister.delete(KEY),
+    persister.summary({ ...KEY, partition: 1 })
+  ])
+  await clock.advance(1_000)
+  t.same(await results, [DONE, DONE, DONE])
+  t.same(attempts, ['write 0', 'summary 1', 'write 0', 'write 0', 'delete 0'])
+})
+
+test('fencing and a deleted topic end an operation at once', async t => {
+  const { attempts, persister } = persisterWith(failure(ErrorCode.FENCED_LEADER_EPOCH))
+  t.has(await persister.read(KEY, 0), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
+  t.has(await persister.read({ ...KEY, partition: 2 }, 0), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
+  t.same(attempts, ['read 0'])
+})
+
+test('without a coordinator, operations fail after the time limit with one log line', async t => {
+  const { clock, lines, persister } = persisterWith()
+  const results = Promise.all([persister.delete(KEY), persister.delete(KEY)])
+  await clock.advance(RETRY_LIMIT_MS + 1_000)
+  t.has(await results, [UNAVAILABLE, UNAVAILABLE])
+  t.same(lines, ['share-state-unavailable'])
+})
+
+test('closing answers the waiting operations and leaves no timer', async t => {
+  const { clock, persister } = persisterWith()
+  const result = persister.delete(KEY)
+  await clock.settle()
+  persister.close()
+  t.has(await result, UNAVAILABLE)
+  t.equal(clock.timerCount, 0)
+})
