@@ -30,6 +30,7 @@ position.
 
 A running group continues from the new position within seconds; its members need
 no restart. Only moldau can do this. On Apache Kafka, stop the members first.
+The members of a share group must always be stopped first.
 
 Examples:
   moldau group seek billing --to 2026-12-18T09:00

@@ -12,7 +12,7 @@ export const COMMANDS: readonly Definition[] = [
   { name: 'topic', description: 'List, describe, create, alter or delete topics.', load: () => import('./topic.ts') },
   {
     name: 'group',
-    description: 'List, describe or delete consumer groups, or move their position.',
+    description: 'List, describe, configure, move or delete groups and queues.',
     load: () => import('./group.ts')
   },
   {

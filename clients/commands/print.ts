@@ -51,3 +51,8 @@ export function pathText(path: string): string {
   const shown = below.startsWith('..') ? resolve(path) : below
   return /^[\w./\\:@-]+$/.test(shown) ? shown : `'${shown.replaceAll("'", "'\\''")}'`
 }
+
+/** Replaces control characters, which would break a table or be interpreted by the terminal. */
+export function printable(text: string): string {
+  return text.replace(/\p{Cc}/gu, ' ')
+}

@@ -5,9 +5,10 @@ export const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Ty
 /** For requests. With `nullable`, fastify would convert null to the first type of the union, an empty text or 0. */
 export const orNull = <T extends TString | TInteger>(schema: T) =>
   Type.Unsafe<Static<T> | null>({ ...schema, type: [schema.type, 'null'] })
-const count = (description?: string) => Type.Integer(description === undefined ? {} : { description })
+export const count = (description?: string) => Type.Integer(description === undefined ? {} : { description })
 const rate = (description: string) => nullable(Type.Number({ description }))
-const timestamp = (description: string) => Type.Integer({ description: `${description}, in milliseconds since 1970` })
+export const timestamp = (description: string) =>
+  Type.Integer({ description: `${description}, in milliseconds since 1970` })
 
 export const Failure = Type.Object({
   error: Type.String({ description: 'What is wrong and what to do, in one line' }),
@@ -136,12 +137,14 @@ export const TopicDraft = Type.Object(
   { additionalProperties: false }
 )
 
+export const SettingChanges = Type.Record(Type.String(), orNull(Type.String()), {
+  description: 'Null returns a setting to its default'
+})
+
 export const TopicChange = Type.Object(
   {
     partitions: Type.Optional(Type.Integer({ minimum: 1, description: 'The new number, which can only grow' })),
-    settings: Type.Optional(
-      Type.Record(Type.String(), orNull(Type.String()), { description: 'Null returns a setting to its default' })
-    )
+    settings: Type.Optional(SettingChanges)
   },
   { additionalProperties: false }
 )
@@ -181,81 +184,6 @@ export const RecordDraft = Type.Object(
   },
   { additionalProperties: false }
 )
-
-export const GroupRow = Type.Object({
-  group: Type.String(),
-  state: Type.String(),
-  type: Type.String(),
-  members: nullable(count()),
-  lag: nullable(count('Records that the group has not read yet')),
-  behindMs: nullable(count('The age of the oldest of these records')),
-  trend: nullable(Type.Number({ description: 'Growth of the lag in records per second; negative: it catches up' })),
-  topics: Type.Array(Type.String())
-})
-
-export const GroupList = Type.Object({ total: count(), groups: Type.Array(GroupRow) })
-
-export const Group = Type.Object({
-  group: Type.String(),
-  state: Type.String(),
-  protocol: Type.String(),
-  members: Type.Array(
-    Type.Object({
-      memberId: Type.String(),
-      instanceId: nullable(Type.String()),
-      clientId: Type.String(),
-      host: Type.String(),
-      partitions: count()
-    })
-  ),
-  partitions: Type.Array(
-    Type.Object({
-      topic: Type.String(),
-      partition: count(),
-      committed: nullable(count()),
-      end: nullable(count()),
-      lag: nullable(count()),
-      behindMs: nullable(count()),
-      memberId: nullable(Type.String())
-    })
-  ),
-  lag: nullable(count()),
-  behindMs: nullable(count()),
-  trend: nullable(Type.Number()),
-  lagSeries: Type.Object({
-    atMs: Type.Array(count()),
-    lag: Type.Array(nullable(count())),
-    behindMs: Type.Array(nullable(count()))
-  }),
-  history: Type.Array(
-    Type.Object({
-      atMs: timestamp('When the rebalance began'),
-      cause: Type.String(),
-      generation: count('The generation that the rebalance created'),
-      tookMs: nullable(count('Null while it is under way')),
-      note: nullable(Type.String({ description: 'For example members that did not join in time' }))
-    }),
-    { description: 'The newest first. It begins when the present coordinator took over the group.' }
-  )
-})
-
-export const SeekRequest = Type.Object(
-  {
-    to: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
-    by: Type.Optional(Type.String({ description: 'A shift from the committed offsets: -100, -2h' })),
-    topics: Type.Optional(Type.Array(Type.String({ description: 'orders, or orders:1 for one partition' }))),
-    dryRun: Type.Optional(Type.Boolean())
-  },
-  { additionalProperties: false }
-)
-
-export const SeekResult = Type.Object({
-  isChanged: Type.Boolean(),
-  members: count('Running members, which continue at the new position'),
-  partitions: Type.Array(
-    Type.Object({ topic: Type.String(), partition: count(), from: nullable(count()), to: count() })
-  )
-})
 
 export const ReplayRequest = Type.Object(
   {
@@ -309,10 +237,5 @@ export type Bytes = Static<typeof Bytes>
 export type RecordView = Static<typeof RecordView>
 export type RecordPage = Static<typeof RecordPage>
 export type RecordDraft = Static<typeof RecordDraft>
-export type GroupRow = Static<typeof GroupRow>
-export type GroupList = Static<typeof GroupList>
-export type Group = Static<typeof Group>
-export type SeekRequest = Static<typeof SeekRequest>
-export type SeekResult = Static<typeof SeekResult>
 export type ReplayRequest = Static<typeof ReplayRequest>
 export type Replay = Static<typeof Replay>

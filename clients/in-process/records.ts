@@ -10,7 +10,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { type TopicRecord, topicRecord } from '../records/topic-record.ts'
-import { committedOffsets, groupInfo } from '../remote/groups.ts'
+import { groupInfo, positionsOf } from '../remote/groups.ts'
 import { boundsOf } from '../remote/places.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
 import { Remote, ResponseError } from '../remote/remote.ts'
@@ -105,9 +105,10 @@ async function waitFor(remote: Remote, group: string, timeoutMs: number): Promis
 
 /** Returns the partitions that the group has not read to the end. Returns null if the group reads no partition. */
 async function unreadOf(remote: Remote, group: string): Promise<readonly string[] | null> {
-  const [committed, { members }] = await Promise.all([committedOffsets(remote, group), groupInfo(remote, group)])
+  const info = await groupInfo(remote, group)
+  const committed = await positionsOf(remote, info)
   const read = new Map<string, TopicPartition>()
-  for (const { topic, partition } of [...committed, ...members.flatMap(each => each.partitions)]) {
+  for (const { topic, partition } of [...committed, ...info.members.flatMap(each => each.partitions)]) {
     read.set(`${topic}-${partition}`, { topic, partition })
   }
   if (read.size === 0) return null

@@ -6,7 +6,8 @@ import { prepareCompression } from '../../protocol/records/compression.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { unlessDenied } from '../remote/denied.ts'
-import { type CommittedOffset, committedOffsets, type GroupInfo } from '../remote/groups.ts'
+import type { GroupInfo } from '../remote/group-types.ts'
+import { lagOf, type Position, positionsOf } from '../remote/groups.ts'
 import { type Bounds, boundsOf } from '../remote/places.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { END, keyOf, offsetsAt, type TopicInfo, topicsOf } from '../remote/topics.ts'
@@ -16,14 +17,16 @@ const FETCH_BY_NAME = 12
 const READS_AT_ONCE = 32
 
 /** Returns the partitions that have a committed offset or are assigned to a member, ordered by topic and partition. */
-export function partitionsOf(info: GroupInfo, committed: readonly CommittedOffset[]): readonly TopicPartition[] {
+export function partitionsOf(info: GroupInfo, committed: readonly Position[]): readonly TopicPartition[] {
   const all = new Map<string, TopicPartition>()
   for (const { topic, partition } of [...committed, ...info.members.flatMap(each => each.partitions)]) {
     all.set(keyOf({ topic, partition }), { topic, partition })
   }
-  return [...all.values()].sort((a, b) => {
-    return a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
-  })
+  return [...all.values()].sort(byTopicAndPartition)
+}
+
+export function byTopicAndPartition(a: TopicPartition, b: TopicPartition): number {
+  return a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 }
 
 /** Returns the partitions that exist and have a leader. The offsets of other partitions cannot be found. */
@@ -64,16 +67,17 @@ export interface DescribedPartition extends TopicPartition {
   readonly lag: number | null
   /** The timestamp of the next record to read; null if the group has read everything. */
   readonly nextTimestamp: TimestampMs | null
+  /** Null in a share group, in which several members may read one partition. */
   readonly memberId: string | null
 }
 
 export async function describedPartitions(remote: Remote, info: GroupInfo): Promise<readonly DescribedPartition[]> {
-  const committed = await committedOffsets(remote, info.group)
-  const offsets = new Map(committed.map(each => [keyOf(each), each.offset]))
+  const committed = await positionsOf(remote, info)
+  const positions = new Map(committed.map(each => [keyOf(each), each]))
   const partitions = partitionsOf(info, committed)
   const ends = await endsOf(remote, partitions)
   const behind = partitions.flatMap(each => {
-    const offset = offsets.get(keyOf(each))
+    const offset = positions.get(keyOf(each))?.offset
     return offset !== undefined && offset < (ends.get(keyOf(each)) ?? 0) ? [{ ...each, offset }] : []
   })
   const times = await timesAt(remote, behind)
@@ -81,16 +85,16 @@ export async function describedPartitions(remote: Remote, info: GroupInfo): Prom
   const owners = new Map(info.members.flatMap(each => each.partitions.map(one => [keyOf(one), each.memberId])))
   return partitions.map(({ topic, partition }) => {
     const key = keyOf({ topic, partition })
-    const offset = offsets.get(key) ?? null
+    const position = positions.get(key)
     const end = ends.get(key) ?? null
     return {
       topic,
       partition,
-      committed: offset,
+      committed: position?.offset ?? null,
       end,
-      lag: offset === null || end === null ? null : Math.max(0, end - offset),
+      lag: position === undefined || end === null ? null : lagOf(position, end),
       nextTimestamp: nextTimes.get(key) ?? null,
-      memberId: owners.get(key) ?? null
+      memberId: info.type === 'share' ? null : (owners.get(key) ?? null)
     }
   })
 }

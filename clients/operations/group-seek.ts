@@ -3,9 +3,11 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { committedOffsets, type GroupInfo } from '../remote/groups.ts'
+import type { GroupInfo } from '../remote/group-types.ts'
+import { positionsOf } from '../remote/groups.ts'
 import { type Bounds, boundsOf, offsetsOf, type Place, parseAge, parsePartitions } from '../remote/places.ts'
-import { type Remote, ResponseError } from '../remote/remote.ts'
+import { hasErrorCode, type Remote, ResponseError } from '../remote/remote.ts'
+import { setShareOffsets } from '../remote/share-offsets.ts'
 import { keyOf, offsetsAt, partitionOf, topicsOf } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 
@@ -62,7 +64,7 @@ export function parseTopicChoice(text: string): TopicChoice {
 /** Computes the new offsets. Changes nothing. */
 export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarget): Promise<readonly Move[]> {
   const { to, by, topic } = target
-  const committed = await committedOffsets(remote, info.group)
+  const committed = await positionsOf(remote, info)
   const offsets = new Map(committed.map(each => [keyOf(each), each.offset]))
   const chosen = topic ? await partitionsIn(remote, topic) : await ledPartitions(remote, partitionsOf(info, committed))
   // `by` is a distance from the committed offset, so partitions without a committed offset are left out.
@@ -125,9 +127,24 @@ async function shifted(
   })
 }
 
+export async function applySeek(remote: Remote, info: GroupInfo, moves: readonly Move[]): Promise<void> {
+  if (info.type !== 'share') return await commitMoves(remote, info, moves)
+  try {
+    await setShareOffsets(
+      remote,
+      info.group,
+      moves.map(each => ({ ...each, offset: each.to }))
+    )
+  } catch (error) {
+    if (!hasErrorCode(error, ErrorCode.NON_EMPTY_GROUP)) throw error
+    throw stillRuns(info, 'a share group can only be moved without members')
+  }
+}
+
 /** Commits the new offsets. moldau then removes all members of the group, so that they join again and continue at the
  *  new offsets. Apache Kafka refuses the request while the group has members. */
-export async function applySeek(remote: Remote, { group, members }: GroupInfo, moves: readonly Move[]): Promise<void> {
+async function commitMoves(remote: Remote, info: GroupInfo, moves: readonly Move[]): Promise<void> {
+  const { group } = info
   const topics = [...new Set(moves.map(each => each.topic))].map(name => ({
     name,
     partitions: moves
@@ -146,14 +163,14 @@ export async function applySeek(remote: Remote, { group, members }: GroupInfo, m
     for (const { partitionIndex, errorCode } of partitions) {
       if (errorCode === ErrorCode.NONE) continue
       // Apache Kafka does not know the field `removeMembers`, and returns this error while the group has members.
-      if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) throw stillRuns(group, members.length)
+      if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID)
+        throw stillRuns(info, 'only moldau brokers can move a group that runs')
       throw new ResponseError(errorCode, `group ${group}, topic ${name}, partition ${partitionIndex}`, null, 'READ')
     }
   }
 }
 
-function stillRuns(group: string, members: number): MoldauError {
-  const running = members === 1 ? 'a running member; stop it' : `${members} running members; stop them`
-  const why = 'only moldau brokers can move a group that runs'
+function stillRuns({ group, members }: GroupInfo, why: string): MoldauError {
+  const running = members.length <= 1 ? 'a running member; stop it' : `${members.length} running members; stop them`
   return new MoldauError('ERR_REQUEST_FAILED', `group ${group} has ${running} first, since ${why}`)
 }

@@ -5,6 +5,7 @@ import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { type Resource, settingsOf } from '../remote/configs.ts'
 import type { Remote } from '../remote/remote.ts'
 import { hintFor, topicsOf } from '../remote/topics.ts'
+import { plainValue } from './quantities.ts'
 
 /** Throws ERR_UNKNOWN_NAME for an unknown topic or broker. Groups may have settings before they exist. */
 export async function checkResource(remote: Remote, { type, name }: Resource): Promise<void> {
@@ -18,7 +19,7 @@ export async function checkResource(remote: Remote, { type, name }: Resource): P
 
 /** Throws ERR_UNKNOWN_NAME for a name that is similar to the name of a setting, but unknown. */
 export async function checkSettingNames(remote: Remote, of: Resource, names: readonly string[]): Promise<void> {
-  const [settings = []] = await settingsOf(remote, [of.type === 'broker' ? await runningBroker(remote, of) : of])
+  const [settings = []] = await settingsOf(remote, [of.type === 'broker' ? await runningBroker(remote, of.name) : of])
   const known = settings.map(each => each.name)
   for (const name of names) {
     const hint = known.includes(name) ? '' : hintFor(name, known)
@@ -27,7 +28,18 @@ export async function checkSettingNames(remote: Remote, of: Resource, names: rea
 }
 
 /** Every broker knows the same names, except for names that were set for one broker. */
-async function runningBroker(remote: Remote, { name }: Resource): Promise<Resource> {
+export async function runningBroker(remote: Remote, name = ''): Promise<Resource> {
   const ids = (await remote.metadata([])).brokers.map(each => String(each.nodeId))
   return { type: 'broker', name: ids.includes(name) ? name : (ids[0] ?? '') }
+}
+
+/** New values by name. A value may have a unit, and null returns the setting to its default. */
+export type SettingChanges = Readonly<Record<string, string | null>>
+
+export function splitChanges(changes: SettingChanges): { set: { name: string; value: string }[]; unset: string[] } {
+  const entries = Object.entries(changes)
+  return {
+    set: entries.flatMap(([name, value]) => (value === null ? [] : [{ name, value: plainValue(name, value) }])),
+    unset: entries.filter(([, value]) => value === null).map(([name]) => name)
+  }
 }

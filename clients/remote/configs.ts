@@ -95,7 +95,8 @@ export async function alterSettings(
   remote: Remote,
   resource: Resource,
   set: readonly { readonly name: string; readonly value: string }[],
-  unset: readonly string[]
+  unset: readonly string[],
+  { validateOnly = false } = {}
 ): Promise<void> {
   const configs = [
     ...set.map(({ name, value }) => ({ name, value, configOperation: SET })),
@@ -103,7 +104,7 @@ export async function alterSettings(
   ]
   const resources = [{ resourceType: TYPES[resource.type], resourceName: resource.name, configs }]
   await remote.persist(async () => {
-    const { responses } = await remote.any(incrementalAlterConfigs, { resources, validateOnly: false })
+    const { responses } = await remote.any(incrementalAlterConfigs, { resources, validateOnly })
     for (const { errorCode, errorMessage } of responses) {
       if (errorCode !== ErrorCode.NONE)
         throw new ResponseError(errorCode, titleOf(resource), errorMessage, 'ALTER_CONFIGS')

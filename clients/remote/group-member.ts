@@ -17,6 +17,7 @@ import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import { groupedBy } from './grouped.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
 export interface TopicPartitionOffset extends TopicPartition {
@@ -258,7 +259,5 @@ function isRebalance(code: number): boolean {
 }
 
 function byTopic<T extends TopicPartition>(partitions: readonly T[]): [string, T[]][] {
-  const topics = new Map<string, T[]>()
-  for (const each of partitions) topics.set(each.topic, [...(topics.get(each.topic) ?? []), each])
-  return [...topics]
+  return [...groupedBy(partitions, each => each.topic)]
 }

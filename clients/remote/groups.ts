@@ -1,15 +1,21 @@
-// Groups with their members, partitions and committed offsets, as their coordinators describe them. Groups of the
-// consumer protocol (KIP-848) are described by a separate API, which only Apache Kafka supports.
-import { decodeAssignment } from '../../protocol/cluster/consumer-protocol.ts'
+// Groups of all types with their members and positions, as their coordinators describe them.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { consumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
-import { describeGroups } from '../../protocol/messages/describe-groups.ts'
 import { listGroups } from '../../protocol/messages/list-groups.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../protocol/types.ts'
+import { unlessDenied } from './denied.ts'
+import {
+  type Described,
+  describeAs,
+  GROUP_TYPES,
+  type GroupInfo,
+  type GroupType,
+  type SendDescribe
+} from './group-types.ts'
 import { type Remote, ResponseError } from './remote.ts'
+import { shareOffsets } from './share-offsets.ts'
 import { hintFor } from './topics.ts'
 
 export interface CommittedOffset extends TopicPartition {
@@ -17,21 +23,11 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string | null
 }
 
-export interface GroupMember {
-  readonly memberId: string
-  readonly instanceId: string | null
-  readonly clientId: string
-  readonly clientHost: string
-  readonly partitions: readonly TopicPartition[]
-}
-
-export interface GroupInfo {
-  readonly group: string
-  /** Stable, PreparingRebalance, CompletingRebalance, Empty or Dead. Groups of the consumer protocol may also be
-   *  Assigning or Reconciling. */
-  readonly state: string
-  readonly protocol: string
-  readonly members: readonly GroupMember[]
+/** A committed offset, or the start offset of a share group. */
+export interface Position extends TopicPartition {
+  readonly offset: Offset
+  /** Only for a share group, which may have finished some of the records after its start offset. */
+  readonly lag?: number | null
 }
 
 export interface ListedGroup {
@@ -39,13 +35,14 @@ export interface ListedGroup {
   readonly state: string
   /** classic, consumer, share or streams. */
   readonly type: string
-  /** Null for share and streams groups, which have APIs of their own. */
+  /** Null if the group cannot be described. */
   readonly members: number | null
-  readonly committed: readonly CommittedOffset[]
+  readonly committed: readonly Position[]
 }
 
 /** OffsetFetch takes several groups since version 8, and topic ids instead of names since version 10. */
 const OFFSETS_BY_NAME = { from: 8, upTo: 9 }
+const NOT_OF_THIS_TYPE: readonly number[] = [ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
 const NONE = { groups: [] }
 
 export async function committedOffsets(remote: Remote, groupId: string): Promise<readonly CommittedOffset[]> {
@@ -58,46 +55,43 @@ export async function committedOffsets(remote: Remote, groupId: string): Promise
   return offsetsIn(found)
 }
 
-/** Describes a group. If it does not exist, the result has the state Dead and no members. */
-export async function groupInfo(remote: Remote, groupId: string): Promise<GroupInfo> {
-  const request = { groups: [groupId], includeAuthorizedOperations: false }
-  const { groups } = await remote.toCoordinator(groupId, describeGroups, request, firstCode)
-  const [found] = groups
-  // Versions 6 and later of DescribeGroups report a missing group as an error.
-  if (found === undefined || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND || found.groupState === 'Dead') {
-    return (await consumerGroupInfo(remote, groupId)) ?? { group: groupId, state: 'Dead', protocol: '', members: [] }
-  }
-  if (found.errorCode !== ErrorCode.NONE)
-    throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
-  return {
-    group: groupId,
-    state: found.groupState,
-    protocol: found.protocolData,
-    members: found.members.map(({ memberId, groupInstanceId, clientId, clientHost, memberAssignment }) => ({
-      memberId,
-      instanceId: groupInstanceId,
-      clientId,
-      clientHost,
-      partitions: assignedPartitions(memberAssignment)
-    }))
-  }
+export async function positionsOf(
+  remote: Remote,
+  { group, type }: Pick<GroupInfo, 'group' | 'type'>
+): Promise<readonly Position[]> {
+  if (type !== 'share') return await committedOffsets(remote, group)
+  return (await shareOffsets(remote, group)).filter(each => each.offset >= 0)
 }
 
-export type StateChange = ResponseOf<typeof describeGroups>['groups'][number]['history'][number]
+/** The number of records that a group has not finished in a partition that ends at `end`. */
+export function lagOf({ offset, lag }: Position, end: Offset): number {
+  return lag ?? Math.max(0, end - offset)
+}
 
-/** The latest rebalances of a group with their causes, the newest first. Empty for Apache Kafka, which does not report
- *  them. */
-export async function groupHistory(remote: Remote, groupId: string): Promise<readonly StateChange[]> {
-  const request = { groups: [groupId], includeHistory: true }
-  const { groups } = await remote.toCoordinator(groupId, describeGroups, request, firstCode)
-  return [...(groups[0]?.history ?? [])].reverse()
+/** Describes a group of any type. If it does not exist, the result has the state Dead and no members. */
+export async function groupInfo(remote: Remote, groupId: string): Promise<GroupInfo> {
+  const send: SendDescribe = (api, request) => remote.toCoordinator(groupId, api, request, firstCode)
+  for (const type of GROUP_TYPES) {
+    const [found] = await describeAs(type, send, { groupIds: [groupId], includeHistory: true }).catch(noneIfUnsupported)
+    if (found === undefined || NOT_OF_THIS_TYPE.includes(found.errorCode)) continue
+    if (found.errorCode !== ErrorCode.NONE)
+      throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
+    // Before version 6, DescribeGroups reports a missing group without an error.
+    if (found.info.state !== 'Dead') return found.info
+  }
+  return { group: groupId, type: 'classic', state: 'Dead', protocol: '', members: [], history: [] }
+}
+
+function noneIfUnsupported(error: unknown): readonly Described[] {
+  if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return []
+  throw error
 }
 
 /** Like `groupInfo`, but throws if the group does not exist. The message suggests a similar name if there is one. */
 export async function knownGroup(remote: Remote, groupId: string): Promise<GroupInfo> {
   const info = await groupInfo(remote, groupId)
   if (info.state !== 'Dead') return info
-  const names = (await groupsByBroker(remote)).flatMap(each => each.groups.map(({ groupId: name }) => name))
+  const names = await groupNames(remote)
   const hint =
     names.length === 0
       ? '; start a consumer with this group id first'
@@ -116,6 +110,13 @@ export async function listedGroups(remote: Remote): Promise<readonly ListedGroup
 
 type Listed = ResponseOf<typeof listGroups>['groups'][number]
 
+const typeOf = ({ groupType }: Listed): string => groupType.toLowerCase() || 'classic'
+
+export async function groupNames(remote: Remote, type?: GroupType): Promise<readonly string[]> {
+  const groups = (await groupsByBroker(remote)).flatMap(each => each.groups)
+  return groups.filter(each => type === undefined || typeOf(each) === type).map(each => each.groupId)
+}
+
 async function groupsByBroker(
   remote: Remote
 ): Promise<readonly { readonly broker: BrokerId; readonly groups: readonly Listed[] }[]> {
@@ -131,19 +132,22 @@ async function groupsByBroker(
   })
 }
 
-/** Describes the given groups of one broker, with a single request of each kind for all of them. */
+/** Describes the given groups of one broker. Only the offsets of share groups need a request for each group. */
 async function detailsOf(remote: Remote, broker: BrokerId, groups: readonly Listed[]): Promise<readonly ListedGroup[]> {
-  const typeOf = ({ groupType }: Listed): string => groupType.toLowerCase() || 'classic'
-  const idsOf = (type: string): string[] => groups.filter(each => typeOf(each) === type).map(each => each.groupId)
-  const [classic, consumer] = [idsOf('classic'), idsOf('consumer')]
-  const offsets = [...classic, ...consumer].map(groupId => ({ groupId, topics: null }))
-  const [described, consumers, fetched] = await Promise.all([
-    classic.length === 0 ? NONE : remote.to(broker, describeGroups, { groups: classic }),
-    consumer.length === 0 ? NONE : remote.to(broker, consumerGroupDescribe, { groupIds: consumer }),
+  const idsOf = (type: GroupType): string[] => groups.filter(each => typeOf(each) === type).map(each => each.groupId)
+  const send: SendDescribe = (api, request) => remote.to(broker, api, request)
+  const types = GROUP_TYPES.filter(type => idsOf(type).length > 0)
+  const offsets = groups.filter(each => typeOf(each) !== 'share').map(({ groupId }) => ({ groupId, topics: null }))
+  const [described, fetched] = await Promise.all([
+    Promise.all(types.map(type => describeAs(type, send, { groupIds: idsOf(type), includeHistory: false }))),
     offsets.length === 0 ? NONE : remote.to(broker, offsetFetch, { groups: offsets }, OFFSETS_BY_NAME)
   ])
-  const members = new Map([...described.groups, ...consumers.groups].map(each => [each.groupId, each.members.length]))
-  const committed = new Map(fetched.groups.map(each => [each.groupId, offsetsIn(each)]))
+  const known = described.flat().filter(each => each.errorCode === ErrorCode.NONE)
+  const members = new Map(known.map(({ info }) => [info.group, info.members.length]))
+  const committed = new Map<string, readonly Position[]>(fetched.groups.map(each => [each.groupId, offsetsIn(each)]))
+  for (const group of idsOf('share')) {
+    committed.set(group, await unlessDenied(positionsOf(remote, { group, type: 'share' }), []))
+  }
   return groups.map(each => ({
     group: each.groupId,
     state: each.groupState,
@@ -151,35 +155,6 @@ async function detailsOf(remote: Remote, broker: BrokerId, groups: readonly List
     members: members.get(each.groupId) ?? null,
     committed: committed.get(each.groupId) ?? []
   }))
-}
-
-/** Returns null if the broker has no such group, or does not support the consumer protocol. */
-async function consumerGroupInfo(remote: Remote, groupId: string): Promise<GroupInfo | null> {
-  let found: ResponseOf<typeof consumerGroupDescribe>['groups'][number] | undefined
-  try {
-    const response = await remote.toCoordinator(groupId, consumerGroupDescribe, { groupIds: [groupId] }, firstCode)
-    found = response.groups[0]
-  } catch (error) {
-    if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return null
-    throw error
-  }
-  if (found === undefined || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return null
-  if (found.errorCode !== ErrorCode.NONE)
-    throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
-  return {
-    group: groupId,
-    state: found.groupState,
-    protocol: found.assignorName,
-    members: found.members.map(({ memberId, instanceId, clientId, clientHost, assignment }) => ({
-      memberId,
-      instanceId,
-      clientId,
-      clientHost,
-      partitions: assignment.topicPartitions.flatMap(({ topicName: topic, partitions }) =>
-        partitions.map(partition => ({ topic, partition }))
-      )
-    }))
-  }
 }
 
 function firstCode(response: { readonly groups: readonly { readonly errorCode: number }[] }): number {
@@ -194,18 +169,4 @@ function offsetsIn({ topics }: ResponseOf<typeof offsetFetch>['groups'][number])
         return { topic: name, partition: partitionIndex, offset: committedOffset, metadata }
       })
   )
-}
-
-/** Returns the partitions in a member's assignment. The list is empty for other kinds of groups, because their
- *  assignments have another format. */
-function assignedPartitions(assignment: Buffer): readonly TopicPartition[] {
-  if (assignment.length === 0) return []
-  try {
-    return decodeAssignment(assignment).assignment.assignedPartitions.flatMap(({ topic, partitions }) =>
-      partitions.map(partition => ({ topic, partition }))
-    )
-  } catch (error) {
-    if (isFailure(error, 'ERR_MALFORMED')) return []
-    throw error
-  }
 }

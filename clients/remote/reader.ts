@@ -243,8 +243,9 @@ function recordsOf({ offset, to }: Progress, fetched: Fetched): Omit<ReadRecords
   let nextOffset = offset
   let compression: Codec = 'none'
   for (const position of batchesOf(buffer)) {
-    // A response may contain more batches than were asked for.
-    if (to !== null && baseOffset(buffer, position) >= to) break
+    // A response may contain more batches than were asked for. Compaction may have removed the last offsets of the span.
+    if (to !== null && baseOffset(buffer, position) >= to)
+      return { records, nextOffset: Math.max(nextOffset, to), compression }
     const last = lastOffset(buffer, position)
     while (aborts[0] !== undefined && aborts[0].firstOffset <= last) {
       abortedProducers.add((aborts.shift() as { producerId: number }).producerId)

@@ -2,22 +2,26 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
-import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { TopicPartitionOffset } from './group-member.ts'
 import { groupedBy } from './grouped.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
 export interface ShareOffset extends TopicPartition {
-  readonly topicId: Uuid
-  /** -1 until the leader has applied share.auto.offset.reset. */
+  readonly errorCode: number
+  /** -1 after an error, and until the leader has applied share.auto.offset.reset. */
   readonly offset: Offset
   /** The number of unfinished records; null if the coordinator does not know it. */
   readonly lag: number | null
 }
 
-/** Returns an empty list if there is no share group with this name. */
-export async function shareOffsets(remote: Remote, groupId: string): Promise<readonly ShareOffset[]> {
-  const request = { groups: [{ groupId, topics: null }] }
+/** By default, returns all partitions that the group reads. A missing group is no error. */
+export async function shareOffsets(
+  remote: Remote,
+  groupId: string,
+  topics: readonly { topicName: string; partitions: readonly number[] }[] | null = null
+): Promise<readonly ShareOffset[]> {
+  const request = { groups: [{ groupId, topics }] }
   const { groups } = await remote.toCoordinator(groupId, describeShareGroupOffsets, request, response => {
     return response.groups[0]?.errorCode ?? ErrorCode.NONE
   })
@@ -25,10 +29,10 @@ export async function shareOffsets(remote: Remote, groupId: string): Promise<rea
   if (found === undefined || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
   if (found.errorCode !== ErrorCode.NONE)
     throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
-  return found.topics.flatMap(({ topicName: topic, topicId, partitions }) =>
+  return found.topics.flatMap(({ topicName: topic, partitions }) =>
     partitions.map(({ partitionIndex: partition, startOffset, lag, errorCode }) => {
       const isKnown = errorCode === ErrorCode.NONE
-      return { topic, topicId, partition, offset: isKnown ? startOffset : -1, lag: isKnown && lag >= 0 ? lag : null }
+      return { topic, partition, errorCode, offset: isKnown ? startOffset : -1, lag: isKnown && lag >= 0 ? lag : null }
     })
   )
 }

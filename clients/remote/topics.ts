@@ -3,7 +3,9 @@ import { editDistance } from '../../broker/config/edit-distance.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
+import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import { groupedBy } from './grouped.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
 export interface PartitionInfo {
@@ -102,22 +104,29 @@ export async function offsetsAt(
   queries: readonly OffsetQuery[],
   isolation: Isolation = 'read_uncommitted'
 ): Promise<readonly FoundOffset[]> {
+  const listed = await listedOffsets(remote, queries, { isolationLevel: isolation === 'read_committed' ? 1 : 0 })
+  return listed.map(({ topic, partition, offset, timestamp }) => ({ topic, partition, offset, timestamp }))
+}
+
+export type ListedOffset = TopicPartition & ResponseOf<typeof listOffsets>['topics'][number]['partitions'][number]
+type RequestFields = Pick<RequestDraft<typeof listOffsets>, 'isolationLevel' | 'shareGroupId'>
+
+/** Sends ListOffsets with these fields to the leader of each partition, and returns the entries of the responses. */
+export async function listedOffsets(
+  remote: Remote,
+  queries: readonly OffsetQuery[],
+  fields: RequestFields
+): Promise<readonly ListedOffset[]> {
   if (queries.length === 0) return []
   return await remote.persist(async () => {
     const topics = await topicsOf(remote, [...new Set(queries.map(each => each.topic))])
     const infos = new Map(topics.map(each => [each.name, each]))
-    const byLeader = new Map<BrokerId, OffsetQuery[]>()
-    for (const query of queries) {
-      const leader = leaderOf(infos, query)
-      const others = byLeader.get(leader)
-      if (others === undefined) byLeader.set(leader, [query])
-      else others.push(query)
-    }
+    const byLeader = groupedBy(queries, query => leaderOf(infos, query))
     const answers = await Promise.all(
       [...byLeader].map(async ([leader, asked]) => {
-        const found: FoundOffset[] = []
+        const found: ListedOffset[] = []
         for (let from = 0; from < asked.length; from += ASKED_MAX) {
-          found.push(...(await askLeader(remote, leader, asked.slice(from, from + ASKED_MAX), isolation)))
+          found.push(...(await askLeader(remote, leader, asked.slice(from, from + ASKED_MAX), fields)))
         }
         return found
       })
@@ -148,17 +157,12 @@ async function askLeader(
   remote: Remote,
   leader: BrokerId,
   queries: readonly OffsetQuery[],
-  isolation: Isolation
-): Promise<readonly FoundOffset[]> {
-  const byTopic = new Map<string, OffsetQuery[]>()
-  for (const each of queries) {
-    const others = byTopic.get(each.topic)
-    if (others === undefined) byTopic.set(each.topic, [each])
-    else others.push(each)
-  }
+  fields: RequestFields
+): Promise<readonly ListedOffset[]> {
+  const byTopic = groupedBy(queries, each => each.topic)
   const request = {
     replicaId: -1,
-    isolationLevel: isolation === 'read_committed' ? 1 : 0,
+    ...fields,
     topics: [...byTopic].map(([name, asked]) => ({
       name,
       partitions: asked.map(({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }))
@@ -167,9 +171,10 @@ async function askLeader(
   }
   const { topics } = await remote.to(leader, listOffsets, request)
   return topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partitionIndex, errorCode, offset, timestamp }) => {
+    partitions.map(entry => {
+      const { partitionIndex, errorCode } = entry
       if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${name}, partition ${partitionIndex}`)
-      return { topic: name, partition: partitionIndex, offset, timestamp }
+      return { ...entry, topic: name, partition: partitionIndex }
     })
   )
 }

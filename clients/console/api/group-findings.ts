@@ -1,5 +1,6 @@
 // Groups that need attention: far behind and not catching up.
 import type { Finding } from '../../operations/checks/finding.ts'
+import { isProgressGroup } from '../../operations/dead-letters.ts'
 import { ageText } from '../../operations/quantities.ts'
 import type { GroupLag, Lags } from './lags.ts'
 
@@ -9,12 +10,12 @@ const REPORTED_MAX = 5
 
 export function groupFindings(lags: Pick<Lags, 'groups' | 'trendOf'>): readonly Finding[] {
   const late = lags.groups
-    .filter(each => (each.behindMs ?? 0) > TOLERATED_MS && (each.lag ?? 0) > 0)
+    .filter(each => !isProgressGroup(each) && (each.behindMs ?? 0) > TOLERATED_MS && (each.lag ?? 0) > 0)
     .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
   return late.flatMap(each => findingOf(each, lags.trendOf(each.group))).slice(0, REPORTED_MAX)
 }
 
-function findingOf({ group, members, lag, behindMs }: GroupLag, trend: number | null): readonly Finding[] {
+function findingOf({ group, type, members, lag, behindMs }: GroupLag, trend: number | null): readonly Finding[] {
   const behind = `group ${group} is ${ageText(behindMs ?? 0)} behind, ${(lag ?? 0).toLocaleString('en-US')} records`
   if (members === 0) {
     const advice = 'start its consumers, or delete the group if it is not used any more'
@@ -25,6 +26,9 @@ function findingOf({ group, members, lag, behindMs }: GroupLag, trend: number | 
     return [{ level: 'warning', text: `${behind}, and is catching up`, advice }]
   }
   const text = trend === null ? behind : `${behind}, and does not catch up`
-  const advice = 'add members up to the number of partitions, or look for what slows down its consumers'
+  const advice =
+    type === 'share'
+      ? 'add workers, unless the page of the group shows that its oldest records are delayed or in work'
+      : 'add members up to the number of partitions, or look for what slows down its consumers'
   return [{ level: 'warning', text, advice }]
 }

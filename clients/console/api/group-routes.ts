@@ -1,16 +1,26 @@
-// The routes under /api/groups: list the groups, describe a group, move its offsets, or delete it.
+// The routes under /api/groups: list the groups; describe, move, configure or delete one; send dead letters back.
 import { Type } from 'typebox'
-import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
-import { describedPartitions } from '../../operations/group-positions.ts'
+import { configureGroup, deleteGroup } from '../../operations/group-changes.ts'
+import { groupReport } from '../../operations/group-report.ts'
 import { applySeek, parseShift, parseTopicChoice, planSeek } from '../../operations/group-seek.ts'
-import { groupHistory, knownGroup } from '../../remote/groups.ts'
+import { redrive } from '../../operations/redrive.ts'
+import { ofGroup, settingsOf } from '../../remote/configs.ts'
+import { unlessDenied } from '../../remote/denied.ts'
+import { knownGroup } from '../../remote/groups.ts'
 import { parsePlace } from '../../remote/places.ts'
-import { ResponseError } from '../../remote/remote.ts'
-import { Group, GroupList, type GroupRow, SeekRequest, SeekResult } from '../contract.ts'
+import {
+  Group,
+  GroupChange,
+  GroupList,
+  type GroupRow,
+  REDRIVE_MAX,
+  RedriveRequest,
+  RedriveResult,
+  SeekRequest,
+  SeekResult
+} from '../group-contract.ts'
 import type { Cluster } from './cluster.ts'
-import { rebalancesOf } from './rebalances.ts'
 import { Done, type Route, route } from './route.ts'
 
 const Named = Type.Object({ group: Type.String() })
@@ -20,7 +30,7 @@ export const groupRoutes: readonly Route[] = [
   route({
     method: 'GET',
     url: '/api/groups',
-    summary: 'Consumer groups with their lag in records and in time',
+    summary: 'Groups of all types with their lag in records and in time',
     needs: 'Describe on each group that is listed',
     query: Type.Object({
       search: Type.Optional(Type.String({ description: 'A part of the name' })),
@@ -89,28 +99,51 @@ export const groupRoutes: readonly Route[] = [
     response: Done,
     handle: async ({ params: { group } }, cluster) => {
       const remote = await cluster.remote()
-      await knownGroup(remote, group)
-      const request = { groupsNames: [group] }
-      const { results } = await remote.toCoordinator(group, deleteGroups, request, response => {
-        return response.results[0]?.errorCode ?? ErrorCode.NONE
-      })
-      const { errorCode = ErrorCode.NONE } = results[0] ?? {}
-      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${group}`)
+      await deleteGroup(remote, await knownGroup(remote, group))
       return { done: true }
     }
+  }),
+  route({
+    method: 'PATCH',
+    url: '/api/groups/:group',
+    summary: 'Change settings of a group, or switch its dead letters on',
+    needs: 'AlterConfigs on group {group}, and Create or AlterConfigs on a dead-letter topic',
+    params: Named,
+    body: GroupChange,
+    response: Done,
+    handle: async ({ params, body }, cluster) => {
+      await configureGroup(await cluster.remote(), params.group, body)
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/groups/:group/redrive',
+    summary: 'Send the dead letters of a share group back to their topics',
+    needs:
+      'Describe on group {group} and DescribeConfigs on it, Read on group {group}.redrive and on the dead-letter topic, and Read and Write on the original topics',
+    params: Named,
+    body: RedriveRequest,
+    response: RedriveResult,
+    handle: async ({ params, body }, cluster) =>
+      await redrive(await cluster.remote(), params.group, { max: REDRIVE_MAX, ...body })
   })
 ]
 
+/** The name of a group setting contains the type of the groups for which it has an effect, except for dead letters. */
+function appliesTo(type: string, setting: string): boolean {
+  return setting.startsWith('errors.deadletterqueue.') ? type === 'share' : setting.split('.').includes(type)
+}
+
 async function groupView(name: string, cluster: Cluster): Promise<Group> {
   const remote = await cluster.remote()
-  const info = await knownGroup(remote, name)
-  const [described, history, lags] = await Promise.all([
-    describedPartitions(remote, info),
-    groupHistory(remote, name),
+  const [info, [settings], lags] = await Promise.all([
+    groupReport(remote, name),
+    unlessDenied(settingsOf(remote, [ofGroup(name)]), []),
     cluster.measuredLags()
   ])
   const nowMs = Date.now()
-  const partitions = described.map(({ nextTimestamp, ...each }) => ({
+  const partitions = info.partitions.map(({ nextTimestamp, ...each }) => ({
     ...each,
     behindMs: each.lag === 0 ? 0 : nextTimestamp === null ? null : Math.max(0, nowMs - nextTimestamp)
   }))
@@ -119,14 +152,17 @@ async function groupView(name: string, cluster: Cluster): Promise<Group> {
     group: name,
     state: info.state,
     protocol: info.protocol,
-    members: info.members.map(({ memberId, instanceId, clientId, clientHost, partitions: assigned }) => {
-      return { memberId, instanceId, clientId, host: clientHost.replace(/^\//, ''), partitions: assigned.length }
+    type: info.type,
+    queue: info.queue,
+    settings: settings?.filter(each => appliesTo(info.type, each.name)) ?? null,
+    members: info.members.map(({ clientHost, partitions: assigned, ...member }) => {
+      return { ...member, host: clientHost.replace(/^\//, ''), partitions: assigned.length }
     }),
     partitions,
     lag: known.length === 0 ? null : known.reduce((sum, each) => sum + (each.lag ?? 0), 0),
     behindMs: known.length === 0 ? null : Math.max(...known.map(each => each.behindMs ?? 0)),
     trend: lags.trendOf(name),
     lagSeries: lags.seriesOf(name),
-    history: [...rebalancesOf(history)]
+    history: [...info.rebalances]
   }
 }

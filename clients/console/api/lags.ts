@@ -2,10 +2,10 @@
 // open.
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { endsOf, timesAt } from '../../operations/group-positions.ts'
-import { type ListedGroup, listedGroups } from '../../remote/groups.ts'
+import { type ListedGroup, lagOf, listedGroups } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { keyOf } from '../../remote/topics.ts'
-import type { Group } from '../contract.ts'
+import type { Group } from '../group-contract.ts'
 
 interface Point {
   readonly atMs: number
@@ -51,9 +51,9 @@ export class Lags {
     )
     const behind = listed
       .flatMap(({ group, committed }) =>
-        committed.map(({ topic, partition, offset }): Behind => {
-          const lag = Math.max(0, (ends.get(keyOf({ topic, partition })) ?? 0) - offset)
-          return { group, topic, partition, offset, lag }
+        committed.map((each): Behind => {
+          const end = ends.get(keyOf(each))
+          return { ...each, group, lag: end === undefined ? 0 : lagOf(each, end) }
         })
       )
       .filter(each => each.lag > 0)
@@ -72,7 +72,7 @@ export class Lags {
         const behindMs = time?.offset === each.offset ? Math.max(0, nowMs - time.timestamp) : null
         const known = topics.get(each.topic) ?? { lag: 0, behindMs: null }
         topics.set(each.topic, {
-          lag: known.lag + Math.max(0, end - each.offset),
+          lag: known.lag + lagOf(each, end),
           behindMs: largest(known.behindMs, behindMs)
         })
       }

@@ -1,6 +1,7 @@
 // /api/topics: the list, one topic with its partitions and settings, and changes.
 import { Type } from 'typebox'
 import { plainValue } from '../../operations/quantities.ts'
+import { splitChanges } from '../../operations/settings.ts'
 import { addPartitions, createEach, deleteEach } from '../../operations/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
@@ -96,10 +97,8 @@ export const topicRoutes: readonly Route[] = [
     handle: async ({ params: { topic }, body }, cluster) => {
       const remote = await cluster.remote()
       await topicsOf(remote, [topic])
-      const changes = Object.entries(body.settings ?? {})
-      const set = changes.flatMap(([name, value]) => (value === null ? [] : [{ name, value: plainValue(name, value) }]))
-      const unset = changes.filter(([, value]) => value === null).map(([name]) => name)
-      if (changes.length > 0) await alterSettings(remote, ofTopic(topic), set, unset)
+      const { set, unset } = splitChanges(body.settings ?? {})
+      if (set.length + unset.length > 0) await alterSettings(remote, ofTopic(topic), set, unset)
       if (body.partitions !== undefined) await addPartitions(remote, topic, body.partitions)
       return { done: true }
     }

@@ -1,4 +1,4 @@
-// Parts of the forms and lists in the Security area.
+// Parts that several forms and lists have in common.
 import { html } from 'htm/preact'
 import type { ComponentChildren } from 'preact'
 import { Dialog, Field, inputOf, Loading, Problem, Terminal, useAction } from './ui.ts'

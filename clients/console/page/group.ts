@@ -1,13 +1,16 @@
 // One group: how far it is behind, its partitions and members, and its rebalances with their causes.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Group } from '../contract.ts'
+import type { Group } from '../group-contract.ts'
 import { request, useData } from './api.ts'
 import { Chart } from './chart.ts'
 import { capital, count, duration, short, shortIds, time } from './format.ts'
-import { State, trendText } from './groups.ts'
+import { State, trendText, typeText } from './groups.ts'
+import { QueueFacts, QueuePartitions, QueueRecords } from './queue.ts'
+import { RedriveDialog, RetriesDialog } from './queue-dialogs.ts'
 import { goTo, linkTo } from './router.ts'
 import { SeekDialog } from './seek.ts'
+import { Settings } from './settings.ts'
 import { commandLine } from './terminal.ts'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from './ui.ts'
 
@@ -15,7 +18,7 @@ const REFRESH_MS = 3000
 
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
   const { data, error, reload } = useData<Group>(`groups/${encodeURIComponent(group)}`, REFRESH_MS)
-  const [dialog, setDialog] = useState<'seek' | 'delete' | null>(null)
+  const [dialog, setDialog] = useState<'seek' | 'delete' | 'retries' | 'redrive' | null>(null)
   const close = (): void => {
     setDialog(null)
     reload()
@@ -23,23 +26,36 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
   return html`
     <p class="path"><a href=${linkTo(['groups'])}>Groups</a></p>
     <${Title} text=${group}>
+      ${data?.queue?.deadLetters?.topic && html`<button onClick=${() => setDialog('redrive')}>Send dead letters back</button>`}
+      ${data?.queue && html`<button onClick=${() => setDialog('retries')}>Retries</button>`}
       <button onClick=${() => setDialog('seek')}>Move its position</button>
       ${data?.members.length === 0 && html`<button class="danger" onClick=${() => setDialog('delete')}>Delete</button>`}
     <//>
     ${error !== null && html`<${Problem} text=${error} />`}
     ${data === null ? error === null && html`<${Loading} />` : html`<${Details} data=${data} />`}
-    ${dialog === 'seek' && html`<${SeekDialog} group=${group} bootstrap=${bootstrap} onClose=${close} />`}
+    ${
+      data !== null &&
+      data.type !== 'classic' &&
+      html`<section>
+        <h2>Settings</h2>
+        <${Settings} owner=${{ type: 'group', name: group }} settings=${data.settings} bootstrap=${bootstrap} reload=${reload} />
+      </section>`
+    }
+    ${data !== null && dialog === 'retries' && html`<${RetriesDialog} data=${data} bootstrap=${bootstrap} onClose=${close} />`}
+    ${data !== null && dialog === 'redrive' && html`<${RedriveDialog} data=${data} bootstrap=${bootstrap} onClose=${close} />`}
+    ${dialog === 'seek' && html`<${SeekDialog} group=${group} isQueue=${data?.type === 'share'} bootstrap=${bootstrap} onClose=${close} />`}
     ${dialog === 'delete' && html`<${Delete} group=${group} bootstrap=${bootstrap} onClose=${close} />`}
   `
 }
 
 function Details({ data }: { data: Group }) {
-  const { lagSeries } = data
+  const { lagSeries, queue } = data
   return html`
+    ${queue !== null && html`<${QueueFacts} queue=${queue} />`}
     <dl class="facts">
       <div><dt>Time behind</dt><dd>${data.lag === 0 ? '0 s' : duration(data.behindMs)}</dd></div>
       <div><dt>Records behind</dt><dd>${count(data.lag)} <small>${trendText(data)}</small></dd></div>
-      <div><dt>Members</dt><dd>${count(data.members.length)}</dd></div>
+      <div><dt>Members</dt><dd>${count(data.members.length)} <small>type: ${typeText(data.type)}</small></dd></div>
       <div><dt>State</dt><dd><${State} state=${data.state} /> <small>${data.protocol && `assignor: ${data.protocol}`}</small></dd></div>
     </dl>
     ${
@@ -51,8 +67,9 @@ function Details({ data }: { data: Group }) {
     }
     <section>
       <h2>Partitions</h2>
-      <${Partitions} data=${data} />
+      ${queue === null ? html`<${Partitions} data=${data} />` : html`<${QueuePartitions} queue=${queue} />`}
     </section>
+    ${queue !== null && html`<${QueueRecords} queue=${queue} members=${data.members} />`}
     <section>
       <h2>Members</h2>
       ${data.members.length === 0 ? html`<${Empty} title="No consumer of this group runs." />` : html`<${Members} data=${data} />`}
@@ -100,12 +117,19 @@ const MEMBER_COLUMNS: readonly Column<Member>[] = [
     name: 'Member',
     cell: each => html`<span title=${each.memberId}>${each.instanceId ?? shortIds(each.memberId)}</span>`
   },
+  { name: 'Client', isMinor: true, cell: each => each.clientId },
   { name: 'Address', cell: each => each.host },
   { name: 'Partitions', isNumber: true, cell: each => count(each.partitions) }
 ]
 
-function Members({ data: { members } }: { data: Group }) {
-  return html`<${Table} label="Members" columns=${MEMBER_COLUMNS} rows=${members} keyOf=${(each: Member) => each.memberId} />`
+const TASK_COLUMNS: readonly Column<Member>[] = [
+  { name: 'Active tasks', isMinor: true, cell: each => each.tasks?.active.join(' ') },
+  { name: 'Standby tasks', isMinor: true, cell: each => each.tasks?.standby.join(' ') }
+]
+
+function Members({ data: { type, members } }: { data: Group }) {
+  const columns = type === 'streams' ? [...MEMBER_COLUMNS, ...TASK_COLUMNS] : MEMBER_COLUMNS
+  return html`<${Table} label="Members" columns=${columns} rows=${members} keyOf=${(each: Member) => each.memberId} />`
 }
 
 function Rebalances({ history }: Pick<Group, 'history'>) {
@@ -114,7 +138,7 @@ function Rebalances({ history }: Pick<Group, 'history'>) {
   }
   return html`<ol class="timeline">
     ${history.map(
-      ({ atMs, cause, generation, tookMs, note }) => html`<li key=${atMs}>
+      ({ atMs, cause, generation, tookMs, note }) => html`<li key=${`${atMs} ${generation}`}>
         <time>${time(atMs)}</time>
         <div>
           <strong title=${cause}>${capital(shortIds(cause))}</strong>

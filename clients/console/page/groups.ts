@@ -1,6 +1,6 @@
 // The list of groups with their lag in records and in time.
 import { html } from 'htm/preact'
-import type { GroupList, GroupRow } from '../contract.ts'
+import type { GroupList, GroupRow } from '../group-contract.ts'
 import { queryText, useList } from './api.ts'
 import { count, duration, plural, short } from './format.ts'
 import { goTo, linkTo, type Place } from './router.ts'
@@ -19,8 +19,11 @@ export function trendText({ trend, lag, behindMs }: Pick<GroupRow, 'trend' | 'la
   return trend < 0 ? `catching up, ${short(-trend)}/s` : `falling behind, ${short(trend)}/s`
 }
 
+export const typeText = (type: string): string => (type === 'share' ? 'share (queue)' : type)
+
 const COLUMNS: readonly Column<GroupRow>[] = [
   { name: 'Group', sort: 'name', cell: each => html`<a href=${linkTo(['groups', each.group])}>${each.group}</a>` },
+  { name: 'Type', isMinor: true, cell: each => typeText(each.type) },
   { name: 'Time behind', sort: 'behind', isNumber: true, cell: each => duration(each.behindMs) },
   { name: 'Records behind', sort: 'lag', isNumber: true, cell: each => count(each.lag) },
   { name: 'Trend', isMinor: true, cell: each => trendText(each) },
@@ -34,7 +37,10 @@ const STATES: Readonly<Record<string, string>> = {
   Stable: 'Every member has its partitions.',
   Empty: 'No member runs. The committed offsets are kept.',
   PreparingRebalance: 'The partitions are about to be assigned anew. Members are joining.',
-  CompletingRebalance: 'The partitions are being assigned.'
+  CompletingRebalance: 'The partitions are being assigned.',
+  Assigning: 'The coordinator computes a new assignment. The members go on reading.',
+  Reconciling: 'Some partitions are moving to other members.',
+  NotReady: 'Topics that the Streams application needs are missing or have the wrong number of partitions.'
 }
 
 export function State({ state }: { state: string }) {

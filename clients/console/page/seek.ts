@@ -1,7 +1,7 @@
 // The dialog that moves the position of a group, with a preview of what each partition reads again or skips.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { SeekRequest, SeekResult } from '../contract.ts'
+import type { SeekRequest, SeekResult } from '../group-contract.ts'
 import { request } from './api.ts'
 import { count, localInput, plural, utcOf } from './format.ts'
 import { commandLine } from './terminal.ts'
@@ -39,7 +39,17 @@ function requestOf(place: Place, value: string, topics: string): SeekRequest {
   }
 }
 
-export function SeekDialog({ group, bootstrap, onClose }: { group: string; bootstrap: string; onClose: () => void }) {
+export function SeekDialog({
+  group,
+  isQueue,
+  bootstrap,
+  onClose
+}: {
+  group: string
+  isQueue: boolean
+  bootstrap: string
+  onClose: () => void
+}) {
   const [place, setPlace] = useState<Place>('time')
   const [value, setValue] = useState('')
   const [topics, setTopics] = useState('')
@@ -78,7 +88,7 @@ export function SeekDialog({ group, bootstrap, onClose }: { group: string; boots
         <input spellcheck=${false} value=${topics} onInput=${inputOf(change(setTopics))} />
       <//>
       ${error !== null && html`<${Problem} text=${error} />`}
-      ${result !== null && html`<${Result} result=${result} />`}
+      ${result !== null && html`<${Result} result=${result} isQueue=${isQueue} />`}
       <${Terminal} command=${command} />
       <footer>
         ${
@@ -106,15 +116,19 @@ function Value({ place, value, set }: { place: Place; value: string; set: (value
   <//>`
 }
 
-function Result({ result: { isChanged, members, partitions } }: { result: SeekResult }) {
-  const running =
-    members === 0
-      ? 'Its next members start there.'
-      : `${plural(members, 'running member')} continue${members === 1 ? 's' : ''} there.`
+function Result({ result: { isChanged, members, partitions }, isQueue }: { result: SeekResult; isQueue: boolean }) {
+  const running = membersText(members, isQueue)
   return html`
     <p class=${isChanged ? 'notice ok' : 'notice'} role="status">
       ${isChanged ? `The group was moved. ${running}` : `Nothing has changed yet. ${running}`}
     </p>
     <${Table} label="Partitions" columns=${COLUMNS} rows=${partitions.slice(0, 200)} keyOf=${(each: Moved) => `${each.topic} ${each.partition}`} />
   `
+}
+
+function membersText(members: number, isQueue: boolean): string {
+  if (members === 0) return 'Its next members start there.'
+  if (isQueue)
+    return `Stop its ${plural(members, 'running member')} first, because a share group can only be moved without members.`
+  return `${plural(members, 'running member')} continue${members === 1 ? 's' : ''} there.`
 }

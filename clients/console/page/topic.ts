@@ -8,9 +8,9 @@ import { Messages } from './messages.ts'
 import { Produce } from './produce.ts'
 import { ReplayDialog } from './replay.ts'
 import { goTo, linkTo, type Place } from './router.ts'
+import { Settings } from './settings.ts'
 import { commandLine } from './terminal.ts'
 import { Partitions } from './topic-partitions.ts'
-import { Settings } from './topic-settings.ts'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from './ui.ts'
 
 const REFRESH_MS = 5000
@@ -66,7 +66,8 @@ function Tab(props: { tab: string; data: Topic; bootstrap: string; reload: () =>
   const { tab, data } = props
   if (tab === 'partitions') return html`<${Partitions} ...${props} />`
   if (tab === 'groups') return html`<${Groups} data=${data} />`
-  if (tab === 'settings') return html`<${Settings} ...${props} />`
+  if (tab === 'settings')
+    return html`<${Settings} ...${props} owner=${{ type: 'topic', name: data.topic }} settings=${data.settings} />`
   return html`<${Empty} title="There is no such page." />`
 }
 

@@ -7,6 +7,7 @@ import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
 import { plural } from '../quantities.ts'
 import { type Finding, listed } from './finding.ts'
+import { type MemberChange, returningClients } from './returning-members.ts'
 
 export interface Generation {
   readonly group: string
@@ -26,6 +27,8 @@ const MINUTES = 10
 /** A group with at most this number of rebalances is not reported, because deploying a few consumers can cause as
  *  many. */
 const TOLERATED = 5
+const CLIENT_ADVICE =
+  'look at the log of that client: it restarts, closes its consumer, or processes records for longer than its time-outs allow'
 
 export async function checkGroups(remote: Remote): Promise<readonly Finding[]> {
   const topics = await topicsOf(remote, null)
@@ -43,20 +46,28 @@ export async function checkGroups(remote: Remote): Promise<readonly Finding[]> {
     to: end
   }))
   const generations: Generation[] = []
+  const changes: MemberChange[] = []
   // With read_committed, the read would wait for every transaction that has committed an offset.
   for await (const { records } of readSpans(remote, spans, { isolation: 'read_uncommitted' })) {
     for (const { key, value } of records) {
       const record = key === null ? null : decodeOffsetsRecord(key, value)
+      if (record?.type === 'ConsumerGroupMemberMetadata' || record?.type === 'StreamsGroupMemberMetadata') {
+        const { groupId: group, memberId } = record.key
+        changes.push({ group, memberId, client: record.value === null ? null : nameOf(record.value) })
+      }
       if (record?.type !== 'GroupMetadata' || record.value === null) continue
       const { generation, members } = record.value
       generations.push({ group: record.key.group, generation, members })
     }
   }
-  return groupFindings(generations)
+  return groupFindings(generations, changes)
 }
 
 /** Reports the groups with many rebalances. The generations of each group must be in ascending order. */
-export function groupFindings(generations: readonly Generation[]): readonly Finding[] {
+export function groupFindings(
+  generations: readonly Generation[],
+  changes: readonly MemberChange[] = []
+): readonly Finding[] {
   const byGroup = new Map<string, Generation[]>()
   for (const each of generations) {
     const known = byGroup.get(each.group) ?? []
@@ -74,11 +85,18 @@ export function groupFindings(generations: readonly Generation[]): readonly Find
       advice: adviceFor(stored)
     })
   }
+  for (const { group, client, returns } of returningClients(changes)) {
+    if (returns <= TOLERATED) continue
+    const text = `${client} left group ${group} and joined it again ${returns} times in the last ${MINUTES} minutes`
+    findings.push({ level: 'warning', text, advice: CLIENT_ADVICE })
+  }
   if (findings.length > 0) return findings
-  return [{ level: 'ok', text: `of ${byGroup.size} active groups, none rebalances repeatedly` }]
+  const active = new Set([...generations, ...changes].map(each => each.group))
+  return [{ level: 'ok', text: `of ${active.size} active groups, none rebalances repeatedly` }]
 }
 
-const nameOf = ({ clientId, clientHost }: GroupMember): string => `${clientId} at ${clientHost.replace(/^\//, '')}`
+const nameOf = ({ clientId, clientHost }: Pick<GroupMember, 'clientId' | 'clientHost'>): string =>
+  `${clientId} at ${clientHost.replace(/^\//, '')}`
 
 /** Returns, for each client, how often it left the group or returned as a new member. */
 function restlessOf(stored: readonly Generation[]): Map<string, number> {
@@ -109,6 +127,5 @@ function adviceFor(stored: readonly Generation[]): string {
   }
   const shortest = Math.min(...stored.flatMap(({ members }) => members.map(each => each.sessionTimeout)))
   const session = Number.isFinite(shortest) ? ` (session.timeout.ms is ${shortest})` : ''
-  const causes = 'it restarts, closes its consumer, or processes records for longer than its time-outs allow'
-  return `look at the log of that client: ${causes}${session}`
+  return CLIENT_ADVICE + session
 }

@@ -6,6 +6,7 @@ import { checkDisks } from './disks.ts'
 import type { Finding } from './finding.ts'
 import { checkGroups } from './groups.ts'
 import { checkPartitions } from './partitions.ts'
+import { checkQueues } from './queues.ts'
 import { checkRights } from './rights.ts'
 import { checkTransactions } from './transactions.ts'
 
@@ -17,5 +18,6 @@ export const CHECKS: Readonly<Record<string, (remote: Remote) => Promise<readonl
   partitions: checkPartitions,
   disks: checkDisks,
   groups: checkGroups,
+  queues: checkQueues,
   transactions: checkTransactions
 }

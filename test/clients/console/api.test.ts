@@ -4,6 +4,7 @@ import { test } from 'tap'
 import type { TSchema } from 'typebox'
 import { Value } from 'typebox/value'
 import * as contract from '../../../clients/console/contract.ts'
+import * as groupContract from '../../../clients/console/group-contract.ts'
 import { createEach } from '../../../clients/operations/topics.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
@@ -37,8 +38,8 @@ test('each response of /api follows its schema', async t => {
     ['topics/orders/records?limit=3', contract.RecordPage],
     ['topics/orders/records/live', contract.RecordPage],
     ['topics/orders/partitions/0/records/0', contract.RecordView],
-    ['groups', contract.GroupList],
-    ['groups/billing', contract.Group]
+    ['groups', groupContract.GroupList],
+    ['groups/billing', groupContract.Group]
   ]
   for (const [path, schema] of paths) {
     const { status, data } = await ask(address, path)

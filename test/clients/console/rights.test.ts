@@ -3,6 +3,7 @@ import { type Test, test } from 'tap'
 import { Value } from 'typebox/value'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import * as contract from '../../../clients/console/contract.ts'
+import * as groupContract from '../../../clients/console/group-contract.ts'
 import * as securityContract from '../../../clients/console/security-contract.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
@@ -21,6 +22,8 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
   'PATCH /api/topics/{topic}': { body: { partitions: 3, settings: { 'retention.ms': '1h' } } },
   'POST /api/topics/{topic}/records': { body: { value: 'new' } },
   'POST /api/groups/{group}/seek': { body: { to: 'end' } },
+  'PATCH /api/groups/{group}': { body: { deadLetterTopic: '' } },
+  'POST /api/groups/{group}/redrive': { body: {} },
   'POST /api/replays': { body: REPLAY },
   'POST /api/users': { body: { name: 'new' } },
   'PATCH /api/users/{user}': { body: {} },
@@ -124,8 +127,8 @@ async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<v
     overview: contract.Overview,
     topics: contract.TopicList,
     'topics/orders': contract.Topic,
-    groups: contract.GroupList,
-    'groups/billing': contract.Group
+    groups: groupContract.GroupList,
+    'groups/billing': groupContract.Group
   }
   await addAcls(allow('viewer', 'DESCRIBE', 'TOPIC', 'orders'))
   for (const acl of [allow('viewer', 'DESCRIBE', 'GROUP', 'billing'), allow('viewer', 'DESCRIBE', 'CLUSTER')]) {

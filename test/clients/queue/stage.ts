@@ -99,11 +99,11 @@ export class Stage {
     return taken
   }
 
-  /** Resolves when the group has finished every record. */
-  async finished(): Promise<void> {
-    await until('a lag of 0', LIMIT_MS, async () => {
+  /** Resolves when the group has finished all but `left` records of each partition. */
+  async finished(left = 0): Promise<void> {
+    await until(`a lag of ${left}`, LIMIT_MS, async () => {
       const offsets = await shareOffsets(this.remote, this.name)
-      return (offsets.length > 0 && offsets.every(each => each.lag === 0)) || undefined
+      return (offsets.length > 0 && offsets.every(each => each.lag === left)) || undefined
     })
   }
 }

@@ -1,12 +1,24 @@
-// The settings of a topic with their source. Each can be changed or returned to its default.
+// The settings of a topic or group with their source. Each can be changed or returned to its default.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Setting, Topic } from '../contract.ts'
+import type { Setting } from '../contract.ts'
 import { request } from './api.ts'
 import { commandLine } from './terminal.ts'
 import { type Column, Dialog, Empty, Field, inputOf, Problem, Table, Terminal, useAction } from './ui.ts'
 
-export function Settings({ data, bootstrap, reload }: { data: Topic; bootstrap: string; reload: () => void }) {
+interface Owner {
+  readonly type: 'topic' | 'group'
+  readonly name: string
+}
+
+interface Props {
+  readonly owner: Owner
+  readonly settings: readonly Setting[] | null
+  readonly bootstrap: string
+  readonly reload: () => void
+}
+
+export function Settings({ owner, settings, bootstrap, reload }: Props) {
   const [search, setSearch] = useState('')
   const [changed, setChanged] = useState<Setting | null>(null)
   const columns: readonly Column<Setting>[] = [
@@ -23,9 +35,9 @@ export function Settings({ data, bootstrap, reload }: { data: Topic; bootstrap: 
         html`<button class="small" aria-label=${`Change ${each.name}`} onClick=${() => setChanged(each)}>Change</button>`
     }
   ]
-  if (data.settings === null)
-    return html`<${Empty} title="You need DescribeConfigs on this topic to see its settings." />`
-  const rows = data.settings.filter(each => each.name.includes(search.toLowerCase()))
+  if (settings === null)
+    return html`<${Empty} title=${`You need DescribeConfigs on this ${owner.type} to see its settings.`} />`
+  const rows = settings.filter(each => each.name.includes(search.toLowerCase()))
   rows.sort((a, b) => Number(b.isSetHere) - Number(a.isSetHere))
   return html`
     <div class="filter">
@@ -35,7 +47,7 @@ export function Settings({ data, bootstrap, reload }: { data: Topic; bootstrap: 
     ${
       changed !== null &&
       html`<${Change}
-        topic=${data.topic}
+        owner=${owner}
         setting=${changed}
         bootstrap=${bootstrap}
         onClose=${() => {
@@ -48,18 +60,18 @@ export function Settings({ data, bootstrap, reload }: { data: Topic; bootstrap: 
 }
 
 interface ChangeProps {
-  readonly topic: string
+  readonly owner: Owner
   readonly setting: Setting
   readonly bootstrap: string
   readonly onClose: () => void
 }
 
-function Change({ topic, setting: { name, value, isSetHere }, bootstrap, onClose }: ChangeProps) {
+function Change({ owner, setting: { name, value, isSetHere }, bootstrap, onClose }: ChangeProps) {
   const [typed, setTyped] = useState(value ?? '')
   const { isBusy, error, run } = useAction()
   const save = (next: string | null): void => {
     void run(async () => {
-      await request('PATCH', `topics/${encodeURIComponent(topic)}`, { settings: { [name]: next } })
+      await request('PATCH', `${owner.type}s/${encodeURIComponent(owner.name)}`, { settings: { [name]: next } })
       onClose()
     })
   }
@@ -72,13 +84,13 @@ function Change({ topic, setting: { name, value, isSetHere }, bootstrap, onClose
     : name.endsWith('.bytes')
       ? 'Bytes, or with a unit: 1GB, 500MB'
       : ''
-  return html`<${Dialog} title=${`Change ${name} of ${topic}`} onClose=${onClose}>
+  return html`<${Dialog} title=${`Change ${name} of ${owner.name}`} onClose=${onClose}>
     <form onSubmit=${submit}>
       <${Field} label=${name} hint=${hint}>
         <input autofocus spellcheck=${false} value=${typed} onInput=${inputOf(setTyped)} />
       <//>
       ${error !== null && html`<${Problem} text=${error} />`}
-      <${Terminal} command=${commandLine(bootstrap, ['config', 'set', `topic:${topic}`, `${name}=${typed}`])} />
+      <${Terminal} command=${commandLine(bootstrap, ['config', 'set', `${owner.type}:${owner.name}`, `${name}=${typed}`])} />
       <footer>
         ${isSetHere && html`<button type="button" disabled=${isBusy} onClick=${() => save(null)}>Use the default</button>`}
         <button class="main" disabled=${isBusy}>Save</button>

@@ -1,19 +1,27 @@
 // The rebalances of a group, from the changes of its state.
-import type { StateChange } from '../../remote/groups.ts'
-import type { Group } from '../contract.ts'
+import type { StateChange } from '../remote/group-types.ts'
 
-type Rebalance = Group['history'][number]
+export interface Rebalance {
+  readonly atMs: number
+  readonly cause: string
+  /** The generation or group epoch that the rebalance created. */
+  generation: number
+  /** Null while the rebalance is under way. */
+  tookMs: number | null
+  note: string | null
+}
 
+const FIRST_STATES = ['PreparingRebalance', 'Assigning']
+const MIDDLE_STATES = ['CompletingRebalance', 'Reconciling']
 /** Java consumers give this reason when max.poll.interval.ms is exceeded (AbstractCoordinator.java). */
 const POLL_TIMEOUT = 'poll timeout has expired'
 
-/** Expects and returns the newest first. A rebalance begins with PreparingRebalance, and ends when the group is stable
- *  or empty. */
+/** Expects and returns the newest first. */
 export function rebalancesOf(history: readonly StateChange[]): readonly Rebalance[] {
   const found: Rebalance[] = []
   for (const { atMs, generationId, state, reason } of [...history].reverse()) {
     const last = found.at(-1)
-    if (state === 'PreparingRebalance') {
+    if (FIRST_STATES.includes(state)) {
       if (last !== undefined && last.tookMs === null) {
         last.tookMs = atMs - last.atMs
         last.note ??= 'then the next one began'
@@ -22,7 +30,10 @@ export function rebalancesOf(history: readonly StateChange[]): readonly Rebalanc
     } else if (last !== undefined && last.tookMs === null) {
       last.generation = generationId
       last.note ??= /; (did not rejoin .+)$/.exec(reason)?.[1] ?? null
-      if (state !== 'CompletingRebalance') last.tookMs = atMs - last.atMs
+      if (!MIDDLE_STATES.includes(state)) last.tookMs = atMs - last.atMs
+    } else if (state === 'Empty' && last !== undefined) {
+      // Unless it is a classic group, a group becomes empty in one step when its last member leaves.
+      found.push({ atMs, cause: reason, generation: generationId, tookMs: 0, note: null })
     }
   }
   return found.reverse()

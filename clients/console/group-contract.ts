@@ -1,0 +1,178 @@
+// What the routes under /api/groups accept and return.
+import { type Static, Type } from 'typebox'
+import { count, nullable, Setting, SettingChanges, timestamp } from './contract.ts'
+
+/** One request handles at most this many dead letters, so that it ends within the time limits of HTTP. */
+export const REDRIVE_MAX = 10_000
+
+const Queue = Type.Object(
+  {
+    partitions: Type.Array(
+      Type.Object({
+        topic: Type.String(),
+        partition: count(),
+        waiting: count(),
+        delayed: count(),
+        inWork: count(),
+        awaitingDeadLetter: count('Failed records whose dead letters are not written yet'),
+        deadLetterFault: nullable(Type.String({ description: 'Why dead letters cannot be written' })),
+        countedSinceMs: timestamp('When the leader began to count accepted, returned and failed records'),
+        accepted: count(),
+        returned: count('Deliveries that were released or whose lock ended'),
+        failed: count('Records that were rejected or have reached the delivery limit')
+      })
+    ),
+    ranges: Type.Array(
+      Type.Object({
+        topic: Type.String(),
+        partition: count(),
+        firstOffset: count(),
+        lastOffset: count(),
+        state: Type.String({ description: 'in work, delayed, waiting, or awaiting dead letter' }),
+        deliveries: count(),
+        memberId: nullable(Type.String()),
+        inWorkMs: nullable(count()),
+        dueMs: nullable(timestamp('When a delayed record is due'))
+      }),
+      { description: 'Unfinished records, except those that wait for their first delivery' }
+    ),
+    deadLetters: nullable(
+      Type.Object(
+        {
+          topic: nullable(Type.String()),
+          pending: nullable(count('Records in that topic after the latest redrive'))
+        },
+        { description: 'Null without DescribeConfigs on the group' }
+      )
+    )
+  },
+  { description: 'Only for share groups' }
+)
+
+export const GroupRow = Type.Object({
+  group: Type.String(),
+  state: Type.String(),
+  type: Type.String(),
+  members: nullable(count()),
+  lag: nullable(count('Records that the group has not read yet')),
+  behindMs: nullable(count('The age of the oldest of these records')),
+  trend: nullable(Type.Number({ description: 'Growth of the lag in records per second; negative: it catches up' })),
+  topics: Type.Array(Type.String())
+})
+
+export const GroupList = Type.Object({ total: count(), groups: Type.Array(GroupRow) })
+
+export const Group = Type.Object({
+  group: Type.String(),
+  state: Type.String(),
+  type: Type.String({ description: 'classic, consumer, share or streams' }),
+  protocol: Type.String(),
+  queue: nullable(Queue),
+  settings: nullable(
+    Type.Array(Setting, { description: 'Those for its type. Null without DescribeConfigs on the group' })
+  ),
+  members: Type.Array(
+    Type.Object({
+      memberId: Type.String(),
+      instanceId: nullable(Type.String()),
+      clientId: Type.String(),
+      host: Type.String(),
+      partitions: count(),
+      tasks: Type.Optional(Type.Object({ active: Type.Array(Type.String()), standby: Type.Array(Type.String()) }))
+    })
+  ),
+  partitions: Type.Array(
+    Type.Object({
+      topic: Type.String(),
+      partition: count(),
+      committed: nullable(count()),
+      end: nullable(count()),
+      lag: nullable(count()),
+      behindMs: nullable(count()),
+      memberId: nullable(Type.String())
+    })
+  ),
+  lag: nullable(count()),
+  behindMs: nullable(count()),
+  trend: nullable(Type.Number()),
+  lagSeries: Type.Object({
+    atMs: Type.Array(count()),
+    lag: Type.Array(nullable(count())),
+    behindMs: Type.Array(nullable(count()))
+  }),
+  history: Type.Array(
+    Type.Object({
+      atMs: timestamp('When the rebalance began'),
+      cause: Type.String(),
+      generation: count('The generation that the rebalance created'),
+      tookMs: nullable(count('Null while it is under way')),
+      note: nullable(Type.String({ description: 'For example members that did not join in time' }))
+    }),
+    { description: 'The newest first. It begins when the present coordinator took over the group.' }
+  )
+})
+
+export const SeekRequest = Type.Object(
+  {
+    to: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
+    by: Type.Optional(Type.String({ description: 'A shift from the committed offsets: -100, -2h' })),
+    topics: Type.Optional(Type.Array(Type.String({ description: 'orders, or orders:1 for one partition' }))),
+    dryRun: Type.Optional(Type.Boolean())
+  },
+  { additionalProperties: false }
+)
+
+export const SeekResult = Type.Object({
+  isChanged: Type.Boolean(),
+  members: count('Running members, which continue at the new position'),
+  partitions: Type.Array(
+    Type.Object({ topic: Type.String(), partition: count(), from: nullable(count()), to: count() })
+  )
+})
+
+export const GroupChange = Type.Object(
+  {
+    settings: Type.Optional(SettingChanges),
+    deadLetterTopic: Type.Optional(
+      Type.String({ description: 'Switches dead letters on, and creates this topic if needed. Empty: dlq.GROUP' })
+    )
+  },
+  { additionalProperties: false }
+)
+
+export const RedriveRequest = Type.Object(
+  {
+    max: Type.Optional(Type.Integer({ minimum: 1, maximum: REDRIVE_MAX })),
+    dryRun: Type.Optional(Type.Boolean())
+  },
+  { additionalProperties: false }
+)
+
+export const RedriveResult = Type.Object({
+  isChanged: Type.Boolean(),
+  deadLetterTopic: Type.String(),
+  sent: count('Records that were sent back, or would be in a dry run'),
+  fromCopies: count('Those of them that have no headers, because the original record was deleted'),
+  unavailable: count('Dead letters whose record cannot be sent back'),
+  remaining: count('Records in the dead-letter topic that are left for the next request'),
+  examples: Type.Array(
+    Type.Object({
+      topic: Type.String(),
+      partition: count(),
+      offset: count(),
+      deliveries: count(),
+      reason: Type.String(),
+      value: nullable(Type.String({ description: 'The beginning of the value' }))
+    })
+  ),
+  notes: Type.Array(Type.String())
+})
+
+export type GroupRow = Static<typeof GroupRow>
+export type GroupList = Static<typeof GroupList>
+export type Group = Static<typeof Group>
+export type SeekRequest = Static<typeof SeekRequest>
+export type SeekResult = Static<typeof SeekResult>
+export type Queue = Static<typeof Queue>
+export type GroupChange = Static<typeof GroupChange>
+export type RedriveResult = Static<typeof RedriveResult>

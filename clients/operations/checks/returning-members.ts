@@ -1,0 +1,35 @@
+// Finds clients that leave a consumer or streams group and join it again, many times. The number of rebalances says
+// little about these groups, because every single join or leave is one, and the other members go on reading.
+
+export interface MemberChange {
+  readonly group: string
+  readonly memberId: string
+  /** The client id and host. Null if the member has left. */
+  readonly client: string | null
+}
+
+export interface ReturningClient {
+  readonly group: string
+  readonly client: string
+  returns: number
+}
+
+/** Counts how often each client came back after all its members had left. `changes` are in the order of the log. */
+export function returningClients(changes: readonly MemberChange[]): readonly ReturningClient[] {
+  const clients = new Map<string, ReturningClient & { readonly members: Set<string> }>()
+  const membersOfClient = new Map<string, Set<string>>()
+  for (const { group, memberId, client } of changes) {
+    const memberKey = `${group}\0${memberId}`
+    if (client === null) {
+      membersOfClient.get(memberKey)?.delete(memberId)
+      continue
+    }
+    const clientKey = `${group}\0${client}`
+    const known = clients.get(clientKey)
+    if (known?.members.size === 0) known.returns++
+    const counted = known ?? { group, client, returns: 0, members: new Set<string>() }
+    clients.set(clientKey, counted)
+    membersOfClient.set(memberKey, counted.members.add(memberId))
+  }
+  return [...clients.values()]
+}

@@ -1,0 +1,32 @@
+// Everything that `moldau group describe` and the console show about one group.
+import type { GroupInfo } from '../remote/group-types.ts'
+import { knownGroup } from '../remote/groups.ts'
+import type { Remote } from '../remote/remote.ts'
+import { type DeadLetterStatus, deadLetterStatus } from './dead-letters.ts'
+import { type DescribedPartition, describedPartitions } from './group-positions.ts'
+import { type QueueStatus, queueStatus } from './queue-status.ts'
+import { type Rebalance, rebalancesOf } from './rebalances.ts'
+
+export interface QueueReport extends QueueStatus {
+  readonly deadLetters: DeadLetterStatus | null
+}
+
+export interface GroupReport extends Omit<GroupInfo, 'history'> {
+  readonly partitions: readonly DescribedPartition[]
+  readonly rebalances: readonly Rebalance[]
+  /** Null unless the group is a share group. */
+  readonly queue: QueueReport | null
+}
+
+export async function groupReport(remote: Remote, group: string): Promise<GroupReport> {
+  const info = await knownGroup(remote, group)
+  const partitions = await describedPartitions(remote, info)
+  const { history, ...described } = info
+  const report = { ...described, partitions, rebalances: rebalancesOf(history) }
+  if (info.type !== 'share') return { ...report, queue: null }
+  const [status, deadLetters] = await Promise.all([
+    queueStatus(remote, group, partitions),
+    deadLetterStatus(remote, group)
+  ])
+  return { ...report, queue: { ...status, deadLetters } }
+}

@@ -1,0 +1,34 @@
+// The page of a queue in Chromium.
+import { test } from 'tap'
+import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
+import { openPage, startProcess, WITHOUT_CHROMIUM } from './console-process.ts'
+
+test('dead letters are switched on and sent back on the page of a queue', { skip: WITHOUT_CHROMIUM }, async t => {
+  const { address, bootstrap } = await startProcess(
+    t,
+    Object.entries(QUEUE_SETTINGS).map(each => each.join('='))
+  )
+  await Stage.use(bootstrap, 'orders', async stage => {
+    await stage.fill(['<b>first</b>'])
+    const next = stage.worker()
+    const job = await next()
+    const page = await openPage(t, `${address}/#/groups/orders`)
+    await page.getByRole('row', { name: /in work for .* moldau-queue/ }).waitFor()
+    await page.getByRole('button', { name: 'Retries' }).click()
+    await page.getByLabel('Pause before a retry').fill('7s')
+    await page.getByLabel('Failed records').selectOption('keep')
+    await page.getByText('moldau group configure orders --dead-letters --deliveries 5 --retry-pause 7s').waitFor()
+    await page.getByRole('button', { name: 'Save' }).click()
+    await page.getByRole('row', { name: 'moldau.share.retry.backoff.ms 7000' }).waitFor()
+    await job.reject()
+    await stage.finished()
+    await page.getByRole('button', { name: 'Send dead letters back' }).click()
+    await page
+      .getByText('Nothing has changed yet. Every other group that reads orders sees these records again.')
+      .waitFor()
+    await page.getByText('<b>first</b>').waitFor()
+    await page.getByRole('button', { name: 'Send 1 record back' }).click()
+    await page.getByText('Sent 1 record back.').waitFor()
+    t.has(await next(), { offset: 1, text: job.text })
+  })
+})

@@ -1,0 +1,133 @@
+// The parts of queue() that perform no I/O.
+import fc from 'fast-check'
+import { test } from 'tap'
+import { acquiredIn } from '../../../clients/queue/acquired.ts'
+import { type LeaderState, LONG_POLL_MS, planFetches } from '../../../clients/queue/fetch-plan.ts'
+import { HeldLocks, RETRY_MS } from '../../../clients/queue/held-locks.ts'
+import { LastingFailures } from '../../../clients/queue/lasting-failures.ts'
+import { Lock } from '../../../clients/queue/lock.ts'
+import { checkArguments } from '../../../clients/queue/options.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
+
+const IDLE: LeaderState = { requested: 0, isBusy: false, hasLocks: false, emptyFetches: 1, fetchDueMs: 0 }
+const WRONG_STATE = { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: null }
+
+function hold(held: HeldLocks, offset: number): Lock {
+  const lock = new Lock(
+    { topic: 'orders', topicId: 'id', partition: 0 },
+    { firstOffset: offset, lastOffset: offset },
+    () => {}
+  )
+  lock.extend(0, 30_000)
+  held.add(lock)
+  return lock
+}
+
+const dueOffsets = (held: HeldLocks, nowMs: number) =>
+  held.due(nowMs)?.partitions[0]?.locks.map(each => each.range.firstOffset)
+
+test('fetches never ask for more than the worker can begin, and never wait at a leader with locks', async t => {
+  const leader = fc
+    .record({ requested: fc.nat(2), hasLocks: fc.boolean(), emptyFetches: fc.nat(3), fetchDueMs: fc.nat(3) })
+    .map(each => ({ ...each, isBusy: each.requested > 0 }))
+  const property = fc.property(fc.array(leader, { maxLength: 4 }), fc.nat(10), (leaders, wanted) => {
+    const planned = planFetches(leaders, wanted, 2)
+    const free = Math.max(0, wanted - leaders.reduce((sum, each) => sum + each.requested, 0))
+    const isSafe = planned.every(each => each.maxRecords > 0 && (each.maxWaitMs === 0 || !each.leader.hasLocks))
+    return isSafe && planned.reduce((sum, each) => sum + each.maxRecords, 0) <= free
+  })
+  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1000 }))
+})
+
+test('an idle worker waits at all leaders if its concurrency allows that, and otherwise asks them in turn', async t => {
+  const leaders = [{ ...IDLE, fetchDueMs: 2 }, IDLE]
+  t.same(
+    planFetches(leaders, 4, 5).map(each => [each.maxRecords, each.maxWaitMs]),
+    [
+      [2, LONG_POLL_MS],
+      [2, LONG_POLL_MS]
+    ]
+  )
+  t.same(planFetches(leaders, 1, 5), [{ leader: IDLE, maxRecords: 1, maxWaitMs: 0 }])
+})
+
+test('markers and compacted offsets are gaps, but the records of a damaged batch are not', async t => {
+  const batch = (baseOffset: number, deltas: number[], control = false): Buffer =>
+    buildBatch({
+      baseOffset,
+      control,
+      records: deltas.map(offsetDelta => ({ offsetDelta, timestamp: 0, key: null, value: null }))
+    })
+  const damaged = batch(7, [0, 1])
+  damaged[damaged.length - 1] = 9
+  const ranges = [
+    { firstOffset: 1, lastOffset: 3, deliveryCount: 1 },
+    { firstOffset: 5, lastOffset: 9, deliveryCount: 2 }
+  ]
+  const parts = acquiredIn(Buffer.concat([batch(0, [0, 1, 4, 5]), batch(6, [0], true), damaged]), ranges)
+  t.same(
+    parts.map(each => `${each.kind} ${each.firstOffset}-${each.lastOffset}`),
+    ['record 1-1', 'gap 2-3', 'record 5-5', 'gap 6-6', 'unreadable 7-8', 'gap 9-9']
+  )
+  t.match(parts[2], { deliveryCount: 2 })
+})
+
+test('one lost lock does not fail the other acknowledgements of its request', async t => {
+  const held = new HeldLocks()
+  const [kept, lost] = [hold(held, 5), hold(held, 2)]
+  for (const lock of held.all) lock.settle('accept')
+  t.same(dueOffsets(held, 0), [2, 5])
+  held.refused([lost, kept], false, WRONG_STATE, 0)
+  t.same(dueOffsets(held, 0), [2])
+  held.refused([lost], false, WRONG_STATE, 0)
+  t.same(dueOffsets(held, 0), [5])
+  held.confirm([kept])
+  t.same([await kept.ended, (await lost.ended)?.code], [null, 'ERR_LOCK_LOST'])
+})
+
+test('an acknowledgement that could not be stored is repeated, unless the leader has changed', async t => {
+  const held = new HeldLocks()
+  hold(held, 0).settle('accept')
+  held.refused(held.all, false, { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null }, 0)
+  t.same([dueOffsets(held, 0), dueOffsets(held, RETRY_MS)], [undefined, [0]])
+  held.refused(held.all, false, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage: null }, 0)
+  t.equal(held.size, 0)
+})
+
+test('a lock whose renewal is refused lasts until it expires or its record is delivered again', async t => {
+  const held = new HeldLocks()
+  const first = hold(held, 0)
+  t.match(held.due(10_000), { isRenewal: true })
+  held.refused([first], true, WRONG_STATE, 10_000)
+  held.expire(29_999)
+  t.same([first.isOpen, held.due(29_999)], [true, null])
+  const second = hold(held, 0)
+  t.notOk(first.isOpen)
+  held.expire(30_000)
+  t.notOk(second.isOpen)
+})
+
+test('a failure is reported once if it continues, and again in a later outage', async t => {
+  const failures = new LastingFailures()
+  t.same(
+    [0, 1000, 3000, 4000, 60_000, 63_000].filter(nowMs => failures.add('down', nowMs)),
+    [3000, 63_000]
+  )
+})
+
+test('wrong arguments are refused with advice', async t => {
+  t.throws(() => checkArguments([], { group: 'g' }), /must be a topic or a list of topics/)
+  const cases: [unknown, RegExp][] = [
+    ['billing', /must be an object with a group/],
+    [{}, /'group' is required/],
+    [{ groupId: 'g' }, /no option 'groupId'; use 'group'/],
+    [{ group: 'g', concurency: 2 }, /the options are group, bootstrap, concurrency/],
+    [{ group: 'g', concurrency: '4' }, /a whole number from 1 to 10000, but it is '4'/],
+    [{ group: 'g', from: 'earliest' }, /'start' or 'end'/],
+    [{ group: 'g', signal: new AbortController() }, /an AbortSignal/],
+    [{ group: 'g', properties: 'password=secret' }, /numbers or booleans$/]
+  ]
+  for (const [options, message] of cases)
+    t.throws(() => checkArguments('orders', options), { code: 'ERR_USAGE', message })
+})

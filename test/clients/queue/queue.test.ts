@@ -1,0 +1,138 @@
+// queue() on real brokers: the scenarios that also run on Apache Kafka, lost locks, faults, and errors of the user.
+import { once } from 'node:events'
+import { test } from 'tap'
+import { MovingClock } from '../../../clients/in-process/moving-clock.ts'
+import { type Job, queue, startBroker, startCluster } from '../../../clients/index.ts'
+import { Worker } from '../../../clients/queue/worker.ts'
+import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { groupInfo } from '../../../clients/remote/groups.ts'
+import { END, listedOffsets } from '../../../clients/remote/topics.ts'
+import { until } from '../../interop/suite.ts'
+import { SCENARIOS, surviveFaults } from './scenarios.ts'
+import { LIMIT_MS, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
+
+const LOST = { code: 'ERR_LOCK_LOST' }
+
+test('scenarios on one broker', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  const runs = Object.entries(SCENARIOS).map(([title, scenario], index) => {
+    return t.resolves(Stage.use(broker.bootstrap, `queue-${index}`, scenario), title)
+  })
+  await Promise.all(runs)
+})
+
+test('a job keeps its lock beyond the lock duration, and loses it if no renewal is sent', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a', 'b'])
+    const clock = new MovingClock()
+    const jobs = new Worker(['orders'], stage.options(), clock).jobs()
+    const renewed = (await jobs.next()).value as Job
+    await broker.advance('20s')
+    clock.advance(20_000)
+    await until('the renewal', LIMIT_MS, async () => {
+      const query = { topic: 'orders', partition: 0, timestamp: END }
+      const [listed] = await listedOffsets(stage.remote, [query], { shareGroupId: 'orders' })
+      return listed?.sharePartitions[0]?.ranges.find(each => each.lockLeftMs > 10_000)
+    })
+    await broker.advance('11s')
+    await t.resolves(renewed.accept())
+    const expired = (await jobs.next()).value as Job
+    await broker.advance('31s')
+    await t.rejects(expired.accept(), { ...LOST, message: /^topic orders, partition 0, offset 1: the lock is lost/ })
+    t.equal(titleOf((await jobs.next()).value as Job), 'b#2')
+    await jobs.return()
+  })
+})
+
+test('a worker continues after errors of its session and of its membership', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a'])
+    broker.faults.fail('ShareGroupHeartbeat', 'NOT_COORDINATOR')
+    broker.faults.fail('ShareFetch', 'SHARE_SESSION_LIMIT_REACHED')
+    const next = stage.worker()
+    const job = await next()
+    broker.faults.fail('ShareAcknowledge', 'INVALID_SHARE_SESSION_EPOCH')
+    await t.rejects(job.accept(), LOST)
+    await (await next()).accept()
+    await broker.caughtUp('orders')
+    await broker.advance('60s')
+    await until('a second join', LIMIT_MS, async () => {
+      const { members, history } = await groupInfo(stage.remote, 'orders')
+      return history.some(each => each.state === 'Empty') ? members[0] : undefined
+    })
+    await stage.write(['b'])
+    t.equal((await next()).text, 'b')
+  })
+})
+
+test('a worker handles every record while each of three brokers is killed', async t => {
+  const cluster = await startCluster({ settings: QUEUE_SETTINGS })
+  t.teardown(() => cluster.stop())
+  const kill = async (nodeId: number): Promise<void> => {
+    await cluster.kill(nodeId)
+    await cluster.restart(nodeId)
+  }
+  await t.resolves(Stage.use(cluster.bootstrap, 'orders', stage => surviveFaults(stage, kill)))
+})
+
+test('when the only broker ends, the signal of a job is aborted, and the worker waits for the broker', async t => {
+  const cluster = await startCluster({ brokers: 1, settings: QUEUE_SETTINGS })
+  t.teardown(() => cluster.stop())
+  await Stage.use(cluster.bootstrap, 'orders', async stage => {
+    await stage.fill(['a'])
+    const next = stage.worker()
+    const job = await next()
+    await Promise.all([once(job.signal, 'abort'), cluster.kill(1)])
+    await t.rejects(job.accept(), LOST)
+    await t.rejects(stage.take(1), { code: 'ERR_DISCONNECTED' }, 'a new worker fails at once')
+    await t.rejects(stage.remote.metadata([]))
+    const again = next()
+    await cluster.restart(1)
+    t.equal((await again).text, 'a')
+    await t.resolves(stage.remote.metadata([]), 'a client that found no broker searches again')
+  })
+})
+
+test('errors of the user name their cause', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a'])
+    const ignore = (): void => {}
+    await t.rejects(queue('ordres', stage.options()).run(ignore), /there is no topic 'ordres'; did you mean 'orders'/)
+    const next = stage.worker()
+    await next()
+    await t.rejects(next(), /offset 0: the loop continued without settling the job/)
+    t.same((await groupInfo(stage.remote, 'orders')).members, [], 'the worker has left the group')
+    const stopped = stage.queue({ signal: AbortSignal.abort() })
+    await stopped.run(() => t.fail('a stopped queue has no jobs'))
+    await t.rejects(stopped.run(ignore), /a queue serves one loop/)
+    const member = await GroupMember.open(stage.remote, 'classic', ['orders'])
+    await member.join()
+    await t.rejects(stage.queue({ group: 'classic' }).run(ignore), /not a share group; choose another name/)
+    await member.leave()
+  })
+})
+
+test("a new group obeys its own share.auto.offset.reset unless the worker has the option 'from'", async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['old'])
+    await stage.set('share.auto.offset.reset', 'latest')
+    const first = stage.worker()()
+    await stage.finished()
+    await stage.write(['new'])
+    t.equal((await first).text, 'new')
+  })
+  await Stage.use(broker.bootstrap, 'payments', async stage => {
+    await stage.fill(['old'])
+    await stage.set('share.auto.offset.reset', 'latest')
+    t.equal((await stage.worker({ from: 'start' })()).text, 'old')
+  })
+})

@@ -1,0 +1,101 @@
+// Sending dead letters back: their content, the stored progress, and records that no longer exist.
+import { type Test, test } from 'tap'
+import { type RunningBroker, startBroker } from '../../../clients/index.ts'
+import { configureGroup } from '../../../clients/operations/group-changes.ts'
+import { redrive, STEP_RECORDS } from '../../../clients/operations/redrive.ts'
+import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
+
+/** Runs `work` with a queue whose dead letters have no copies. */
+async function withQueue(
+  t: Test,
+  values: string[],
+  work: (stage: Stage, broker: RunningBroker) => Promise<void>
+): Promise<void> {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS, topics: ['other:1'] })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(values)
+    const settings = { 'errors.deadletterqueue.copy.record.enable': 'false' }
+    await configureGroup(stage.remote, 'orders', { deadLetterTopic: '', settings })
+    await setShareOffsets(stage.remote, 'orders', [{ topic: 'orders', partition: 0, offset: 0 }])
+    await work(stage, broker)
+  })
+}
+
+async function writeLetters({ remote }: Stage, letters: readonly Record<string, string>[]): Promise<void> {
+  const writer = await RecordWriter.open(remote)
+  for (const { copy, ...facts } of letters) {
+    const headers = Object.entries({ topic: 'orders', partition: '0', group: 'orders', ...facts }).map(
+      ([name, value]) => {
+        return { key: `__dlq.errors.${name}`, value: Buffer.from(value) }
+      }
+    )
+    await writer.write({
+      topic: 'dlq.orders',
+      key: null,
+      value: copy === undefined ? null : Buffer.from(copy),
+      headers
+    })
+  }
+  await writer.flush()
+}
+
+test('a redrive restores key, value and headers, and sends each dead letter once', t =>
+  withQueue(t, ['a', 'b'], async (stage, broker) => {
+    await stage.take(2, 'reject')
+    await stage.finished()
+    await setShareOffsets(stage.remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
+    t.has(await redrive(stage.remote, 'orders', { dryRun: true }), {
+      sent: 2,
+      examples: [{ offset: 0, deliveries: 1, value: 'a' }],
+      notes: ['Every other group that reads orders sees these records again: audit.']
+    })
+    t.has(await redrive(stage.remote, 'orders', { signal: AbortSignal.abort() }), { sent: 0, remaining: 2 })
+    t.has(await redrive(stage.remote, 'orders', { max: 1 }), { sent: 1, remaining: 1 })
+    t.has(await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
+    t.has(await redrive(stage.remote, 'orders', {}), { sent: 0 })
+    const contents = (await broker.records('orders')).map(({ key, value, headers }) => ({ key, value, headers }))
+    t.same(contents.slice(2), contents.slice(0, 2))
+  }))
+
+test('after a failed write, the next redrive continues with the failed step', t =>
+  withQueue(t, numbers(STEP_RECORDS + 3), async (stage, broker) => {
+    const values = numbers(STEP_RECORDS + 3)
+    await writeLetters(
+      stage,
+      values.map(offset => ({ offset }))
+    )
+    broker.faults.delay('Produce', 0)
+    broker.faults.fail('Produce', 'INVALID_RECORD')
+    await t.rejects(redrive(stage.remote, 'orders', {}), /INVALID_RECORD/)
+    t.has(await redrive(stage.remote, 'orders', {}), { sent: 3 })
+    t.same(
+      (await broker.records('orders')).map(each => each.text),
+      [...values, ...values]
+    )
+  }))
+
+test('a redrive uses the copy of a deleted record, and skips duplicates and letters of other groups and topics', t =>
+  withQueue(t, numbers(4), async (stage, broker) => {
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 2 }] }]
+    await stage.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })
+    await writeLetters(stage, [
+      { offset: '0' },
+      { offset: '1', copy: 'deleted' },
+      { offset: '3', group: 'audit' },
+      { offset: '2' },
+      { offset: '2' },
+      { offset: '3', copy: 'of an earlier topic with this name' },
+      { offset: 'none' },
+      { offset: '0', topic: 'other', copy: 'foreign' }
+    ])
+    t.has(await redrive(stage.remote, 'orders', {}), { sent: 3, fromCopies: 2, unavailable: 2, remaining: 0 })
+    t.same(
+      (await broker.records('orders')).slice(2).map(each => each.text),
+      ['2', 'deleted', 'of an earlier topic with this name']
+    )
+    t.same(await broker.records('other'), [])
+  }))

@@ -1,0 +1,58 @@
+// queue() with TLS, SASL and ACLs, and the rights for a queue in the console.
+import { test } from 'tap'
+import { Value } from 'typebox/value'
+import { Group } from '../../../clients/console/group-contract.ts'
+import { queue } from '../../../clients/index.ts'
+import { until } from '../../interop/suite.ts'
+import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
+import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
+
+test('a worker needs Read on its topic and group, and a redrive sends nothing until it has all its rights', async t => {
+  const { ask, addUser, addAcls, bootstrap, authority } = await startSecured(
+    t,
+    Object.entries(QUEUE_SETTINGS).map(each => each.join('='))
+  )
+  const bob = await addUser('bob')
+  await ask(ADMIN, 'POST /api/topics', { name: 'orders', partitions: 1 })
+  await ask(ADMIN, 'POST /api/topics/orders/records', { value: 'a' })
+  await ask(ADMIN, 'PATCH /api/groups/billing', { deadLetterTopic: '' })
+  const rejectOne = async (password = bob.auth.slice('bob:'.length)): Promise<void> => {
+    const properties = {
+      'security.protocol': 'SASL_SSL',
+      'ssl.truststore.type': 'PEM',
+      'ssl.truststore.certificates': authority.certificate,
+      'sasl.mechanism': 'SCRAM-SHA-512',
+      'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="${password}";`
+    }
+    for await (const job of queue('orders', { group: 'billing', bootstrap, properties })) return await job.reject()
+  }
+  await t.rejects(rejectOne('wrong'), { code: 'ERR_AUTHENTICATION' })
+  await t.rejects(rejectOne(), /topic orders: this user lacks/)
+  await addAcls(allow('bob', 'DESCRIBE', 'TOPIC', 'orders'))
+  await t.rejects(rejectOne(), /group billing: this user lacks/)
+  await addAcls(allow('bob', 'READ', 'GROUP', 'billing'))
+  await t.rejects(rejectOne(), /lacks the right READ on the topic/, 'when it sets the start offsets')
+  await ask(ADMIN, 'POST /api/groups/billing/seek', { to: 'start', topics: ['orders'] })
+  await t.rejects(rejectOne(), /lacks the right READ on the topic/, 'when it fetches')
+  await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
+  await rejectOne()
+
+  const view = async (caller: typeof bob): Promise<Group> =>
+    JSON.parse((await ask(caller, 'GET /api/groups/billing')).text)
+  await until('the dead letter', LIMIT_MS, async () => (await view(ADMIN)).queue?.deadLetters?.pending || undefined)
+  t.ok(Value.Check(Group, await view(ADMIN)))
+  t.has(await view(bob), { type: 'share', settings: null, queue: { deadLetters: null, partitions: [{ failed: 1 }] } })
+  const rights = [
+    allow('bob', 'DESCRIBE_CONFIGS', 'GROUP', 'billing'),
+    allow('bob', 'READ', 'TOPIC', 'dlq.billing'),
+    allow('bob', 'DESCRIBE', 'GROUP', 'billing.redrive'),
+    allow('bob', 'WRITE', 'TOPIC', 'orders'),
+    allow('bob', 'READ', 'GROUP', 'billing.redrive')
+  ]
+  for (const right of rights) {
+    t.match(await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${right.operation}`)
+    await addAcls(right)
+  }
+  t.match(await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: '"sent":1,' })
+  t.equal((await view(ADMIN)).partitions[0]?.end, 2)
+})
