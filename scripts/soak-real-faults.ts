@@ -128,6 +128,7 @@ export class Faults {
   #prepareCut(kind: 'cut' | 'one-way') {
     const { random, proxy, cluster } = this.#o
     const ids = cluster.layout.map(each => each.nodeId)
+    if (ids.length === 1) return null
     const from = random.pick(ids)
     const to = random.pick(ids.filter(each => each !== from))
     const link = `link ${Math.min(from, to)}-${Math.max(from, to)}`

@@ -86,7 +86,7 @@ export function producerOf(id: number): number {
   return Math.floor(id / PER_PRODUCER)
 }
 
-function courierOf(layout: readonly NodeLayout[], clientId: string, random: Dice): Courier {
+export function courierOf(layout: readonly NodeLayout[], clientId: string, random: Dice): Courier {
   const bootstrap = new Map(layout.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
   return new Courier({ clock: systemClock, random, network: nodeNetwork, bootstrap }, clientId)
 }

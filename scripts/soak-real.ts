@@ -1,9 +1,11 @@
-// `npm run soak -- --real`: three broker processes under load and faults: kill -9, SIGSTOP, links cut in one or both
+// `npm run soak -- --real`: broker processes under load and faults: kill -9, SIGSTOP, links cut in one or both
 // directions, restarts of all, a full disk. Checks that no acknowledged record is lost or stored twice, that each
 // producer's records stay in order, that the group reads everything, and that the cluster recovers. A chain of
-// transactional programs (soak-chain.ts) must process each record exactly once.
+// transactional programs (soak-chain.ts) must process each record exactly once. A queue (soak-real-queue.ts) must finish
+// every record, and consumer and streams groups (soak-real-groups.ts) must never give a partition two owners.
 //   --faults N      number of faults (200)   --seed N    seed that chooses the faults (random)
 //   --directory D   directory for the data (a temporary one, kept after a failure)
+//   --brokers N     number of brokers (3)
 import { createWriteStream, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,6 +15,8 @@ import { connect } from '../clients/connection.ts'
 import { LocalCluster, until } from '../clients/dev/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../clients/dev/layout.ts'
 import { Dice } from '../clients/simulate/dice.ts'
+import { GROUP_SETTINGS } from '../clients/simulate/group-workload.ts'
+import { QUEUE_SETTINGS } from '../clients/simulate/models/queue/jobs.ts'
 import { createTopics } from '../protocol/messages/create-topics.ts'
 import { LinkProxy } from './link-proxy.ts'
 import { Chain } from './soak-chain.ts'
@@ -21,7 +25,9 @@ import { countFrom, readOptions } from './soak-options.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from './soak-real-check.ts'
 import { type SmallDisk, smallDisk } from './soak-real-disk.ts'
 import { Faults, pause } from './soak-real-faults.ts'
+import { SoakGroups } from './soak-real-groups.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from './soak-real-load.ts'
+import { SoakQueue } from './soak-real-queue.ts'
 
 const PARTITIONS = 12
 const PRODUCERS = 3
@@ -32,7 +38,8 @@ const HEAL_LIMIT_MS = 120_000
 const SETTINGS = [
   // Metadata snapshots are written often, so that a node which was down has to fetch one.
   'metadata.log.max.record.bytes.between.snapshots=20000',
-  'moldau.log.level=info'
+  'moldau.log.level=info',
+  ...Object.entries({ ...GROUP_SETTINGS, ...QUEUE_SETTINGS }).map(([key, value]) => `${key}=${value}`)
 ]
 
 interface Stage {
@@ -44,8 +51,8 @@ interface Stage {
   readonly disk: SmallDisk
   readonly notes: Notes
   readonly chain: Chain
-  /** The lines about the chain in the summary. */
-  readonly chainReport: string[]
+  /** The lines about the chain, the groups and the queue in the summary. */
+  readonly report: string[]
   readonly seed: string
   readonly unexpected: string[]
   readonly logLines: Map<string, number>
@@ -58,11 +65,12 @@ function optionsOf(args: string[]) {
       options: {
         real: { type: 'boolean' },
         faults: { type: 'string', default: '200' },
+        brokers: { type: 'string', default: '3' },
         seed: { type: 'string' },
         directory: { type: 'string' }
       }
     })
-    return { ...values, faults: countFrom('faults', values.faults) }
+    return { ...values, faults: countFrom('faults', values.faults), brokers: countFrom('brokers', values.brokers) }
   })
 }
 
@@ -73,7 +81,7 @@ async function soakReal(args: string[]): Promise<number> {
   const directory = values.directory ?? mkdtempSync(join(tmpdir(), 'moldau-soak-'))
   say(`seed ${seed}, directory ${directory}`)
   const startedAt = performance.now()
-  const stage = await setUp(directory, seed)
+  const stage = await setUp(directory, seed, values.brokers)
   // If this process gets a signal, it ends the brokers too. A broker that is paused by SIGSTOP would not notice the end
   // of this process.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -109,8 +117,8 @@ async function soakReal(args: string[]): Promise<number> {
   return wrong.length === 0 ? 0 : 1
 }
 
-async function setUp(directory: string, seed: string): Promise<Stage> {
-  const layout = await layOutAnywhere({ directory, brokers: 3, set: SETTINGS })
+async function setUp(directory: string, seed: string, brokers: number): Promise<Stage> {
+  const layout = await layOutAnywhere({ directory, brokers, set: SETTINGS })
   const dice = new Dice(`soak ${seed}`)
   const small = smallDisk(layout[dice.below(layout.length)] as NodeLayout)
   if (!small.isMounted)
@@ -156,7 +164,7 @@ async function setUp(directory: string, seed: string): Promise<Stage> {
     disk: small,
     notes: new Notes(PARTITIONS),
     chain: new Chain(layout, join(directory, 'logs')),
-    chainReport: [],
+    report: [],
     seed,
     unexpected,
     logLines
@@ -164,11 +172,11 @@ async function setUp(directory: string, seed: string): Promise<Stage> {
 }
 
 async function play(stage: Stage, count: number): Promise<string[]> {
-  const { cluster, layout, faults, notes, chain, chainReport, seed } = stage
+  const { cluster, layout, faults, notes, chain, report, seed } = stage
   notes.onSilence = ms =>
     say(`      nothing was acknowledged for ${Math.round(ms)} ms until ${new Date().toISOString()}`)
   await cluster.start()
-  for (const topic of [TOPIC, ...chain.outputs]) await createTopic(layout[0] as NodeLayout, topic)
+  for (const topic of [TOPIC, ...chain.outputs]) await createTopic(layout, topic)
   if (chain.omission !== null) say(chain.omission)
   chain.start()
   const random = new Dice(`load ${seed}`)
@@ -183,6 +191,14 @@ async function play(stage: Stage, count: number): Promise<string[]> {
   )
   const producing = Promise.all(producers.map(each => each.run()))
   await Promise.all(consumers.map(each => each.start()))
+  const onFailed = (error: unknown): void => {
+    notes.wrong.push(String(error))
+    say(`      WRONG at ${new Date().toISOString()}: ${error}`)
+  }
+  const groups = new SoakGroups(layout, random.of('groups'), onFailed)
+  const queue = new SoakQueue(layout, random.of('queue'), onFailed)
+  groups.start()
+  await queue.start()
   const gap = new Dice(`gaps ${seed}`)
   while (faults.total < count) {
     await pause(gap.between(200, 5000))
@@ -192,7 +208,7 @@ async function play(stage: Stage, count: number): Promise<string[]> {
     if (faults.total % FAULTS_PER_DISTURBANCE === 0) chain.disturb(random)
   }
   await faults.settled()
-  chainReport.push(`chain during the faults: ${chain.activity}`)
+  report.push(`chain during the faults: ${chain.activity}`)
   say('no more faults: the cluster heals')
   const healedAt = performance.now()
   await healed(cluster)
@@ -200,6 +216,7 @@ async function play(stage: Stage, count: number): Promise<string[]> {
   await pause(3000)
   for (const each of producers) each.stop()
   await producing
+  report.push(...(await Promise.all([groups.finish(), queue.finish()])))
   await until(
     async () => (await groupLag(cluster, PARTITIONS).catch(() => 1)) === 0,
     HEAL_LIMIT_MS,
@@ -209,7 +226,7 @@ async function play(stage: Stage, count: number): Promise<string[]> {
   return await check(stage)
 }
 
-async function check({ cluster, faults, notes, chain, chainReport, unexpected }: Stage): Promise<string[]> {
+async function check({ cluster, faults, notes, chain, report, unexpected }: Stage): Promise<string[]> {
   const wrong: string[] = []
   const counts: number[] = []
   for (let partition = 0; partition < PARTITIONS; partition++) {
@@ -218,18 +235,19 @@ async function check({ cluster, faults, notes, chain, chainReport, unexpected }:
     wrong.push(...checkPartition(partition, ids, notes))
   }
   const verdict = await finishChain(cluster, chain, counts)
-  chainReport.push(`exactly once, ${verdict.line}`)
+  report.push(`exactly once, ${verdict.line}`)
   return [...notes.wrong, ...unexpected, ...faults.wrong, ...wrong, ...verdict.wrong]
 }
 
-async function createTopic(node: NodeLayout, name: string): Promise<void> {
+async function createTopic(layout: readonly NodeLayout[], name: string): Promise<void> {
+  const node = layout[0] as NodeLayout
   const connection = await connect(node.host, node.port)
   const { topics } = await connection.send(createTopics, 7, {
     topics: [
       {
         name,
         numPartitions: PARTITIONS,
-        replicationFactor: 3,
+        replicationFactor: layout.length,
         configs: [{ name: 'segment.bytes', value: String(4 << 20) }]
       }
     ],
@@ -257,7 +275,7 @@ function progress({ cluster, notes, chain }: Stage): void {
 }
 
 function summary(stage: Stage, wrong: readonly string[], tookMs: number): void {
-  const { faults, notes, chain, chainReport, seed, logLines, directory } = stage
+  const { faults, notes, chain, report, seed, logLines, directory } = stage
   const list = (entries: Iterable<readonly [string, number]>) =>
     [...entries].map(([name, count]) => `${name} ${count}`).join(', ')
   const events = [
@@ -277,7 +295,7 @@ function summary(stage: Stage, wrong: readonly string[], tookMs: number): void {
   )
   say(`  errors told to producers: ${list(notes.errors) || 'none'}`)
   say(`  in the logs: ${list(events.map(name => [name, logLines.get(name) ?? 0] as const))}`)
-  for (const line of chainReport) say(`  ${line}`)
+  for (const line of report) say(`  ${line}`)
   if (chain.omission !== null) say(`  ${chain.omission}`)
   if (wrong.length === 0) say('  no record lost, duplicated or reordered; all records consumed; all replicas equal')
   for (const each of wrong.slice(0, 50)) say(`  WRONG: ${each}`)

@@ -20,6 +20,7 @@ const OPTIONS = {
     hours: { type: 'string', default: '0.25' },
     brokers: { type: 'string', default: '3' },
     faults: { type: 'string', default: 'all' },
+    clients: { type: 'string', default: 'all' },
     every: { type: 'string', default: '20' },
     rest: { type: 'string', default: '1' },
     shrink: { type: 'string', default: '60' },
@@ -36,10 +37,11 @@ const { values } = readOptions(() => parseArgs(OPTIONS))
 
 if (values.help) {
   console.log(`npm run soak -- [--sim] [--seed N] [--runs N] [--hours H] [--brokers N] [--faults KIND,KIND] [--every SECONDS] [--rest N]
+                [--clients KIND,KIND]
                 [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C ends with the sum.
                 Without --seed it goes on behind the last seed of FILE; in the sum a run counts once, and only if it kept every
                 promise, had these options, and worked under load
-npm run soak -- --real [--faults N] [--seed N]                three real processes under faults; soak-real.ts has its options`)
+npm run soak -- --real [--faults N] [--seed N] [--brokers 1]  real processes under faults; soak-real.ts has its options`)
   process.exit(0)
 }
 

@@ -5,6 +5,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { explain } from './explanation.ts'
 import { FAULT_KINDS, type FaultKind, LEAST_FOR_LOSS, NEEDS_COPIES, parseKinds } from './faults.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
+import { CLIENT_KINDS, type ClientKind } from './run-settings.ts'
 import { addUp, inFull, inOneLine, noStatistics, type Statistics } from './statistics.ts'
 
 export interface SimOptions {
@@ -14,6 +15,8 @@ export interface SimOptions {
   readonly hours: number
   readonly brokers: number
   readonly kinds: readonly FaultKind[]
+  /** By default, all kinds of clients run. */
+  readonly clients?: readonly ClientKind[]
   readonly everyMs?: number
   readonly rest?: number
   /** Only the faults with these numbers are used. By default, all faults of the seed are used. */
@@ -55,9 +58,12 @@ export async function simulateSeeds(
   return { statistics, failed: null }
 }
 
-function optionsOf({ hours, brokers, kinds, everyMs, rest = 1, only }: SimOptions, seed: number): RunOptions {
+function optionsOf(
+  { hours, brokers, kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS }: SimOptions,
+  seed: number
+): RunOptions {
   const every = everyMs === undefined ? {} : { everyMs }
-  return { seed, ms: Math.round(hours * HOUR_MS), brokers, kinds, rest, ...every, ...(only ? { only } : {}) }
+  return { seed, ms: Math.round(hours * HOUR_MS), brokers, kinds, clients, rest, ...every, ...(only ? { only } : {}) }
 }
 
 /** The largest accepted number of hours. A larger number is probably mistyped. */
@@ -73,8 +79,10 @@ export function optionsFrom(texts: {
   readonly every: string
   readonly rest: string
   readonly shrink: string
+  readonly clients?: string
   readonly only?: string | undefined
 }): SimOptions {
+  const { clients = 'all' } = texts
   const brokers = wholeFrom('brokers', texts.brokers, 1)
   const runs = wholeFrom('runs', texts.runs, 1)
   const hours = numberFrom('hours', texts.hours, 0)
@@ -87,6 +95,7 @@ export function optionsFrom(texts: {
     hours,
     brokers,
     kinds: kindsFrom(texts.faults, brokers),
+    ...(clients === 'all' ? {} : { clients: clientsFrom(clients) }),
     everyMs: 1000 * numberFrom('every', texts.every, 0.1),
     rest: numberFrom('rest', texts.rest, 1),
     shrinkTries: wholeFrom('shrink', texts.shrink, 0),
@@ -103,6 +112,16 @@ function kindsFrom(text: string, brokers: number): FaultKind[] {
     throw refused(`--faults ${text}: no fault is left; losing a disk needs --brokers ${LEAST_FOR_LOSS} or more`)
   }
   return kinds
+}
+
+function clientsFrom(text: string): readonly ClientKind[] {
+  const names = text.split(',').map(name => name.trim())
+  const unknown = names.find(name => !CLIENT_KINDS.includes(name as ClientKind))
+  if (unknown !== undefined) throw refused(`--clients takes ${CLIENT_KINDS.join(', ')} or all, not '${unknown}'`)
+  if (names.includes('transactions') && !names.includes('basic')) {
+    throw refused('--clients transactions also needs basic, whose producers write the input')
+  }
+  return CLIENT_KINDS.filter(kind => names.includes(kind))
 }
 
 function wholeFrom(name: string, text: string, least: number): number {

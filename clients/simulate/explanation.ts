@@ -3,6 +3,7 @@
 import { FAULT_KINDS, type Fault, shownFault } from './faults.ts'
 import type { LogLine } from './node.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
+import { CLIENT_KINDS } from './run-settings.ts'
 import { shrink } from './shrink.ts'
 import type { Struck } from './statistics.ts'
 
@@ -64,9 +65,10 @@ export function commandFor(
   faults: readonly Fault[] | null,
   drawn: readonly Fault[]
 ): string {
-  const { seed, brokers, kinds, everyMs, rest = 1, only } = options
+  const { seed, brokers, kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS } = options
   const words = ['moldau sim', `--seed ${seed}`, `--hours ${hours}`]
   if (brokers !== 3) words.push(`--brokers ${brokers}`)
+  if (clients.length < CLIENT_KINDS.length) words.push(`--clients ${clients.join(',')}`)
   const isNone = kinds.length === 0 || faults?.length === 0
   if (isNone) words.push('--faults none')
   else if (kinds.length < FAULT_KINDS.length) words.push(`--faults ${kinds.join(',')}`)

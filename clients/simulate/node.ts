@@ -54,15 +54,15 @@ export class SimNode {
   #services: Services | null = null
   #failure: Error | null = null
   #isPowerOff = false
-  #skewMs: number
   /** The number of processes that this node has had so far. */
   lives = 0
+  #jumpedMs = 0
+  #lastJumpUs = -1
 
   constructor(parts: NodeParts) {
     this.#o = parts
     this.id = parts.id
     this.host = parts.host
-    this.#skewMs = parts.skewMs
     const { agenda, trace, dice } = parts
     const directories = [path.dirname(DATA_DIRECTORY), tmpdir()]
     this.disk = new SimDisk({ agenda, trace, dice: dice.of('disk'), directories })
@@ -95,7 +95,7 @@ export class SimNode {
   start(): Promise<NodeStatus> {
     if (this.#process !== null) throw new Error(`node ${this.id} runs already`)
     const { agenda, trace, dice, network, id } = this.#o
-    const skewMs = (): number => this.#skewMs
+    const skewMs = (): number => this.#o.skewMs + this.#jumpedMs
     const life = ++this.lives
     const process = new SimProcess({ agenda, trace, skewMs, id: id * 4096 + life, dice: dice.of(`life ${life}`) })
     this.#process = process
@@ -212,7 +212,13 @@ export class SimNode {
 
   /** Changes the wall clock. */
   jumpClock(ms: number): void {
-    this.#skewMs += ms
+    this.#jumpedMs += ms
+    this.#lastJumpUs = this.#o.agenda.nowUs
+  }
+
+  /** True if a jump has displaced the wall clock at any moment since this time of the run. */
+  hadWrongClockSince(atMs: number): boolean {
+    return this.#jumpedMs !== 0 || this.#lastJumpUs >= Math.max(0, atMs * 1000)
   }
 
   /** Replaces the disk by an empty one. The process must have ended. */

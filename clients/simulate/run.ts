@@ -11,13 +11,14 @@ import { History } from './history.ts'
 import { Injector } from './injector.ts'
 import { PAIRS_TOPIC } from './models/replica-adder.ts'
 import type { LogLine } from './node.ts'
+import { CLIENT_KINDS, type ClientKind, copiesFor, SKEW_MS, settingsFor } from './run-settings.ts'
 import { addUnderLoad, countFaults, noStatistics, type Statistics, type Struck } from './statistics.ts'
 import { Watch } from './watch.ts'
 import { WatchedNode } from './watched-node.ts'
 import { lackOf } from './whole.ts'
 import { TOPIC, UNWATCHED, Workload } from './workload.ts'
 import { World } from './world.ts'
-import { DISK_RESERVE_BYTES, WorldArena } from './world-arena.ts'
+import { WorldArena } from './world-arena.ts'
 
 export interface RunOptions {
   readonly seed: number
@@ -34,8 +35,8 @@ export interface RunOptions {
   readonly faults?: readonly Fault[]
   /** Uses only the faults with these numbers, counted from 0. */
   readonly only?: readonly number[]
-  /** False leaves out the transactional clients. */
-  readonly hasTransactions?: boolean
+  /** By default, all kinds of clients run. */
+  readonly clients?: readonly ClientKind[]
 }
 
 export interface RunResult {
@@ -87,9 +88,9 @@ class Run {
 
   constructor(options: RunOptions) {
     this.#o = options
-    const { seed, brokers, ms, kinds, everyMs = EVERY_MS, rest = 1 } = options
+    const { seed, brokers, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = CLIENT_KINDS } = options
     const copies = copiesFor(seed, brokers)
-    this.#world = new World({ seed, brokers, settings: settingsFor(options), skewMs: 50 })
+    this.#world = new World({ seed, brokers, settings: settingsFor(seed, brokers, rest, clients), skewMs: SKEW_MS })
     this.#availability = new Availability(copies)
     this.#watch = new Watch({
       nodeIds: this.#world.nodes.map(each => each.id),
@@ -99,8 +100,8 @@ class Run {
       copies
     })
     this.#watched = this.#world.nodes.map(each => new WatchedNode(each))
-    const { world, watch, history } = { world: this.#world, watch: this.#watch, history: this.#history }
-    this.#workload = new Workload({ world, watch, history, untilMs: ms, rest, copies })
+    const parts = { world: this.#world, watch: this.#watch, history: this.#history }
+    this.#workload = new Workload({ ...parts, untilMs: ms, rest, copies, clients })
     const mayLoseCopies = copies > 1 || brokers === 1
     const plan = {
       fromMs: 3000,
@@ -146,9 +147,7 @@ class Run {
     world.afterEach = () => this.#look()
     await world.start()
     await world.until(this.#workload.createTopic(), START_LIMIT_MS)
-    this.#workload.begin(error => this.#fail(error))
-    const { seed, hasTransactions = true } = this.#o
-    if (hasTransactions) this.#workload.beginTransactions(seed % 5 === 3 ? 0 : 2, error => this.#fail(error))
+    this.#workload.begin(this.#o.seed % 5 === 3 ? 0 : 2, error => this.#fail(error))
     this.#startedMs = world.nowMs
     const injector = this.#prepare()
     await this.#until(this.#o.ms, () => false)
@@ -236,6 +235,13 @@ class Run {
     })
     await this.#must('every reassignment is finished', () => isOperatorDone)
     await this.#must('the cluster is whole', () => this.#lack() === null)
+    let isVerified = false
+    workload.verify().then(
+      () => {
+        isVerified = true
+      },
+      error => this.#fail(error)
+    )
     await this.#must('the group has read everything', () => workload.isGroupDone)
     let isMoved = false
     workload.moveGroup().then(
@@ -260,14 +266,7 @@ class Run {
     )
     await this.#must('everything is read back', () => readTo !== null)
     checkEndings(this.#history, readTo ?? new Map())
-    let isVerified = false
-    workload.verify().then(
-      () => {
-        isVerified = true
-      },
-      error => this.#fail(error)
-    )
-    await this.#must('the topics with wrong timestamps, keyed records and transactions are read', () => isVerified)
+    await this.#must('the clients with topics of their own have made their checks', () => isVerified)
     for (const { broker } of this.#world.nodes) {
       const image = broker?.services.metadata.image
       workload.operations.check(name => (image?.topicsByName.has(name) ? image.configs(TOPIC_RESOURCE, name) : null))
@@ -295,7 +294,7 @@ class Run {
 
   #look(): void {
     if (this.#failure !== null) return
-    for (const each of this.#watched) if (each.isThere) this.#watch.look(each)
+    for (const each of this.#watched) if (each.isThere && each.hasRun()) this.#watch.look(each)
   }
 
   #fail(error: unknown): void {
@@ -327,6 +326,7 @@ class Run {
     s.transactions = transactions.length
     s.committedTransactions = transactions.filter(({ result }) => result === 'commit').length
     s.timedOutTransactions = this.#world.heard.get('transaction-timed-out') ?? 0
+    Object.assign(s, ...this.#workload.counts)
     s.operations = this.#workload.operatorActs
     for (const member of this.#workload.members) s.generations += member.generations
     s.disksReplaced = this.#injector?.disksReplaced ?? 0
@@ -334,55 +334,8 @@ class Run {
   }
 }
 
-/** Returns min.insync.replicas. It is 1, Apache Kafka's default, for every seventh seed. Other settings depend on the
- *  seed modulo 2 or 4. Seven has no common factor with these numbers, so all combinations occur. */
-function copiesFor(seed: number, brokers: number): number {
-  return seed % 7 === 5 ? 1 : Math.min(2, brokers)
-}
-
 function chosen(drawn: readonly Fault[], only: readonly number[] | undefined): readonly Fault[] {
   const missing = only?.find(each => drawn[each] === undefined)
   if (missing === undefined) return drawn.filter((_, number) => only === undefined || only.includes(number))
   throw new MoldauError('ERR_CONFIG', `there is no fault ${missing}: this seed has ${drawn.length}, numbered from 0`)
-}
-
-/** Longer intervals and time-outs, with which idle hours are cheaper to simulate. The first two are Kafka's
- *  defaults. */
-const CALM = {
-  'broker.heartbeat.interval.ms': 2000,
-  'broker.session.timeout.ms': 9000,
-  'replica.fetch.wait.max.ms': 2000
-}
-
-/** Both limits are in bytes. They are so small that the metadata records of a few elections reach them. */
-const SHORT_METADATA_LOG = {
-  'metadata.log.max.record.bytes.between.snapshots': 4000,
-  'internal.metadata.log.segment.bytes': 4000
-}
-
-/** The broker settings for a run. Sizes are small and delays are short, so that a short run tests more. */
-function settingsFor({ seed, brokers, rest = 1, hasTransactions = true }: RunOptions): Record<string, string | number> {
-  return {
-    'offsets.topic.replication.factor': brokers,
-    // With three partitions, the group of the members is in the first one, and that of the processors in another one.
-    // In a shared partition, the members' uncommitted offsets would keep a former coordinator from answering.
-    'offsets.topic.num.partitions': hasTransactions ? 3 : 1,
-    'transaction.state.log.replication.factor': brokers,
-    'transaction.state.log.min.isr': copiesFor(seed, brokers),
-    'transaction.state.log.num.partitions': 2,
-    'transaction.abort.timed.out.transaction.cleanup.interval.ms': 1000,
-    'default.replication.factor': brokers,
-    'min.insync.replicas': copiesFor(seed, brokers),
-    'group.initial.rebalance.delay.ms': 300,
-    'auto.create.topics.enable': 'false',
-    'log.retention.check.interval.ms': 30_000,
-    'moldau.log.level': 'info',
-    'moldau.disk.reserve.bytes': DISK_RESERVE_BYTES,
-    // In every second run the cache is small, so that a reader that is only slightly behind has to read from files.
-    ...(seed % 2 === 0 ? { 'moldau.tail.cache.bytes': 32 * 1024 } : {}),
-    // In two of four runs, records that a snapshot contains are soon deleted from the metadata log. Followers that are
-    // late then have to fetch the snapshot.
-    ...(seed % 4 > 1 ? SHORT_METADATA_LOG : {}),
-    ...(rest > 1 ? CALM : {})
-  }
 }

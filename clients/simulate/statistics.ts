@@ -31,6 +31,14 @@ export interface Statistics {
   transactions: number
   committedTransactions: number
   timedOutTransactions: number
+  /** How often a member of a changing group has got further partitions or tasks. */
+  assignments: number
+  /** Conversions of a group between the classic and the consumer protocol. */
+  migrations: number
+  seeks: number
+  /** Records that the workers of the queue have got. */
+  deliveries: number
+  deadLetters: number
   /** Successful changes by the simulated administrator. */
   operations: number
   /** Number of brokers that could not start after a bit on their disk had changed, and then got an empty disk. */
@@ -64,6 +72,11 @@ export function noStatistics(): Statistics {
     transactions: 0,
     committedTransactions: 0,
     timedOutTransactions: 0,
+    assignments: 0,
+    migrations: 0,
+    seeks: 0,
+    deliveries: 0,
+    deadLetters: 0,
     disksReplaced: 0,
     underLoadMs: 0,
     operations: 0,
@@ -115,7 +128,8 @@ export function inOneLine(s: Statistics): string {
     `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, ` +
     `${percent(s.underLoadMs, s.simulatedMs)} under load, ${s.elections} elections, ${s.quorumEpochs} quorum epochs, ` +
     `${s.generations} generations, ${s.operations} operations, ${s.snapshotsWritten} snapshots written and ${s.snapshotsFetched} fetched, ` +
-    `${s.transactions} transactions, ${s.events} events, ${(s.cpuMs / Math.max(1, seconds)).toFixed(2)} ms/s`
+    `${s.transactions} transactions, ${s.assignments} assignments, ${s.deliveries} deliveries, ` +
+    `${s.events} events, ${(s.cpuMs / Math.max(1, seconds)).toFixed(2)} ms/s`
   )
 }
 
@@ -135,6 +149,8 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
       `${s.quorumEpochs} quorum epochs, ${s.generations} group generations, ` +
       `${s.operations} operations`,
     `${s.transactions} transactions: ${s.committedTransactions} committed, ${s.timedOutTransactions} timed out`,
+    `${s.assignments} assignments, ${s.migrations} migrations and ${s.seeks} seeks in consumer and streams groups`,
+    `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by late nodes`,
     `${countOf(s)} faults:`,
     ...kinds.map(kind => `  ${kind.padEnd(width)} ${String(s.faults[kind]).padStart(7)}  ${overlapsOf(s, kind, kinds)}`)

@@ -8,7 +8,7 @@ import type { Dice } from './dice.ts'
 import type { Ledger } from './ledger.ts'
 import { CommittedReader, type Delivered } from './models/committed-reader.ts'
 import { type Courier, sleep } from './models/courier.ts'
-import { createOwnTopic } from './models/delivery.ts'
+import { askUntil, createOwnTopic } from './models/delivery.ts'
 import { OUTPUTS, Processor, STATE_TOPIC, stateKeyOf } from './models/processor.ts'
 import type { Protocol } from './models/transactional-producer.ts'
 import { shown } from './rows.ts'
@@ -25,7 +25,6 @@ const STATE_SETTINGS = {
 /** The protocols of each task at transaction.version 2. */
 const PROTOCOLS: readonly (readonly Protocol[])[] = [[0], [2], [0, 2]]
 const SAFE_DOWNGRADE = 2
-const PATIENCE_MS = 5000
 /** Longer than every transaction time-out of the processors. */
 const END_LIMIT_MS = 60_000
 
@@ -125,12 +124,7 @@ export class TransactionWorkload {
   }
 
   async #downgrade(): Promise<void> {
-    const admin = this.#admin
     const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 0, upgradeType: SAFE_DOWNGRADE }]
-    for (;;) {
-      const answer = await admin.ask(admin.anyNode(), updateFeatures, 2, { featureUpdates }, PATIENCE_MS)
-      if (answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE) return
-      await sleep(admin.room.clock, 200)
-    }
+    await askUntil(this.#admin, updateFeatures, 2, { featureUpdates }, ({ errorCode }) => errorCode === ErrorCode.NONE)
   }
 }

@@ -91,10 +91,10 @@ export class Watch {
       for (const ledger of this.ledgers.values()) ledger.mirrors.get(watched.nodeId)?.reread()
     }
     for (const replica of watched.replicas()) {
-      if (this.#o.unwatched.has(replica.topicPartition.topic)) continue
       let seen = known.seen.get(replica)
       if (seen === undefined) {
         const { topic, partition } = replica.topicPartition
+        if (this.#o.unwatched.has(topic)) continue
         seen = this.#firstSeen(`${topic}-${partition}`, watched)
         known.seen.set(replica, seen)
       }

@@ -1,7 +1,6 @@
 // Gives checkers access to a simulated node: its partitions, its metadata log, and its disk.
 
 import type { Services } from '../../broker/handlers/services.ts'
-import type { Partition } from '../../broker/partitions/partition.ts'
 import type { ImageParts } from './checkers/images.ts'
 import type { ReadAt } from './mirror.ts'
 import type { SimNode } from './node.ts'
@@ -15,6 +14,7 @@ export class WatchedNode implements Watched {
   readonly durableAt: ReadAt
   #services: Services | null = null
   #metadata: ReplicaView | null = null
+  #seen = { life: -1, events: -1 }
 
   constructor(node: SimNode) {
     this.#node = node
@@ -40,9 +40,19 @@ export class WatchedNode implements Watched {
     return services !== null
   }
 
-  *replicas(): Generator<ReplicaView> {
-    if (this.#metadata !== null) yield this.#metadata
-    if (this.#services !== null) yield* this.#services.partitions.all() as Generator<Partition>
+  /** True if the broker has handled an event since the last call. Otherwise its state is unchanged. */
+  hasRun(): boolean {
+    const { lives: life, process } = this.#node
+    const events = process?.events ?? 0
+    if (this.#seen.life === life && this.#seen.events === events) return false
+    this.#seen = { life, events }
+    return true
+  }
+
+  replicas(): ReplicaView[] {
+    const replicas = this.#metadata === null ? [] : [this.#metadata]
+    for (const partition of this.#services?.partitions.all() ?? []) replicas.push(partition)
+    return replicas
   }
 
   get image(): Services['metadata']['image'] | null {

@@ -1,15 +1,19 @@
 // The clients of one run. On one topic there are plain and idempotent producers, consumers, group members and an
 // administrator. Other clients have topics of their own. At the end, further consumers read everything back.
+import { partitionFor } from '../../broker/coordination/placement.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
+import type { LeaderEpoch } from '../../protocol/types.ts'
 import { Operations } from './checkers/operations.ts'
 import type { Transactions } from './checkers/transactions.ts'
 import type { Dice } from './dice.ts'
+import { GroupWorkload } from './group-workload.ts'
 import type { History } from './history.ts'
 import type { Ledger } from './ledger.ts'
 import { Auditor } from './models/auditor.ts'
 import { Courier, type Room, sleep } from './models/courier.ts'
 import { Group } from './models/group.ts'
+import type { GroupId } from './models/groups/changing-group.ts'
 import { IdleClient } from './models/idle-client.ts'
 import { KEYED_TOPIC, KeyedWriter } from './models/keyed-writer.ts'
 import { Load } from './models/load.ts'
@@ -17,11 +21,16 @@ import { Member } from './models/member.ts'
 import { moveTwice } from './models/mover.ts'
 import { Operator } from './models/operator.ts'
 import { STATE_TOPIC } from './models/processor.ts'
+import { JOBS_TOPIC } from './models/queue/jobs.ts'
 import { Reader } from './models/reader.ts'
 import { LEAST_FOR_PAIRS, ReplicaAdder } from './models/replica-adder.ts'
 import { TIMED_TOPIC, TimedWriter } from './models/timed-writer.ts'
 import type { Protocol } from './models/transactional-producer.ts'
 import { Writer } from './models/writer.ts'
+import { QueueWorkload } from './queue-workload.ts'
+import { type ClientKind, offsetsPartitionsFor, SKEW_MS } from './run-settings.ts'
+import { EPOCH_MS } from './sim-process.ts'
+import type { Statistics } from './statistics.ts'
 import { TransactionWorkload } from './transaction-workload.ts'
 import type { Watch } from './watch.ts'
 import { BROKER_PORT, type World } from './world.ts'
@@ -29,8 +38,8 @@ import { BROKER_PORT, type World } from './world.ts'
 export const TOPIC = 'events'
 export const PARTITIONS = 3
 /** Topics whose replicas the checkers do not compare, because compaction and retention change their logs. */
-export const UNWATCHED: ReadonlySet<string> = new Set([TIMED_TOPIC, KEYED_TOPIC, STATE_TOPIC])
-const OFFSETS = '__consumer_offsets-0'
+export const UNWATCHED: ReadonlySet<string> = new Set([TIMED_TOPIC, KEYED_TOPIC, STATE_TOPIC, '__share_group_state'])
+const GROUP_IDS: Partial<Record<ClientKind, GroupId[]>> = { consumer: ['consumers', 'migrating'], streams: ['streams'] }
 const CREATE_VERSION = 6
 const WRITERS = [
   { isIdempotent: true, inFlight: 1 },
@@ -44,6 +53,11 @@ interface Model {
   stop(): void
 }
 
+/** Clients that have topics of their own, and make their last checks at the end. */
+interface Verifier extends Model {
+  verify(): Promise<void>
+}
+
 export interface WorkloadOptions {
   readonly world: World
   readonly watch: Watch
@@ -53,6 +67,7 @@ export interface WorkloadOptions {
   readonly rest: number
   /** The value of min.insync.replicas for the topic. */
   readonly copies: number
+  readonly clients: readonly ClientKind[]
 }
 
 export class Workload {
@@ -62,6 +77,8 @@ export class Workload {
   readonly members: Member[] = []
   /** Null in a run without transactional clients. */
   transactions: Transactions | null = null
+  /** What the groups and the queue have counted. */
+  readonly counts: Partial<Statistics>[] = []
   readonly load: Load
   readonly hosts: string[] = []
   readonly #world: World
@@ -70,26 +87,27 @@ export class Workload {
   readonly #untilMs: number
   readonly #rest: number
   readonly #copies: number
+  readonly #clients: readonly ClientKind[]
   readonly #dice: Dice
   readonly #onlookers: Model[] = []
   /** For each partition, the consumer that belongs to no group. */
   readonly #readers = new Map<string, Reader>()
   readonly #writing: Promise<void>[] = []
   readonly #running: Promise<void>[] = []
-  /** Producers that have topics of their own, and check these topics at the end. */
-  readonly #verifiers: (Model & { verify(): Promise<void> })[] = []
+  readonly #verifiers: Verifier[] = []
   #operator: Operator | null = null
   #replicaAdder: ReplicaAdder | null = null
   #operating: Promise<void> = Promise.resolve()
   #names = 0
 
-  constructor({ world, watch, history, untilMs, rest, copies }: WorkloadOptions) {
+  constructor({ world, watch, history, untilMs, rest, copies, clients }: WorkloadOptions) {
     this.#world = world
     this.#watch = watch
     this.#history = history
     this.#untilMs = untilMs
     this.#rest = rest
     this.#copies = copies
+    this.#clients = clients
     this.#dice = world.dice.of('workload')
     this.load = new Load(this.#dice.of('load'), untilMs, rest)
   }
@@ -116,7 +134,14 @@ export class Workload {
   }
 
   /** Starts the clients. `onFailed` is called with a violation, or with a bug in a model client. */
-  begin(onFailed: (error: unknown) => void): void {
+  begin(transactionVersion: Protocol, onFailed: (error: unknown) => void): void {
+    if (this.#clients.includes('basic')) this.#beginBasic(onFailed)
+    if (this.#clients.includes('transactions')) this.#beginTransactions(transactionVersion, onFailed)
+    if (this.#clients.includes('share')) this.#beginQueue(onFailed)
+    this.#beginGroups(onFailed)
+  }
+
+  #beginBasic(onFailed: (error: unknown) => void): void {
     const { ledgers, group, load } = this
     for (const [index, kind] of WRITERS.entries()) {
       const name = `writer-${index}`
@@ -132,10 +157,7 @@ export class Workload {
       this.#onlookers.push(reader)
       this.#run(reader, onFailed)
     }
-    const isCoordinator = (nodeId: number): boolean => {
-      const { leaders, newestEpoch } = this.#watch.ledger(OFFSETS)
-      return leaders.get(newestEpoch)?.nodeId === nodeId
-    }
+    const isCoordinator = (nodeId: number): boolean => this.#isCoordinator(group.groupId, nodeId)
     const courier = this.#courier('auditor')
     const auditor = new Auditor({
       courier,
@@ -157,8 +179,7 @@ export class Workload {
     this.#beginOperator(onFailed)
   }
 
-  /** Starts the transactional clients, in a cluster with this transaction.version. */
-  beginTransactions(level: Protocol, onFailed: (error: unknown) => void): void {
+  #beginTransactions(level: Protocol, onFailed: (error: unknown) => void): void {
     const clients = new TransactionWorkload({
       watch: this.#watch,
       dice: this.#dice.of('transactions'),
@@ -169,8 +190,46 @@ export class Workload {
       onFailed
     })
     this.transactions = clients.transactions
-    this.#verifiers.push(clients)
-    this.#writing.push(clients.run().catch(onFailed))
+    this.#runVerifier(clients, onFailed)
+  }
+
+  #beginGroups(onFailed: (error: unknown) => void): void {
+    const groupIds = this.#clients.flatMap(kind => GROUP_IDS[kind] ?? [])
+    if (groupIds.length === 0) return
+    const groups = new GroupWorkload({
+      groupIds,
+      dice: this.#dice.of('groups'),
+      newCourier: name => this.#courier(name),
+      isCoordinator: (groupId, nodeId) => this.#isCoordinator(groupId, nodeId),
+      onFailed
+    })
+    this.counts.push(groups.counts)
+    this.#runVerifier(groups, onFailed)
+  }
+
+  #beginQueue(onFailed: (error: unknown) => void): void {
+    const hasJumped = (ms: number): boolean => this.#world.nodes.some(node => node.hadWrongClockSince(ms - EPOCH_MS))
+    const queue = new QueueWorkload({
+      dice: this.#dice.of('queue'),
+      rest: this.#rest,
+      newCourier: name => this.#courier(name),
+      leaderEpochOf: (partition, nodeId) => this.#leaderEpochOf(`${JOBS_TOPIC}-${partition}`, nodeId),
+      skewSince: ms => (hasJumped(ms) ? Number.POSITIVE_INFINITY : 2 * SKEW_MS),
+      onFailed
+    })
+    this.counts.push(queue.counts)
+    this.#runVerifier(queue, onFailed)
+  }
+
+  #isCoordinator(groupId: string, nodeId: number): boolean {
+    const partition = partitionFor(groupId, offsetsPartitionsFor(this.#clients))
+    return this.#leaderEpochOf(`__consumer_offsets-${partition}`, nodeId) !== null
+  }
+
+  /** Returns the newest leader epoch of a partition if the node is its leader, and otherwise null. */
+  #leaderEpochOf(partition: string, nodeId: number): LeaderEpoch | null {
+    const { leaders, newestEpoch } = this.#watch.ledger(partition)
+    return leaders.get(newestEpoch)?.nodeId === nodeId ? newestEpoch : null
   }
 
   #beginVerifiers(onFailed: (error: unknown) => void): void {
@@ -178,11 +237,13 @@ export class Workload {
     const idle = new IdleClient(this.#courier('idle').room)
     this.#onlookers.push(idle)
     this.#run(idle, onFailed)
-    this.#verifiers.push(
-      new TimedWriter(this.#courier('timed'), load()),
-      new KeyedWriter(this.#courier('keyed'), load(), this.#history)
-    )
-    for (const each of this.#verifiers) this.#writing.push(each.run().catch(onFailed))
+    this.#runVerifier(new TimedWriter(this.#courier('timed'), load()), onFailed)
+    this.#runVerifier(new KeyedWriter(this.#courier('keyed'), load(), this.#history), onFailed)
+  }
+
+  #runVerifier(verifier: Verifier, onFailed: (error: unknown) => void): void {
+    this.#verifiers.push(verifier)
+    this.#writing.push(verifier.run().catch(onFailed))
   }
 
   #beginOperator(onFailed: (error: unknown) => void): void {
@@ -241,7 +302,7 @@ export class Workload {
     await Promise.all(this.#running)
   }
 
-  /** Checks the topics with wrong timestamps, keyed records and transactions. Called after `stopWriters`. */
+  /** Called after `stopWriters`. */
   async verify(): Promise<void> {
     await Promise.all(this.#verifiers.map(each => each.verify()))
   }

@@ -99,7 +99,7 @@ const SOAK = fileURLToPath(new URL('../../scripts/soak.js', import.meta.url))
 
 test('a second start of the soak continues with the next seed, and saves the options of each run', t => {
   const file = join(t.testdir(), 'sum')
-  const args = [SOAK, '--hours=0.004', '--every=2', '--runs=1', '--jobs=1', `--save=${file}`]
+  const args = [SOAK, '--hours=0.004', '--clients=basic', '--every=2', '--runs=1', '--jobs=1', `--save=${file}`]
   const first = spawnSync(process.execPath, args, { encoding: 'utf8' })
   t.equal(first.status, 0, first.stderr)
   writeFileSync(file, `${readFileSync(file, 'utf8')}{"seed":`)

@@ -63,4 +63,4 @@ const BUGS: readonly Plant[] = [
   }
 ]
 
-export const TRANSACTION_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, hasTransactions: true }))
+export const TRANSACTION_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, clients: ['basic', 'transactions'] }))

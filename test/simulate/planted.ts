@@ -2,6 +2,7 @@
 // replacement. Some are bugs that a real system had. The others leave out a step that prevents the loss of data.
 import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
 import type { FaultKind } from '../../clients/simulate/faults.ts'
+import type { ClientKind } from '../../clients/simulate/run-settings.ts'
 
 export interface Plant {
   readonly name: string
@@ -11,8 +12,8 @@ export interface Plant {
   readonly changes: readonly { readonly file: string; readonly find: string; readonly replace: string }[]
   /** The kinds of faults that are needed to find the bug. By default, all kinds are used. */
   readonly kinds?: readonly FaultKind[]
-  /** Whether transactional clients run too. Without them, a seed takes less time. */
-  readonly hasTransactions?: boolean
+  /** By default only the basic clients run, so that a seed takes less time. */
+  readonly clients?: readonly ClientKind[]
 }
 
 export const one = (file: string, find: string, replace: string): Plant['changes'] => [{ file, find, replace }]

@@ -11,9 +11,11 @@ import { parseArgs } from 'node:util'
 import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
 import type { Fault } from '../../clients/simulate/faults.ts'
 import { PLANTS, type Plant } from './planted.ts'
+import { GROUP_PLANTS } from './planted-groups.ts'
+import { QUEUE_PLANTS } from './planted-queues.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 
-export const ALL_PLANTS: readonly Plant[] = [...PLANTS, ...TRANSACTION_PLANTS]
+export const ALL_PLANTS: readonly Plant[] = [...PLANTS, ...TRANSACTION_PLANTS, ...GROUP_PLANTS, ...QUEUE_PLANTS]
 
 export interface Caught {
   readonly plant: string
@@ -27,6 +29,8 @@ export interface SearchOptions {
   readonly firstSeed: number
   readonly seeds: number
   readonly ms: number
+  /** The default is 3. */
+  readonly brokers?: number
   /** Replaces the faults of each seed. */
   readonly faults?: readonly Fault[]
 }
@@ -72,9 +76,9 @@ export async function search(plant: Plant, tree: string, o: SearchOptions): Prom
   const { FAULT_KINDS } = (await load(
     'clients/simulate/faults.js'
   )) as typeof import('../../clients/simulate/faults.ts')
-  const { kinds = FAULT_KINDS, hasTransactions = false } = plant
+  const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
   for (let seed = o.firstSeed; seed < o.firstSeed + o.seeds; seed++) {
-    const { violation } = await simulate({ ...o, seed, brokers: 3, kinds, everyMs: 8000, hasTransactions })
+    const { violation } = await simulate({ brokers: 3, ...o, seed, kinds, everyMs: 8000, clients })
     if (violation === null) continue
     const seeds = seed - o.firstSeed + 1
     return { plant: plant.name, seeds, invariant: violation.invariant, message: violation.message }
@@ -96,7 +100,7 @@ export function verdictOf(plant: Plant, { seeds, invariant, message }: Caught): 
 export function controlsOf(caught: readonly (readonly [Plant, number | null])[], least: number): [Plant, number][] {
   const controls = new Map<string, [Plant, number]>()
   for (const [plant, taken] of caught) {
-    const key = `${plant.kinds?.join() ?? 'all'} ${plant.hasTransactions}`
+    const key = `${plant.kinds?.join() ?? 'all'} ${plant.clients}`
     const wanted = Math.max(taken ?? 0, plant.kinds === undefined ? least : 0, controls.get(key)?.[1] ?? 0)
     controls.set(key, [plant, wanted])
   }
@@ -148,7 +152,7 @@ async function main(): Promise<void> {
   if (least === 0) return
   for (const [each, count] of controlsOf(taken, least)) {
     const { seeds: broken, message } = inProcess(each, BUILD, count)
-    const clients = each.hasTransactions ? ', with transactions' : ''
+    const clients = each.clients === undefined ? '' : `, clients: ${each.clients.join(', ')}`
     const name = `control, nothing planted, ${each.kinds?.join(', ') ?? 'all faults'}${clients}`
     const end = broken === null ? `nothing seen in ${count} seeds` : `BROKEN after ${broken} seeds, ${message}`
     say({ holds: broken === null, line: `${name}: ${end}` })

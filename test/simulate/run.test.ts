@@ -7,24 +7,40 @@ import { optionsFrom, simulateSeeds } from '../../clients/simulate/command.ts'
 import { Dice } from '../../clients/simulate/dice.ts'
 import { commandFor, explain } from '../../clients/simulate/explanation.ts'
 import { drawFaults, FAULT_KINDS, type Fault, parseKinds, shownFault } from '../../clients/simulate/faults.ts'
-import { simulate } from '../../clients/simulate/run.ts'
+import { type RunResult, simulate } from '../../clients/simulate/run.ts'
 import { shrink } from '../../clients/simulate/shrink.ts'
 import { addUp, countFaults, inFull, noStatistics } from '../../clients/simulate/statistics.ts'
 
 const SEEDS = [1, 2]
+const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000
+const WITH_ALL_FAULTS = { brokers: 3, kinds: FAULT_KINDS, everyMs: 3000, clients: ['basic', 'transactions'] } as const
+/** The runs of the first test. A later test repeats one of them. */
+const results: RunResult[] = []
 
 test('no invariant is violated for a few seeds with every kind of fault', async t => {
   const lines: string[] = []
-  const options = { seed: SEEDS[0] as number, runs: SEEDS.length, hours: 1 / 120, brokers: 3, kinds: FAULT_KINDS }
-  const { statistics, failed } = await simulateSeeds({ ...options, everyMs: 3000, shrinkTries: 0 }, line =>
-    lines.push(line)
+  const options = { ...WITH_ALL_FAULTS, seed: SEEDS[0] as number, runs: SEEDS.length, hours: 1 / 120, shrinkTries: 0 }
+  const { statistics, failed } = await simulateSeeds(
+    options,
+    line => lines.push(line),
+    run => results.push(run)
   )
   t.equal(failed, null, lines.join('\n'))
   t.equal(lines.length, SEEDS.length, 'one line for each run')
   t.ok(statistics.ackedRecords > 300, `${statistics.ackedRecords} records acknowledged`)
   t.ok(statistics.committedTransactions > 20 && statistics.timedOutTransactions > 0, 'transactions have ended')
   t.ok(statistics.elections > 4 && statistics.generations > 4, 'leaders and group generations have changed')
+})
+
+test('consumer, streams and share groups violate no invariant under faults, and their run can be repeated', async t => {
+  const options = { ...WITH_ALL_FAULTS, seed: 2, ms: MINUTE_MS / 2, clients: ['consumer', 'streams', 'share'] } as const
+  const { violation, statistics, struck, traceHash } = await simulate(options)
+  t.equal(violation, null, violation?.message ?? 'no invariant is violated')
+  t.ok(struck.length > 1, `${struck.length} faults`)
+  t.ok(statistics.assignments > 20, 'partitions and tasks have changed their owners')
+  t.ok(statistics.deliveries > 100 && statistics.deadLetters > 0, 'the queue has delivered records')
+  t.equal((await simulate(options)).traceHash, traceHash)
 })
 
 test('no acknowledged record is lost if a node is down for long, a disk fails, and then all nodes lose power', async t => {
@@ -35,7 +51,7 @@ test('no acknowledged record is lost if a node is down for long, a disk fails, a
     // If `dice` is even, each disk loses all data that was not synced. Otherwise each disk loses only some of it.
     { atMs: hourMs + 80_000, kind: 'power-loss-all', node: 2, other: 0, ms: 2_000, dice: 8 }
   ]
-  const o = { seed: 2, ms: hourMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, hasTransactions: false }
+  const o = { seed: 2, ms: hourMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, clients: BASIC }
   const { violation, struck, statistics } = await simulate(o)
   t.equal(violation, null, violation?.message ?? 'no invariant is violated')
   t.same(
@@ -52,12 +68,10 @@ test('a simulated cluster of a single broker violates no invariant under faults'
 })
 
 test('a seed always gives the same simulated run', async t => {
-  const options = { seed: 11, ms: 8000, brokers: 3, kinds: FAULT_KINDS, everyMs: 1500 }
-  const one = await simulate(options)
-  const again = await simulate(options)
+  const [one, other] = results as [RunResult, RunResult]
+  const again = await simulate({ ...WITH_ALL_FAULTS, seed: one.seed, ms: MINUTE_MS / 2 })
   t.equal(again.traceHash, one.traceHash)
   t.same({ ...again.statistics, cpuMs: 0 }, { ...one.statistics, cpuMs: 0 })
-  const other = await simulate({ ...options, seed: 12 })
   t.not(other.traceHash, one.traceHash)
 })
 
@@ -95,6 +109,7 @@ test('the simulator parses its options and the names of faults, and refuses inva
     hours: '0.5',
     brokers: '3',
     faults: 'kill',
+    clients: 'share, basic',
     every: '20',
     rest: '45',
     shrink: '9'
@@ -102,7 +117,10 @@ test('the simulator parses its options and the names of faults, and refuses inva
   t.match(optionsFrom(texts), { seed: 5, runs: 2, hours: 0.5, brokers: 3, kinds: ['kill'], everyMs: 20_000 })
   t.throws(() => optionsFrom({ ...texts, faults: 'flood' }), /no fault has the name flood/)
   t.match(optionsFrom({ ...texts, runs: '1', only: '3,17' }), { only: [3, 17] })
+  t.same(optionsFrom(texts).clients, ['basic', 'share'])
   const wrong: [Partial<typeof texts> & { only?: string }, RegExp][] = [
+    [{ clients: 'share,queue' }, /--clients takes .* not 'queue'/],
+    [{ clients: 'transactions' }, /also needs basic/],
     [{ runs: 'many' }, /--runs must be a number/],
     [{ hours: 'Infinity' }, /--hours must be a number/],
     [{ hours: '1e400' }, /--hours must be a number/],
@@ -139,9 +157,9 @@ test('the simulator shortens the list of faults that causes a failure', async t 
 })
 
 test('the report of a failure names each fault with its broker, and the command that reproduces the run', async t => {
-  const asked = { seed: 3, ms: 30_000, brokers: 3, kinds: FAULT_KINDS, everyMs: 2000, hasTransactions: false }
-  const whole = await simulate({ ...asked, ms: 1 })
-  const { drawn } = await simulate({ ...asked, only: [] })
+  const asked = { seed: 3, ms: 30_000, brokers: 3, kinds: FAULT_KINDS, everyMs: 2000, clients: BASIC }
+  const whole = await simulate({ ...asked, ms: 1, clients: [] })
+  const { drawn } = await simulate({ ...asked, only: [], clients: [] })
   t.equal(whole.drawn.length, 0)
   t.ok(drawn.length > 3, `${drawn.length} faults`)
   const result = await simulate({ ...asked, only: [1] })
@@ -159,14 +177,14 @@ test('the report of a failure names each fault with its broker, and the command 
   const text = lines.join('\n')
   t.match(text, `broker ${(result.struck[0]?.node ?? 0) + 1}`)
   t.match(text, '(drawn as 1)')
-  t.match(lines.at(-1), `again: moldau sim --seed 3 --hours ${30 / 3600} --every 2 --only 1`)
+  t.match(lines.at(-1), `again: moldau sim --seed 3 --hours ${30 / 3600} --clients basic --every 2 --only 1`)
   t.equal(
     commandFor(
       { options: { ...asked, brokers: 5, rest: 4 }, hours: 0.5 },
       [drawn[2] as Fault, drawn[0] as Fault],
       drawn
     ),
-    'moldau sim --seed 3 --hours 0.5 --brokers 5 --every 2 --rest 4 --only 2,0'
+    'moldau sim --seed 3 --hours 0.5 --brokers 5 --clients basic --every 2 --rest 4 --only 2,0'
   )
 })
 

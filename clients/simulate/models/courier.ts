@@ -45,6 +45,7 @@ export class Courier {
   readonly #leaders = new Map<string, Leader>()
   /** The newest known leader epoch of each partition. */
   readonly #epochs = new Map<string, number>()
+  readonly #topicIds = new Map<string, string>()
   #refreshing: Promise<void> | null = null
 
   constructor(room: Room, clientId: string) {
@@ -80,6 +81,20 @@ export class Courier {
     return this.#leaders.get(`${topic}-${partition}`) ?? null
   }
 
+  /** The topic must have been in a Metadata response. */
+  topicIdOf(topic: string): string {
+    return this.#topicIds.get(topic) as string
+  }
+
+  /** Asks for metadata until a broker knows the topic. */
+  async topicNameOf(topicId: string): Promise<string> {
+    for (let pauseMs = 0; ; pauseMs = 200) {
+      for (const [name, id] of this.#topicIds) if (id === topicId) return name
+      await sleep(this.room.clock, pauseMs)
+      await this.refresh()
+    }
+  }
+
   /** Called after an error, which may mean that the leader has changed. */
   forgetLeader(topic: string, partition: number): void {
     this.#leaders.delete(`${topic}-${partition}`)
@@ -106,6 +121,7 @@ export class Courier {
     if (answer.kind !== 'answered') return
     for (const { nodeId, host, port } of answer.response.brokers) this.#addresses.set(nodeId, { host, port })
     for (const topic of answer.response.topics) {
+      this.#topicIds.set(topic.name as string, topic.topicId)
       for (const { partitionIndex, leaderId, leaderEpoch } of topic.partitions) {
         const name = `${topic.name}-${partitionIndex}`
         const newest = this.#epochs.get(name) ?? -1

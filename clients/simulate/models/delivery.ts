@@ -1,13 +1,17 @@
-// Sends one batch with acks=all until it is acknowledged. If the batch has no producer id and a response is lost, the
-// batch may be stored twice.
+// Requests that are repeated until they succeed: a batch with acks=all, and changes of topics. If a batch has no producer
+// id and a response is lost, the batch may be stored twice.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { type Courier, sleep } from './courier.ts'
 
 const PRODUCE_VERSION = 9
 const CREATE_VERSION = 6
+const ADD_VERSION = 3
 const TIMEOUT_MS = 4000
 const PATIENCE_MS = 5000
 
@@ -16,40 +20,61 @@ export async function deliver(
   courier: Courier,
   topic: string,
   batch: Buffer,
-  isStopping: () => boolean
+  isStopping: () => boolean,
+  partition = 0
 ): Promise<Offset | null> {
   const { clock, random } = courier.room
   while (!isStopping()) {
-    const leader = courier.leaderOf(topic, 0)
+    const leader = courier.leaderOf(topic, partition)
     if (leader === null) {
       await courier.refresh()
       await sleep(clock, 50 + random.below(300))
       continue
     }
-    const topicData = [{ name: topic, partitionData: [{ index: 0, records: Buffer.from(batch) }] }]
+    const topicData = [{ name: topic, partitionData: [{ index: partition, records: Buffer.from(batch) }] }]
     const request = { acks: -1, timeoutMs: TIMEOUT_MS, topicData }
     const answer = await courier.ask(leader.nodeId, produce, PRODUCE_VERSION, request, PATIENCE_MS)
     const told = answer.kind === 'answered' ? answer.response.responses[0]?.partitionResponses[0] : undefined
     if (told?.errorCode === ErrorCode.NONE) return told.baseOffset
-    courier.forgetLeader(topic, 0)
+    courier.forgetLeader(topic, partition)
     await sleep(clock, 50 + random.below(300))
   }
   return null
 }
 
-/** Creates a topic with one partition and a replica on every broker. */
+/** Creates a topic with a replica on every broker. */
 export async function createOwnTopic(
   courier: Courier,
   name: string,
-  settings: Readonly<Record<string, string>>
+  settings: Readonly<Record<string, string>>,
+  numPartitions = 1
 ): Promise<void> {
   const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }))
-  const topic = { name, numPartitions: 1, replicationFactor: courier.room.bootstrap.size, configs }
+  const topic = { name, numPartitions, replicationFactor: courier.room.bootstrap.size, configs }
+  await askUntil(courier, createTopics, CREATE_VERSION, { topics: [topic], timeoutMs: TIMEOUT_MS }, ({ topics }) => {
+    return topics[0]?.errorCode === ErrorCode.NONE || topics[0]?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
+  })
+}
+
+/** Raises the number of partitions to `count`. */
+export async function addPartitions(courier: Courier, name: string, count: number): Promise<void> {
+  const request = { topics: [{ name, count, assignments: null }], timeoutMs: TIMEOUT_MS }
+  await askUntil(courier, createPartitions, ADD_VERSION, request, ({ results }) => {
+    return results[0]?.errorCode === ErrorCode.NONE || results[0]?.errorCode === ErrorCode.INVALID_PARTITIONS
+  })
+}
+
+/** Sends a request to random brokers until `isDone` accepts a response. */
+export async function askUntil<A extends Api>(
+  courier: Courier,
+  api: A,
+  version: number,
+  request: RequestDraft<A>,
+  isDone: (response: ResponseOf<A>) => boolean
+): Promise<void> {
   for (;;) {
-    const request = { topics: [topic], timeoutMs: TIMEOUT_MS }
-    const answer = await courier.ask(courier.anyNode(), createTopics, CREATE_VERSION, request, PATIENCE_MS)
-    const errorCode = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : -1
-    if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return
+    const answer = await courier.ask(courier.anyNode(), api, version, request, PATIENCE_MS)
+    if (answer.kind === 'answered' && isDone(answer.response)) return
     await sleep(courier.room.clock, 200)
   }
 }

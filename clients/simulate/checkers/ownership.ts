@@ -1,0 +1,120 @@
+// Checks that a partition or task of a group never has two owners at once. A member that was removed may not know it
+// yet, so its own view counts only in two cases: while no time-out can have removed it, and up to an offset commit that
+// the coordinator has accepted from it.
+import type { Offset } from '../../../protocol/types.ts'
+import { demand } from './violation.ts'
+
+/** A period in which a member owned a partition. The bounds are steps of `Ownership`. */
+interface Period {
+  readonly owner: string
+  readonly from: number
+  /** The step at which the newest accepted commit was sent. */
+  to: number
+}
+
+/** One process of a member. */
+export class Owner {
+  readonly name: string
+  /** The partitions, active tasks, and copies of tasks in a process. */
+  readonly owned = new Map<string, Period>()
+  /** Before this time, the coordinator must not take anything from the member without its consent. */
+  safeUntilMs = 0
+
+  constructor(name: string) {
+    this.name = name
+  }
+}
+
+export interface Commit {
+  /** Every commit and seek of a group has a larger offset than all that were sent before it. */
+  readonly offset: Offset
+  readonly isDuringSeek: boolean
+}
+
+const PERIODS_KEPT = 8
+
+export class Ownership {
+  readonly #groupId: string
+  readonly #nowMs: () => number
+  readonly #owners = new Set<Owner>()
+  readonly #periods = new Map<string, Period[]>()
+  readonly #committed = new Map<string, Offset>()
+  #step = 0
+  /** Infinity while a seek is under way. */
+  #seekEndMs = Number.NEGATIVE_INFINITY
+
+  constructor(groupId: string, nowMs: () => number) {
+    this.#groupId = groupId
+    this.#nowMs = nowMs
+  }
+
+  /** Called when a member begins or ceases to work on something. `keys` is all that it has now. */
+  owns(owner: Owner, keys: readonly string[]): void {
+    demand(new Set(keys).size === keys.length, 'one-owner', () => `${owner.name} has something twice: ${keys}`)
+    for (const key of owner.owned.keys()) if (!keys.includes(key)) owner.owned.delete(key)
+    for (const key of keys) {
+      if (!owner.owned.has(key)) owner.owned.set(key, { owner: owner.name, from: ++this.#step, to: 0 })
+    }
+    if (keys.length > 0) this.#owners.add(owner)
+    else {
+      this.#owners.delete(owner)
+      owner.safeUntilMs = 0
+    }
+  }
+
+  /** Called when the current coordinator has answered a request of `sentMs`, and has left the member all that it owns.
+   *  `timeoutMs` is the shortest time-out that removes a member. */
+  confirmed(owner: Owner, sentMs: number, timeoutMs: number): void {
+    const nowMs = this.#nowMs()
+    if (sentMs < this.#seekEndMs || sentMs + timeoutMs <= nowMs) return
+    owner.safeUntilMs = sentMs + timeoutMs
+    for (const other of this.#owners) {
+      if (other === owner || other.safeUntilMs <= nowMs) continue
+      const key = [...owner.owned.keys()].find(each => other.owned.has(each))
+      demand(key === undefined, 'one-owner', () => `${this.#groupId}: ${owner.name} and ${other.name} both have ${key}`)
+    }
+  }
+
+  committing(): Commit {
+    return { offset: ++this.#step, isDuringSeek: this.#seekEndMs === Number.POSITIVE_INFINITY }
+  }
+
+  committed(owner: Owner, key: string, { offset, isDuringSeek }: Commit): void {
+    const period = owner.owned.get(key) as Period
+    period.to = offset
+    this.#addPeriod(key, period)
+    if (!isDuringSeek) this.#committed.set(key, Math.max(this.leastOffsetOf(key), offset))
+  }
+
+  /** Called before a seek is sent, which removes all members. Returns the offset for the seek. */
+  seeking(): Offset {
+    this.#seekEndMs = Number.POSITIVE_INFINITY
+    for (const owner of this.#owners) owner.safeUntilMs = 0
+    return ++this.#step
+  }
+
+  moved(keys: readonly string[], offset: Offset): void {
+    this.#seekEndMs = this.#nowMs()
+    for (const key of keys) {
+      // With its bounds reversed, this period overlaps only those that began before the seek and lasted beyond it.
+      this.#addPeriod(key, { owner: 'a seek', from: ++this.#step, to: offset })
+      this.#committed.set(key, offset)
+    }
+  }
+
+  /** The lowest committed offset that the coordinator may return to a request that is sent now. */
+  leastOffsetOf(key: string): Offset {
+    return this.#committed.get(key) ?? -1
+  }
+
+  #addPeriod(key: string, period: Period): void {
+    const others = (this.#periods.get(key) ?? []).filter(each => each !== period)
+    const other = others.find(({ from, to }) => from < period.to && period.from < to)
+    demand(
+      other === undefined,
+      'one-owner',
+      () => `${this.#groupId}: ${period.owner} and ${other?.owner} have committed ${key} as owners at the same time`
+    )
+    this.#periods.set(key, [...others.slice(-PERIODS_KEPT), period])
+  }
+}

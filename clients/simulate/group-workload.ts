@@ -1,0 +1,76 @@
+// The consumer and streams groups of one run, and an administrator that changes their topics and moves their offsets.
+// They need nothing but the protocol, so the soak with real processes runs them too.
+import { demandSoon } from './checkers/settled.ts'
+import type { Dice } from './dice.ts'
+import { type Courier, sleep } from './models/courier.ts'
+import { ChangingGroup, type GroupCounts, type GroupId } from './models/groups/changing-group.ts'
+import { Feeds } from './models/groups/feeds.ts'
+import { HEARTBEAT_MS, SESSION_MS } from './models/groups/group-protocol.ts'
+
+/** The broker settings on which the members rely. */
+export const GROUP_SETTINGS: Readonly<Record<string, number>> = Object.fromEntries([
+  ...['consumer', 'streams', 'share'].flatMap(kind => [
+    [`group.${kind}.heartbeat.interval.ms`, HEARTBEAT_MS],
+    [`group.${kind}.min.heartbeat.interval.ms`, HEARTBEAT_MS],
+    [`group.${kind}.session.timeout.ms`, SESSION_MS],
+    [`group.${kind}.min.session.timeout.ms`, SESSION_MS]
+  ]),
+  ['group.streams.num.standby.replicas', 1],
+  ['group.streams.initial.rebalance.delay.ms', 300]
+])
+
+export interface GroupWorkloadOptions {
+  readonly groupIds: readonly GroupId[]
+  readonly dice: Dice
+  readonly newCourier: (name: string) => Courier
+  /** True if it is certain that the node has not been replaced as the coordinator of the group. */
+  readonly isCoordinator: (groupId: string, nodeId: number) => boolean
+  readonly onFailed: (error: unknown) => void
+}
+
+export class GroupWorkload {
+  readonly counts: GroupCounts = { assignments: 0, migrations: 0, seeks: 0 }
+  readonly #o: GroupWorkloadOptions
+  readonly #admin: Courier
+  readonly #feeds: Feeds
+  readonly #groups: readonly ChangingGroup[]
+  #isStopping = false
+
+  constructor(options: GroupWorkloadOptions) {
+    this.#o = options
+    const { groupIds, dice, newCourier } = options
+    this.#admin = newCourier('feed-admin')
+    this.#feeds = new Feeds(this.#admin)
+    const shared = { feeds: this.#feeds, counts: this.counts, newCourier }
+    this.#groups = groupIds.map(groupId => {
+      const isCoordinator = (nodeId: number): boolean => options.isCoordinator(groupId, nodeId)
+      return new ChangingGroup({ ...shared, groupId, dice: dice.of(groupId), isCoordinator })
+    })
+  }
+
+  /** Resolves when the administrator has stopped. The members continue until `verify`. */
+  async run(): Promise<void> {
+    const { dice, onFailed } = this.#o
+    await this.#feeds.create()
+    for (const group of this.#groups) group.run().catch(onFailed)
+    while (!this.#isStopping) {
+      if (dice.isOneIn(15)) await this.#feeds.change()
+      if (dice.isOneIn(20)) await dice.pick(this.#groups).seek()
+      await sleep(this.#admin.room.clock, 1000)
+    }
+  }
+
+  stop(): void {
+    this.#isStopping = true
+    for (const group of this.#groups) group.calm()
+  }
+
+  /** Called when the cluster is whole. The groups must settle, and settle again after a change of their topics. */
+  async verify(): Promise<void> {
+    const lack = (): string | null => this.#groups.map(group => group.lack()).find(each => each !== null) ?? null
+    await demandSoon(this.#admin.room.clock, 'group-settles', lack)
+    await this.#feeds.change()
+    await demandSoon(this.#admin.room.clock, 'group-settles', lack)
+    for (const group of this.#groups) group.stop()
+  }
+}

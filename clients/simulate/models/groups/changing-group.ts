@@ -1,0 +1,145 @@
+// A group whose members start, leave and crash all the time. Two of its four members are static. In the migrating group,
+// the members change between the classic and the consumer protocol, so that the group is converted in both directions.
+import { Ownership } from '../../checkers/ownership.ts'
+import { unsettledIn } from '../../checkers/settled.ts'
+import type { Dice } from '../../dice.ts'
+import { type Courier, sleep } from '../courier.ts'
+import { seek } from '../mover.ts'
+import { ClassicProtocol } from './classic-protocol.ts'
+import { ConsumerProtocol } from './consumer-protocol.ts'
+import { CoordinatorLink } from './coordinator-link.ts'
+import { type Feeds, FIXED_FEED, REPARTITION_TOPIC } from './feeds.ts'
+import { type GroupProtocol, SESSION_MS } from './group-protocol.ts'
+import { OwningMember } from './owning-member.ts'
+import { StreamsProtocol } from './streams-protocol.ts'
+
+export type GroupId = 'consumers' | 'migrating' | 'streams'
+
+const MEMBERS = 4
+const STATIC_MEMBERS = 2
+const PROCESSES = 3
+/** The members of the migrating group start with one protocol for this time, and then with the other one. */
+const PROTOCOL_PERIOD_MS = 18_000
+
+export interface GroupCounts {
+  /** How often a member has got further partitions or active tasks. */
+  assignments: number
+  /** Conversions of a group between the classic and the consumer protocol. */
+  migrations: number
+  seeks: number
+}
+
+export interface ChangingGroupOptions {
+  readonly groupId: GroupId
+  readonly feeds: Feeds
+  readonly dice: Dice
+  readonly counts: GroupCounts
+  readonly newCourier: (name: string) => Courier
+  readonly isCoordinator: (nodeId: number) => boolean
+}
+
+export class ChangingGroup {
+  readonly #o: ChangingGroupOptions
+  readonly #admin: Courier
+  readonly #couriers: readonly Courier[]
+  readonly #ownership: Ownership
+  readonly #members = new Set<OwningMember>()
+  readonly #nowMs = (): number => this.#admin.room.clock.monotonicMs()
+  readonly #periodShiftMs: number
+  #calmSinceMs: number | null = null
+  #isStopping = false
+  #isClassic: boolean | null = null
+
+  constructor(options: ChangingGroupOptions) {
+    this.#o = options
+    const { groupId, newCourier, dice } = options
+    this.#admin = newCourier(`${groupId}-admin`)
+    this.#couriers = Array.from({ length: MEMBERS }, (_, index) => newCourier(`${groupId}-${index}`))
+    this.#ownership = new Ownership(groupId, this.#nowMs)
+    this.#periodShiftMs = dice.below(2 * PROTOCOL_PERIOD_MS)
+  }
+
+  async run(): Promise<void> {
+    await Promise.all(this.#couriers.map((courier, index) => this.#runMember(courier, index)))
+  }
+
+  async seek(): Promise<void> {
+    const { groupId, feeds, counts } = this.#o
+    const keys = feeds.partitionsOf([FIXED_FEED])
+    const offset = this.#ownership.seeking()
+    await seek(this.#admin, groupId, FIXED_FEED, Array(keys.length).fill(offset))
+    this.#ownership.moved(keys, offset)
+    counts.seeks++
+  }
+
+  /** From now on no member starts or ends, because that could repair a group that is stuck. */
+  calm(): void {
+    this.#calmSinceMs = this.#nowMs()
+  }
+
+  stop(): void {
+    this.#isStopping = true
+  }
+
+  /** Returns what is missing, or null if the group has settled since `calm`. */
+  lack(): string | null {
+    const { feeds, groupId } = this.#o
+    const views = Array.from(this.#members, ({ owner, protocol, owned, settledAtMs }) => ({
+      name: owner.name,
+      epoch: settledAtMs > (this.#calmSinceMs ?? 0) ? protocol.epoch : null,
+      wanted: feeds.partitionsOf(protocol.topics),
+      active: owned.active
+    }))
+    const lack = unsettledIn(views) ?? this.#missingStandby()
+    return lack && `${groupId}: ${lack}`
+  }
+
+  #missingStandby(): string | null {
+    const members = [...this.#members]
+    const processes = members.flatMap(({ protocol }) => (protocol instanceof StreamsProtocol ? protocol.processId : []))
+    if (new Set(processes).size < 2) return null
+    const standby = members.flatMap(({ owned }) => owned.standby)
+    const missing = this.#o.feeds.partitionsOf([REPARTITION_TOPIC]).find(key => !standby.includes(key))
+    return missing === undefined ? null : `task ${missing} has no standby copy`
+  }
+
+  async #runMember(courier: Courier, index: number): Promise<void> {
+    const { groupId, isCoordinator } = this.#o
+    const dice = this.#o.dice.of(courier.clientId)
+    const isCalm = (): boolean => this.#calmSinceMs !== null
+    const shared = { dice, isCalm, isCoordinator, ownership: this.#ownership, nowMs: this.#nowMs }
+    while (!isCalm()) {
+      const link = new CoordinatorLink(courier, groupId, () => !isCalm() && dice.isOneIn(15))
+      const protocol = this.#protocolOf(link, index, dice)
+      const member = new OwningMember({ ...shared, link, protocol, onAssigned: () => this.#assigned(protocol) })
+      const endMs = this.#nowMs() + dice.between(500, groupId === 'migrating' ? 14_000 : 40_000)
+      this.#members.add(member)
+      while (isCalm() ? !this.#isStopping : this.#nowMs() < endMs) await member.step()
+      this.#members.delete(member)
+      await member.end(!dice.isOneIn(6))
+      if (!isCalm()) await sleep(courier.room.clock, dice.below(dice.isOneIn(5) ? 2 * SESSION_MS : 1000))
+    }
+  }
+
+  #protocolOf(link: CoordinatorLink, index: number, dice: Dice): GroupProtocol {
+    const { groupId, feeds } = this.#o
+    const instanceId = index < STATIC_MEMBERS ? `instance-${index}` : null
+    const processId = `process-${dice.isOneIn(3) ? dice.below(PROCESSES) : index % PROCESSES}`
+    if (groupId === 'streams') return new StreamsProtocol(link, instanceId, processId)
+    const period = Math.floor((this.#nowMs() + this.#periodShiftMs) / PROTOCOL_PERIOD_MS)
+    if (groupId === 'consumers' || period % 2 === 0) return new ConsumerProtocol(link, instanceId, dice)
+    const classic = new ClassicProtocol(link, instanceId, dice, feeds)
+    classic.onLeading = () => this.#noteKind(true)
+    return classic
+  }
+
+  #assigned(protocol: GroupProtocol): void {
+    this.#o.counts.assignments++
+    if (protocol instanceof ConsumerProtocol) this.#noteKind(false)
+  }
+
+  #noteKind(isClassic: boolean): void {
+    if (this.#isClassic === !isClassic) this.#o.counts.migrations++
+    this.#isClassic = isClassic
+  }
+}

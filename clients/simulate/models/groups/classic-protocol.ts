@@ -1,0 +1,144 @@
+// The requests of a classic member in a group that may also have members of the consumer protocol. An eager member gives
+// up its partitions before it joins. A cooperative one keeps them and names them in its subscription (KIP-429).
+import {
+  decodeAssignment,
+  decodeSubscription,
+  encodeAssignment,
+  encodeSubscription
+} from '../../../../protocol/cluster/consumer-protocol.ts'
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
+import { joinGroup } from '../../../../protocol/messages/join-group.ts'
+import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
+import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import type { Api, ResponseOf } from '../../../../protocol/schema.ts'
+import type { Dice } from '../../dice.ts'
+import { byTopic, keysOf, type TopicPartitions } from '../../partition-keys.ts'
+import type { CoordinatorLink } from './coordinator-link.ts'
+import { type Feeds, FIXED_FEED, GROWING_FEED } from './feeds.ts'
+import { type Assignment, type Beat, type GroupProtocol, NOTHING, REBALANCE_MS, SESSION_MS } from './group-protocol.ts'
+
+const VERSIONS = { joinGroup: 7, syncGroup: 5, heartbeat: 4, leaveGroup: 4 }
+const PROTOCOL = { protocolType: 'consumer', protocolName: 'in-turn' }
+const ID_LOST: readonly ErrorCode[] = [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_INSTANCE_ID]
+const PARTITIONS_LOST = [...ID_LOST, ErrorCode.ILLEGAL_GENERATION]
+const JOIN_AGAIN = [...PARTITIONS_LOST, ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.MEMBER_ID_REQUIRED]
+
+type Joined = ResponseOf<typeof joinGroup>['members']
+
+export class ClassicProtocol implements GroupProtocol {
+  memberId = ''
+  readonly instanceId: string | null
+  epoch = -1
+  readonly topics = [GROWING_FEED, FIXED_FEED]
+  /** Called when this member computes the assignment, which it does only in a classic group. */
+  onLeading: () => void = () => {}
+  readonly #link: CoordinatorLink
+  readonly #feeds: Feeds
+  readonly #isCooperative: boolean
+  readonly #subscriptionVersion: number
+  #next: 'join' | 'sync' | 'heartbeat' = 'join'
+  #joined: Joined = []
+  #assignment = NOTHING
+  /** The partitions in the last JoinGroup. */
+  #claimed: readonly string[] = []
+  #feedsVersion = 0
+
+  constructor(link: CoordinatorLink, instanceId: string | null, dice: Dice, feeds: Feeds) {
+    this.#link = link
+    this.instanceId = instanceId
+    this.#feeds = feeds
+    // A static member that restarts between the two rounds of a cooperative rebalance would not begin the second one.
+    this.#isCooperative = instanceId === null && dice.isOneIn(2)
+    this.#subscriptionVersion = dice.between(this.#isCooperative ? 1 : 0, 3)
+  }
+
+  async beat(owned: Assignment): Promise<Beat> {
+    if (this.#next === 'sync') return await this.#sync()
+    const hasRevoked = this.#claimed.some(key => !owned.active.includes(key))
+    if (hasRevoked || this.#feedsVersion !== this.#feeds.version) this.#next = 'join'
+    if (this.#next === 'heartbeat') return await this.#heartbeat()
+    return this.#isCooperative || owned.active.length === 0 ? await this.#join(owned) : NOTHING
+  }
+
+  async leave(): Promise<void> {
+    if (this.instanceId !== null) return
+    const members = [{ memberId: this.memberId, groupInstanceId: null }]
+    await this.#link.ask(leaveGroup, VERSIONS.leaveGroup, { groupId: this.#link.groupId, members })
+  }
+
+  get #identity(): { groupId: string; memberId: string; groupInstanceId: string | null; generationId: number } {
+    const { memberId, instanceId, epoch } = this
+    return { groupId: this.#link.groupId, memberId, groupInstanceId: instanceId, generationId: epoch }
+  }
+
+  async #join(owned: Assignment): Promise<Beat> {
+    this.#claimed = owned.active
+    // The first join of a static member causes no rebalance, so it does not distribute new partitions.
+    if (this.memberId !== '') this.#feedsVersion = this.#feeds.version
+    const subscription = { topics: this.topics, ownedPartitions: byTopic(owned.active), generationId: this.epoch }
+    const metadata = encodeSubscription(this.#subscriptionVersion, subscription)
+    const request = {
+      ...this.#identity,
+      sessionTimeoutMs: SESSION_MS,
+      rebalanceTimeoutMs: REBALANCE_MS,
+      protocolType: PROTOCOL.protocolType,
+      protocols: [{ name: PROTOCOL.protocolName, metadata }]
+    }
+    const response = await this.#link.ask(joinGroup, VERSIONS.joinGroup, request, REBALANCE_MS)
+    if (response?.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.memberId = response.memberId
+    if (response?.errorCode !== ErrorCode.NONE) return this.#failed(joinGroup, response)
+    this.memberId = response.memberId
+    this.epoch = response.generationId
+    this.#joined = response.members
+    if (response.leader === this.memberId) this.onLeading()
+    this.#next = 'sync'
+    return 'retry'
+  }
+
+  async #sync(): Promise<Beat> {
+    this.#next = 'join'
+    const assignments = assign(this.#joined, this.#feeds.partitionsOf(this.topics))
+    const request = { ...this.#identity, ...PROTOCOL, assignments }
+    const response = await this.#link.ask(syncGroup, VERSIONS.syncGroup, request, REBALANCE_MS)
+    if (response?.errorCode !== ErrorCode.NONE) return this.#failed(syncGroup, response)
+    // The Java client also joins again if its assignment has no bytes.
+    if (response.assignment.length === 0) return 'retry'
+    this.#next = 'heartbeat'
+    const { assignedPartitions } = decodeAssignment(response.assignment).assignment
+    this.#assignment = { ...NOTHING, active: keysIn(assignedPartitions) }
+    return this.#assignment
+  }
+
+  async #heartbeat(): Promise<Beat> {
+    const response = await this.#link.ask(heartbeat, VERSIONS.heartbeat, this.#identity)
+    return response?.errorCode === ErrorCode.NONE ? this.#assignment : this.#failed(heartbeat, response)
+  }
+
+  #failed(api: Api, response: { readonly errorCode: ErrorCode } | null): Beat {
+    if (response === null) return 'retry'
+    const { errorCode } = response
+    this.#link.isSuccess(api, errorCode, JOIN_AGAIN)
+    if (JOIN_AGAIN.includes(errorCode)) this.#next = 'join'
+    if (ID_LOST.includes(errorCode)) this.memberId = ''
+    if (!PARTITIONS_LOST.includes(errorCode)) return 'retry'
+    this.epoch = -1
+    return 'lost'
+  }
+}
+
+/** Gives the partitions to the members in turn. A partition that another member still owns is left out. That member
+ *  gives it up and joins again. */
+function assign(members: Joined, keys: readonly string[]): { memberId: string; assignment: Buffer }[] {
+  const sorted = members.toSorted((one, other) => (one.memberId < other.memberId ? -1 : 1))
+  const owned = sorted.map(({ metadata }) => keysIn(decodeSubscription(metadata).subscription.ownedPartitions))
+  return sorted.map(({ memberId }, index) => {
+    const ofOthers = owned.toSpliced(index, 1).flat()
+    const assigned = keys.filter((key, at) => at % sorted.length === index && !ofOthers.includes(key))
+    return { memberId, assignment: encodeAssignment(1, { assignedPartitions: byTopic(assigned) }) }
+  })
+}
+
+function keysIn(topics: readonly TopicPartitions[]): string[] {
+  return topics.flatMap(({ topic, partitions }) => keysOf(topic, partitions))
+}

@@ -1,0 +1,168 @@
+// One process of a member that owns partitions or tasks, with any protocol. It follows its assignment, reads the offsets
+// of new partitions, and commits. Sometimes it stalls beyond its session, or gives up partitions late or never.
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
+import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import { Owner, type Ownership } from '../../checkers/ownership.ts'
+import { demand } from '../../checkers/violation.ts'
+import type { Dice } from '../../dice.ts'
+import { byTopic } from '../../partition-keys.ts'
+import { sleep } from '../courier.ts'
+import { ClassicProtocol } from './classic-protocol.ts'
+import { ConsumerProtocol } from './consumer-protocol.ts'
+import type { CoordinatorLink } from './coordinator-link.ts'
+import {
+  type Assignment,
+  type GroupProtocol,
+  HEARTBEAT_MS,
+  NOTHING,
+  REBALANCE_MS,
+  REMOVED,
+  SESSION_MS
+} from './group-protocol.ts'
+import { StreamsProtocol } from './streams-protocol.ts'
+
+const OFFSETS_VERSION = 9
+const OFFSET_ERRORS = [
+  ...REMOVED,
+  ErrorCode.STALE_MEMBER_EPOCH,
+  ErrorCode.ILLEGAL_GENERATION,
+  ErrorCode.REBALANCE_IN_PROGRESS,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+]
+
+export interface OwningMemberOptions {
+  readonly link: CoordinatorLink
+  readonly protocol: GroupProtocol
+  readonly ownership: Ownership
+  readonly dice: Dice
+  readonly nowMs: () => number
+  readonly isCoordinator: (nodeId: number) => boolean
+  /** True when members must no longer disturb the group. */
+  readonly isCalm: () => boolean
+  readonly onAssigned: () => void
+}
+
+export class OwningMember {
+  readonly protocol: GroupProtocol
+  readonly owner: Owner
+  owned = NOTHING
+  /** When the last request was sent, if the member owns exactly what its response has assigned. */
+  settledAtMs = Number.NEGATIVE_INFINITY
+  readonly #o: OwningMemberOptions
+  /** When the member will give up what is no longer assigned to it. */
+  #revokeAtMs: number | null = null
+
+  constructor(options: OwningMemberOptions) {
+    this.#o = options
+    this.protocol = options.protocol
+    const { link, protocol } = options
+    this.owner = new Owner(`${link.courier.clientId} (${protocol.memberId || 'classic'})`)
+  }
+
+  /** Sends one heartbeat, and works until the next one is due. */
+  async step(): Promise<void> {
+    const { link, protocol, dice, nowMs, isCalm } = this.#o
+    const { clock } = link.courier.room
+    const sentMs = nowMs()
+    const beat = await protocol.beat(this.owned)
+    this.settledAtMs = Number.NEGATIVE_INFINITY
+    if (beat === 'lost') this.#own(NOTHING)
+    if (typeof beat === 'string') return await sleep(clock, dice.below(link.nodeId < 0 ? 800 : 200))
+    await this.#follow(beat, sentMs)
+    const isStalled = !isCalm() && dice.isOneIn(120)
+    await sleep(clock, isStalled ? dice.below(2 * SESSION_MS) : dice.between(HEARTBEAT_MS / 2, HEARTBEAT_MS))
+    if (isStalled || dice.isOneIn(3)) await this.#commit()
+    if (protocol instanceof ConsumerProtocol && !isCalm() && dice.isOneIn(40)) {
+      protocol.resubscribe()
+    }
+  }
+
+  async end(isClean: boolean): Promise<void> {
+    this.#own(NOTHING)
+    if (isClean) await this.protocol.leave()
+    this.#o.link.courier.close()
+  }
+
+  async #follow(assigned: Assignment, sentMs: number): Promise<void> {
+    const { link, ownership, nowMs, isCoordinator, onAssigned } = this.#o
+    const roles = ['active', 'standby', 'warmup'] as const
+    const mustRevoke = roles.some(role => this.owned[role].some(key => !assigned[role].includes(key)))
+    if (mustRevoke) {
+      this.#revokeAtMs ??= nowMs() + this.#revocationMs()
+      if (nowMs() < this.#revokeAtMs) return
+    }
+    const added = assigned.active.filter(key => !this.owned.active.includes(key))
+    this.#own(assigned)
+    // The rebalance time-out runs until the coordinator learns of the revocation.
+    if (!mustRevoke) {
+      this.settledAtMs = sentMs
+      if (isCoordinator(link.nodeId)) ownership.confirmed(this.owner, sentMs, REBALANCE_MS)
+    }
+    if (added.length === 0) return
+    onAssigned()
+    await this.#checkOffsets(added)
+  }
+
+  #revocationMs(): number {
+    const { dice, isCalm, protocol } = this.#o
+    if (isCalm() || !dice.isOneIn(3)) return 0
+    // A classic group has no time-out for a cooperative member that keeps its partitions.
+    const isEndless = !(protocol instanceof ClassicProtocol) && dice.isOneIn(5)
+    return isEndless ? Number.POSITIVE_INFINITY : dice.below(REBALANCE_MS / 2)
+  }
+
+  #own(owned: Assignment): void {
+    const { protocol, ownership } = this.#o
+    this.owned = owned
+    this.#revokeAtMs = null
+    const tasks = [...owned.active, ...owned.standby, ...owned.warmup]
+    const copies =
+      protocol instanceof StreamsProtocol ? tasks.map(key => `a copy of ${key} in ${protocol.processId}`) : []
+    ownership.owns(this.owner, [...owned.active, ...copies])
+  }
+
+  async #checkOffsets(keys: readonly string[]): Promise<void> {
+    const { link, protocol, ownership, isCoordinator } = this.#o
+    const least = new Map(keys.map(key => [key, ownership.leastOffsetOf(key)]))
+    const topics = byTopic(keys).map(({ topic, partitions }) => ({ name: topic, partitionIndexes: partitions }))
+    const member =
+      protocol instanceof ClassicProtocol ? {} : { memberId: protocol.memberId, memberEpoch: protocol.epoch }
+    const request = { groups: [{ groupId: link.groupId, ...member, topics }], requireStable: true }
+    const group = (await link.ask(offsetFetch, OFFSETS_VERSION, request))?.groups[0]
+    if (group === undefined || !link.isSuccess(offsetFetch, group.errorCode, OFFSET_ERRORS)) return
+    if (!isCoordinator(link.nodeId)) return
+    for (const { name, partitions } of group.topics) {
+      for (const { partitionIndex, committedOffset, errorCode } of partitions) {
+        const key = `${name}-${partitionIndex}`
+        demand(
+          errorCode !== ErrorCode.NONE || committedOffset >= (least.get(key) as number),
+          'group-offsets',
+          () => `${link.groupId}, ${key}: ${least.get(key)} was committed, and a response has ${committedOffset}`
+        )
+      }
+    }
+  }
+
+  async #commit(): Promise<void> {
+    const { link, protocol, ownership } = this.#o
+    if (this.owned.active.length === 0) return
+    const commit = ownership.committing()
+    const response = await link.ask(offsetCommit, OFFSETS_VERSION, {
+      groupId: link.groupId,
+      memberId: protocol.memberId,
+      groupInstanceId: protocol.instanceId,
+      generationIdOrMemberEpoch: protocol.epoch,
+      topics: byTopic(this.owned.active).map(({ topic, partitions }) => ({
+        name: topic,
+        partitions: partitions.map(partitionIndex => ({ partitionIndex, committedOffset: commit.offset }))
+      }))
+    })
+    for (const { name, partitions } of response?.topics ?? []) {
+      for (const { partitionIndex, errorCode } of partitions) {
+        if (!link.isSuccess(offsetCommit, errorCode, OFFSET_ERRORS)) continue
+        ownership.committed(this.owner, `${name}-${partitionIndex}`, commit)
+      }
+    }
+  }
+}

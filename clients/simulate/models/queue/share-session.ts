@@ -1,0 +1,245 @@
+// The share session of a worker with one broker. It fetches records, and accepts, releases, rejects, renews or ignores
+// each of them. Acknowledgements go with the next fetch or in a request of their own, sometimes after the lock's end.
+import { ErrorCode, errorName, isRetriable } from '../../../../protocol/errors.ts'
+import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledge.ts'
+import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
+import type { ResponseOf } from '../../../../protocol/schema.ts'
+import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
+import type { Deliveries, Lock, Verdict } from '../../checkers/deliveries.ts'
+import { demand } from '../../checkers/violation.ts'
+import type { Dice } from '../../dice.ts'
+import { type Courier, sleep } from '../courier.ts'
+import {
+  alwaysFails,
+  headerOf,
+  JOBS_TOPIC,
+  jobKeyOf,
+  NOT_BEFORE,
+  notBeforeMsOf,
+  QUEUE_GROUP,
+  recordsIn
+} from './jobs.ts'
+
+const VERSION = 2
+const MAX_WAIT_MS = 800
+const PATIENCE_MS = 5000
+const CLOSE = -1
+const TYPES: Readonly<Record<Verdict, number>> = { accept: 1, release: 2, reject: 3, renew: 4 }
+const OTHER_VERDICTS: readonly Verdict[] = ['release', 'release', 'reject', 'renew']
+/** The errors for records that the member has not locked. The second one comes from a leader that has not read them. */
+const NOT_LOCKED: readonly ErrorCode[] = [ErrorCode.INVALID_RECORD_STATE, ErrorCode.INVALID_REQUEST]
+
+type Fetched = ResponseOf<typeof shareFetch>['responses'][number]['partitions'][number]
+
+interface Job {
+  readonly partition: number
+  readonly offset: Offset
+  readonly lock: Lock
+}
+
+interface Acknowledgement extends Job {
+  readonly verdict: Verdict
+}
+
+interface RequestTopic {
+  readonly topicId: string
+  readonly partitions: { partitionIndex: number; acknowledgementBatches: Range[] }[]
+}
+
+interface Range {
+  readonly firstOffset: Offset
+  lastOffset: Offset
+  acknowledgeTypes: number[]
+}
+
+export interface WorkerParts {
+  /** For heartbeats and metadata, which must not wait behind a fetch. */
+  readonly courier: Courier
+  readonly fetcher: Courier
+  readonly deliveries: Deliveries
+  readonly dice: Dice
+  readonly lockMs: number
+  /** Returns the leader epoch if the node is the current leader of the partition, and otherwise null. */
+  readonly leaderEpochOf: (partition: number, nodeId: number) => LeaderEpoch | null
+  /** True when workers must no longer delay the queue. */
+  readonly isCalm: () => boolean
+}
+
+export class ShareSession {
+  readonly #o: WorkerParts
+  readonly #nodeId: number
+  readonly #memberId: string
+  #epoch = 0
+  #partitions: readonly number[] = []
+  /** Jobs from a fetch, or jobs whose locks were renewed. */
+  #jobs: (Job | Acknowledgement)[] = []
+
+  constructor(parts: WorkerParts, nodeId: number, memberId: string) {
+    this.#o = parts
+    this.#nodeId = nodeId
+    this.#memberId = memberId
+  }
+
+  /** Works on the jobs of the last fetch, and sends one request. */
+  async step(assigned: readonly number[]): Promise<void> {
+    const { courier, dice, lockMs, isCalm } = this.#o
+    const { clock } = courier.room
+    const partitions = assigned.filter(each => courier.leaderOf(JOBS_TOPIC, each)?.nodeId === this.#nodeId)
+    const isSlow = !isCalm() && dice.isOneIn(this.#jobs.some(job => 'verdict' in job) ? 5 : 20)
+    if (this.#jobs.length > 0) await sleep(clock, dice.below(isSlow ? 1.5 * lockMs : 100))
+    const acknowledgements = this.#decide()
+    const isSeparate = partitions.length === 0 || acknowledgements.some(isRenewal) || dice.isOneIn(2)
+    if (acknowledgements.length > 0 && isSeparate) await this.#acknowledge(acknowledgements)
+    else if (partitions.length > 0) await this.#fetch(partitions, acknowledgements)
+    else await sleep(clock, 400)
+  }
+
+  async close(): Promise<void> {
+    if (this.#epoch === 0) return
+    this.#epoch = CLOSE
+    await this.#acknowledge(this.#decide())
+  }
+
+  #decide(): Acknowledgement[] {
+    const { dice, deliveries, isCalm } = this.#o
+    return this.#jobs.splice(0).flatMap(job => {
+      if (!isCalm() && dice.isOneIn(40)) return []
+      const drawn = dice.isOneIn(4) ? dice.pick(OTHER_VERDICTS) : 'accept'
+      const verdict = alwaysFails(job.lock.value) ? 'release' : drawn
+      if (verdict === 'renew' && this.#epoch === CLOSE) return []
+      deliveries.acknowledging(job.lock, verdict)
+      return { ...job, verdict }
+    })
+  }
+
+  get #identity(): { groupId: string; memberId: string; shareSessionEpoch: number } {
+    return { groupId: QUEUE_GROUP, memberId: this.#memberId, shareSessionEpoch: this.#epoch }
+  }
+
+  async #fetch(partitions: readonly number[], acknowledgements: readonly Acknowledgement[]): Promise<void> {
+    const { courier, fetcher, dice, leaderEpochOf } = this.#o
+    const added = partitions.filter(each => !this.#partitions.includes(each))
+    const forgotten = this.#partitions.filter(each => !partitions.includes(each))
+    this.#partitions = partitions
+    const maxRecords = dice.between(1, 20)
+    const request = {
+      ...this.#identity,
+      maxWaitMs: MAX_WAIT_MS,
+      minBytes: 1,
+      maxBytes: dice.between(100, 5000),
+      maxRecords,
+      batchSize: dice.between(1, maxRecords),
+      shareAcquireMode: dice.below(2),
+      topics: this.#topicsOf(added, acknowledgements),
+      forgottenTopicsData:
+        forgotten.length === 0 ? [] : [{ topicId: courier.topicIdOf(JOBS_TOPIC), partitions: forgotten }]
+    }
+    const sentMs = fetcher.room.clock.nowMs()
+    const epochs = new Map(partitions.map(each => [each, leaderEpochOf(each, this.#nodeId)]))
+    const answer = await fetcher.ask(this.#nodeId, shareFetch, VERSION, request, PATIENCE_MS)
+    if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
+    this.#epoch++
+    const results = answer.response.responses.flatMap(topic => topic.partitions)
+    this.#settle(
+      acknowledgements,
+      sentMs,
+      new Map(results.map(each => [each.partitionIndex, each.acknowledgeErrorCode]))
+    )
+    for (const fetched of results) {
+      const { partitionIndex, errorCode } = fetched
+      const epoch = leaderEpochOf(partitionIndex, this.#nodeId)
+      if (this.#isSuccess(errorCode)) this.#take(fetched, sentMs, epoch === epochs.get(partitionIndex) ? epoch : null)
+      else courier.forgetLeader(JOBS_TOPIC, partitionIndex)
+    }
+  }
+
+  async #acknowledge(acknowledgements: readonly Acknowledgement[]): Promise<void> {
+    const { fetcher } = this.#o
+    const topics = this.#topicsOf([], acknowledgements)
+    const request = { ...this.#identity, isRenewAck: acknowledgements.some(isRenewal), topics }
+    const sentMs = fetcher.room.clock.nowMs()
+    const answer = await fetcher.ask(this.#nodeId, shareAcknowledge, VERSION, request, PATIENCE_MS)
+    if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
+    this.#epoch++
+    const results = answer.response.responses.flatMap(topic => topic.partitions)
+    this.#settle(acknowledgements, sentMs, new Map(results.map(each => [each.partitionIndex, each.errorCode])))
+  }
+
+  #topicsOf(added: readonly number[], acknowledgements: readonly Acknowledgement[]): RequestTopic[] {
+    const indexes = new Set([...added, ...acknowledgements.map(({ partition }) => partition)])
+    const partitions = Array.from(indexes, partitionIndex => ({
+      partitionIndex,
+      acknowledgementBatches: rangesOf(acknowledgements.filter(({ partition }) => partition === partitionIndex))
+    }))
+    return indexes.size === 0 ? [] : [{ topicId: this.#o.courier.topicIdOf(JOBS_TOPIC), partitions }]
+  }
+
+  #settle(acknowledgements: readonly Acknowledgement[], sentMs: number, codes: ReadonlyMap<number, ErrorCode>): void {
+    const { deliveries, leaderEpochOf } = this.#o
+    for (const each of acknowledgements) {
+      const { lock, verdict, partition } = each
+      const errorCode = codes.get(partition)
+      demand(
+        errorCode !== undefined,
+        'member-errors',
+        () => `a response has no result for the ${verdict} of ${lock.key}`
+      )
+      // After a renewal, the session may have ended while the response was under way.
+      if (verdict !== 'renew') deliveries.sessionLasted(lock)
+      if (NOT_LOCKED.includes(errorCode)) deliveries.refused(lock, verdict)
+      else if (this.#isSuccess(errorCode)) {
+        deliveries.confirmed(lock, verdict, sentMs, leaderEpochOf(partition, this.#nodeId))
+        if (verdict === 'renew') this.#jobs.push(each)
+      }
+    }
+  }
+
+  #take(fetched: Fetched, sentMs: number, leaderEpoch: LeaderEpoch | null): void {
+    const { deliveries, courier } = this.#o
+    const partition = fetched.partitionIndex
+    const records = new Map(recordsIn(fetched.records).map(record => [record.offset, record]))
+    for (const { firstOffset, lastOffset, deliveryCount: count } of fetched.acquiredRecords) {
+      for (let offset = firstOffset; offset <= lastOffset; offset++) {
+        const key = jobKeyOf(partition, offset)
+        const record = records.get(offset)
+        // Real clients report such an offset as a gap, and the broker then drops the record.
+        demand(record !== undefined, 'queue-delivers', () => `${key} is acquired, but not in the response`)
+        const content = { key, value: String(record.value), notBeforeMs: notBeforeMsOf(headerOf(record, NOT_BEFORE)) }
+        const lock = deliveries.delivered({ ...content, worker: courier.clientId, count, sentMs, leaderEpoch })
+        this.#jobs.push({ partition, offset, lock })
+      }
+    }
+  }
+
+  #isSuccess(errorCode: ErrorCode): boolean {
+    if (errorCode === ErrorCode.NONE) return true
+    const message = (): string =>
+      `${this.#o.courier.clientId}: node ${this.#nodeId} has returned ${errorName(errorCode)}`
+    demand(isRetriable(errorCode), 'member-errors', message)
+    return false
+  }
+
+  #reset(): void {
+    for (const partition of this.#partitions) this.#o.courier.forgetLeader(JOBS_TOPIC, partition)
+    this.#epoch = 0
+    this.#partitions = []
+  }
+}
+
+function isRenewal({ verdict }: Acknowledgement): boolean {
+  return verdict === 'renew'
+}
+
+/** Joins adjacent offsets. A range has one type for all offsets if they agree, and otherwise one for each. */
+function rangesOf(acknowledgements: readonly Acknowledgement[]): Range[] {
+  const ranges: Range[] = []
+  for (const { offset, verdict } of acknowledgements) {
+    const last = ranges.at(-1)
+    if (last?.lastOffset === offset - 1) {
+      last.lastOffset = offset
+      last.acknowledgeTypes.push(TYPES[verdict])
+    } else ranges.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [TYPES[verdict]] })
+  }
+  for (const { acknowledgeTypes } of ranges) if (new Set(acknowledgeTypes).size === 1) acknowledgeTypes.length = 1
+  return ranges
+}

@@ -1,0 +1,72 @@
+// The kinds of clients in a simulated run, and the settings of its brokers.
+import { GROUP_SETTINGS } from './group-workload.ts'
+import { QUEUE_SETTINGS } from './models/queue/jobs.ts'
+import { DISK_RESERVE_BYTES } from './world-arena.ts'
+
+/** 'basic' are producers, consumers, a classic group and an administrator. Transactions read the records of these
+ *  producers. The other three kinds are groups with these protocols. */
+export const CLIENT_KINDS = ['basic', 'transactions', 'consumer', 'streams', 'share'] as const
+export type ClientKind = (typeof CLIENT_KINDS)[number]
+
+/** The largest difference between the wall clock of a broker and the simulated time, except during a fault. */
+export const SKEW_MS = 50
+
+/** Returns min.insync.replicas. It is 1, Apache Kafka's default, for every seventh seed. Other settings depend on the
+ *  seed modulo 2 or 4. Seven has no common factor with these numbers, so all combinations occur. */
+export function copiesFor(seed: number, brokers: number): number {
+  return seed % 7 === 5 ? 1 : Math.min(2, brokers)
+}
+
+/** With three partitions, the classic group is in the first one, and that of the transactional programs in another one.
+ *  In a shared partition, the classic group's uncommitted offsets would keep a former coordinator from answering. */
+export function offsetsPartitionsFor(clients: readonly ClientKind[]): number {
+  return clients.includes('transactions') ? 3 : 1
+}
+
+/** Longer intervals and time-outs, with which idle hours are cheaper to simulate. The first two are Kafka's
+ *  defaults. */
+const CALM = {
+  'broker.heartbeat.interval.ms': 2000,
+  'broker.session.timeout.ms': 9000,
+  'replica.fetch.wait.max.ms': 2000
+}
+
+/** Both limits are in bytes. They are so small that the metadata records of a few elections reach them. */
+const SHORT_METADATA_LOG = {
+  'metadata.log.max.record.bytes.between.snapshots': 4000,
+  'internal.metadata.log.segment.bytes': 4000
+}
+
+/** The broker settings for a run. Sizes are small and delays are short, so that a short run tests more. */
+export function settingsFor(
+  seed: number,
+  brokers: number,
+  rest: number,
+  clients: readonly ClientKind[]
+): Record<string, string | number> {
+  return {
+    'offsets.topic.replication.factor': brokers,
+    'offsets.topic.num.partitions': offsetsPartitionsFor(clients),
+    ...GROUP_SETTINGS,
+    ...QUEUE_SETTINGS,
+    'share.coordinator.state.topic.replication.factor': brokers,
+    'share.coordinator.state.topic.min.isr': copiesFor(seed, brokers),
+    'transaction.state.log.replication.factor': brokers,
+    'transaction.state.log.min.isr': copiesFor(seed, brokers),
+    'transaction.state.log.num.partitions': 2,
+    'transaction.abort.timed.out.transaction.cleanup.interval.ms': 1000,
+    'default.replication.factor': brokers,
+    'min.insync.replicas': copiesFor(seed, brokers),
+    'group.initial.rebalance.delay.ms': 300,
+    'auto.create.topics.enable': 'false',
+    'log.retention.check.interval.ms': 30_000,
+    'moldau.log.level': 'info',
+    'moldau.disk.reserve.bytes': DISK_RESERVE_BYTES,
+    // In every second run the cache is small, so that a reader that is only slightly behind has to read from files.
+    ...(seed % 2 === 0 ? { 'moldau.tail.cache.bytes': 32 * 1024 } : {}),
+    // In two of four runs, records that a snapshot contains are soon deleted from the metadata log. Followers that are
+    // late then have to fetch the snapshot.
+    ...(seed % 4 > 1 ? SHORT_METADATA_LOG : {}),
+    ...(rest > 1 ? CALM : {})
+  }
+}

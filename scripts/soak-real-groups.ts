@@ -1,0 +1,36 @@
+// The consumer and streams groups in the soak with real processes. Their members and checks are those of the simulator.
+import type { NodeLayout } from '../clients/dev/layout.ts'
+import type { Dice } from '../clients/simulate/dice.ts'
+import { GroupWorkload } from '../clients/simulate/group-workload.ts'
+import { courierOf } from './soak-real-load.ts'
+
+export class SoakGroups {
+  readonly #workload: GroupWorkload
+  readonly #onFailed: (error: unknown) => void
+  #running: Promise<void> = Promise.resolve()
+
+  constructor(layout: readonly NodeLayout[], dice: Dice, onFailed: (error: unknown) => void) {
+    this.#onFailed = onFailed
+    this.#workload = new GroupWorkload({
+      groupIds: ['consumers', 'migrating', 'streams'],
+      dice,
+      newCourier: name => courierOf(layout, name, dice.of(name)),
+      // A client cannot know whether one of several brokers was replaced. Owners are then checked by their commits alone.
+      isCoordinator: () => layout.length === 1,
+      onFailed
+    })
+  }
+
+  start(): void {
+    this.#running = this.#workload.run().catch(this.#onFailed)
+  }
+
+  /** Called when the cluster has recovered. Returns a line for the summary. */
+  async finish(): Promise<string> {
+    this.#workload.stop()
+    await this.#running
+    await this.#workload.verify().catch(this.#onFailed)
+    const { assignments, migrations, seeks } = this.#workload.counts
+    return `consumer and streams groups: ${assignments} assignments, ${migrations} migrations, ${seeks} seeks`
+  }
+}

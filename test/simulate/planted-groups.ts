@@ -1,0 +1,94 @@
+// Bugs in consumer and streams groups that are put into the compiled program to test the simulator, like those in
+// planted.ts.
+import { one, type Plant } from './planted.ts'
+
+const ASSIGNED = 'broker/groups/assigned'
+const CONSUMER = 'broker/groups/consumer'
+const STREAMS = 'broker/groups/streams'
+
+const CONSUMER_BUGS: readonly Plant[] = [
+  {
+    name: 'groups: a partition is assigned before its owner has revoked it',
+    expected: ['one-owner'],
+    changes: one(`${CONSUMER}/reconcile.js`, 'group.owners.isFreeFor(memberId, topicId, partition)', 'true')
+  },
+  {
+    name: 'groups: a heartbeat without a list of partitions counts as a revocation',
+    expected: ['one-owner'],
+    changes: one(`${ASSIGNED}/ownership.js`, 'return of.size > 0;', 'return false;')
+  },
+  {
+    name: 'groups: a removed member may commit',
+    expected: ['one-owner'],
+    changes: one(`${ASSIGNED}/commits.js`, 'epoch < 0 && group.size === 0', '!group.currents.get(memberId)')
+  },
+  {
+    name: 'groups: a member may commit after a seek',
+    expected: ['one-owner'],
+    changes: one(`${ASSIGNED}/commits.js`, ' || current.state === MemberState.MUST_REJOIN', '')
+  },
+  {
+    name: 'groups: an upgrade forgets the assignments of classic members',
+    expected: ['one-owner'],
+    changes: one(`${CONSUMER}/migration.js`, 'withIds(assignment.assignedPartitions, topics)', '[]')
+  },
+  {
+    name: 'groups: a response is sent before its records are committed',
+    expected: ['one-owner'],
+    changes: one(`${ASSIGNED}/groups.js`, 'group.endOffset <= owner.highWatermark()', 'true')
+  },
+  {
+    name: 'groups: a new coordinator starts no sessions',
+    expected: ['group-settles'],
+    kinds: ['kill', 'power-loss-all'],
+    changes: one(`${ASSIGNED}/groups.js`, 'renewSession(group, context, memberId);', ';')
+  },
+  {
+    name: 'groups: a revocation has no time-out',
+    expected: ['group-settles'],
+    changes: one(`${ASSIGNED}/sessions.js`, "expect(group, context, memberId, 'revoke');", ';')
+  },
+  {
+    name: 'groups: new partitions cause no assignment',
+    expected: ['group-settles'],
+    changes: one(`${ASSIGNED}/target.js`, 'topic.partitions.length', '0')
+  },
+  {
+    name: 'groups: a regular expression is not resolved again for a new topic',
+    expected: ['group-settles'],
+    changes: one(`${CONSUMER}/regexes.js`, 'last.namesVersion === topics.namesVersion', 'true')
+  },
+  {
+    name: 'groups: the successor of a static member loses its target',
+    expected: ['group-settles'],
+    changes: one(`${ASSIGNED}/members.js`, 'group.targets.set(newId, target);', ';')
+  },
+  {
+    name: 'groups: a classic member without an assignment prevents the upgrade',
+    expected: ['member-errors'],
+    changes: one(`${CONSUMER}/migration.js`, 'old.assignment.length === 0', 'false')
+  }
+]
+
+const STREAMS_BUGS: readonly Plant[] = [
+  {
+    name: 'groups: an active task is assigned while another process runs it',
+    expected: ['one-owner'],
+    changes: one(`${STREAMS}/reconcile.js`, 'group.activeOwners.isFreeFor(memberId, id, partition)', 'true')
+  },
+  {
+    name: 'groups: two copies of a task share a process',
+    expected: ['one-owner'],
+    changes: one(`${STREAMS}/reconcile.js`, '!isInProcess(group, memberId, id, partition)', 'true')
+  },
+  {
+    name: 'groups: a member does not get a task that becomes free later',
+    expected: ['group-settles'],
+    changes: one(`${STREAMS}/reconcile.js`, 'steps.some(each => each.isWaiting)', 'false')
+  }
+]
+
+export const GROUP_PLANTS: readonly Plant[] = [
+  ...CONSUMER_BUGS.map((each): Plant => ({ ...each, clients: ['consumer'] })),
+  ...STREAMS_BUGS.map((each): Plant => ({ ...each, clients: ['streams'] }))
+]

@@ -1,0 +1,88 @@
+// Bugs in queues that are put into the compiled program to test the simulator, like those in planted.ts.
+import { one, type Plant } from './planted.ts'
+
+const WINDOW = 'broker/shares/window'
+/** If a lock ends early in the last delivery, a record that is accepted in time gets a dead letter. */
+const LOCK_LOST = ['queue-lock', 'dead-letters'] as const
+const CRASHES = ['kill', 'power-loss-all'] as const
+
+const BUGS: readonly Plant[] = [
+  {
+    name: 'queues: the end of a session ends the locks of all members',
+    expected: LOCK_LOST,
+    changes: one(`${WINDOW}/expiry.js`, ' && status.memberId === memberId', '')
+  },
+  {
+    name: 'queues: a renewal ends the lock',
+    expected: LOCK_LOST,
+    changes: one(`${WINDOW}/acknowledge.js`, 'time.monotonicMs + rules.lockMs', 'time.monotonicMs')
+  },
+  {
+    name: 'queues: an acknowledgement is confirmed before it is stored',
+    expected: ['queue-finished', 'queue-attempts', 'dead-letters'],
+    changes: one(
+      'broker/shares/stored-window.js',
+      'return this.#enqueue(this.#awaitingWrite);',
+      'void this.#enqueue(this.#awaitingWrite); return Promise.resolve(DONE);'
+    )
+  },
+  {
+    name: 'queues: a new leader ignores the stored batches',
+    expected: ['queue-finished', 'queue-attempts'],
+    kinds: CRASHES,
+    changes: one(`${WINDOW}/stored.js`, 'for (const batch of batches)', 'for (const batch of [])')
+  },
+  {
+    name: 'queues: a new leader skips the records between stored batches',
+    expected: ['queue-delivers', 'dead-letters'],
+    kinds: CRASHES,
+    changes: one(`${WINDOW}/stored.js`, 'Math.max(batch.firstOffset, window.endOffset)', 'window.endOffset')
+  },
+  {
+    name: 'queues: a lock never expires',
+    expected: ['queue-delivers'],
+    changes: one(`${WINDOW}/acquire.js`, 'sinceMs + this.#rules.lockMs', 'Infinity')
+  },
+  {
+    name: 'queues: a record is delivered once more than the limit allows',
+    expected: ['queue-attempts'],
+    changes: one(`${WINDOW}/status.js`, 'deliveryCount >= rules.deliveryLimit', 'deliveryCount > rules.deliveryLimit')
+  },
+  {
+    name: 'queues: a new leader forgets the retry pause',
+    expected: ['queue-delay'],
+    kinds: CRASHES,
+    changes: one(`${WINDOW}/stored.js`, 'if (notBeforeMs > 0)', 'if (false)')
+  },
+  {
+    name: 'queues: a delayed record is delivered with the record before it',
+    expected: ['queue-delay'],
+    changes: one(`${WINDOW}/acquire.js`, 'if (batch.notBefore !== null)', 'if (false)')
+  },
+  {
+    name: 'queues: a dead letter is dropped if its write fails',
+    expected: ['dead-letters'],
+    changes: one('broker/shares/dead-letters.js', 'if (fault !== null)', 'if (false)')
+  },
+  {
+    name: 'queues: a leader does not notice that the offsets were reset',
+    expected: ['queue-delivers'],
+    changes: one(
+      'broker/shares/stored-window.js',
+      'stateEpoch !== this.#stateEpoch || !hasSameStart || hasLostBatches',
+      '((this.#stateEpoch = stateEpoch), false)'
+    )
+  },
+  {
+    name: 'queues: the share coordinator deletes records that it still needs',
+    expected: ['queue-delivers', 'queue-finished', 'queue-attempts'],
+    kinds: CRASHES,
+    changes: one(
+      'broker/share-state/shard.js',
+      'Math.min(this.#states.oldestNeededOffset, log.highWatermark)',
+      'log.highWatermark'
+    )
+  }
+]
+
+export const QUEUE_PLANTS: readonly Plant[] = BUGS.map(each => ({ ...each, clients: ['share'] }))
