@@ -237,6 +237,13 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return typeof shard === 'number' ? [] : (shard.group(groupId)?.history ?? [])
   }
 
+  /** The number of members of a group of any type. */
+  sizeOf(groupId: string): number {
+    const shard = this.#shardOf(groupId, true)
+    if (typeof shard === 'number') return 0
+    return shard.assigned.all.get(groupId)?.size ?? shard.group(groupId)?.members.size ?? 0
+  }
+
   /** Returns the group's shard if it accepts requests, otherwise the error code. */
   #shardOf(groupId: string, mayBeEmpty = false): GroupShard | number {
     return groupId === '' && !mayBeEmpty && !this.isClosed ? ErrorCode.INVALID_GROUP_ID : this.activeShardOf(groupId)
