@@ -70,20 +70,21 @@ test('the coordinator loads partitions of __consumer_offsets that Apache Kafka h
   }
 })
 
-test('a group with an unsupported protocol is logged, and requests for it are refused', async t => {
+test('a share group refuses the requests of classic groups, and does not expire', async t => {
   const world = new World()
   const head = buildBatch({
     partitionLeaderEpoch: 1,
-    records: [{ timestamp: 0, key: Buffer.from([0, 11, 0, 1, 115]), value: Buffer.from([0, 0, 0, 0, 0, 1, 0]) }]
+    records: [
+      {
+        timestamp: 0,
+        key: Buffer.from([0, 11, 0, 1, 115]),
+        value: Buffer.from([0, 0, 0, 0, 0, 1, ...Array(9).fill(0)])
+      }
+    ]
   })
   world.logs[0]?.append(head)
-  world.logs[0]?.append(batchOf([offset('s', 't', 0, 4)]))
   world.logs[0]?.commit()
   await world.start()
-  t.match(
-    world.lines.map(each => each.message),
-    ['group-protocol-unsupported', 'groups-loaded']
-  )
   const join = {
     groupId: 's',
     sessionTimeoutMs: 10_000,
@@ -99,10 +100,8 @@ test('a group with an unsupported protocol is logged, and requests for it are re
   t.match(world.coordinator.describeGroups(['s'], 6), [
     { errorCode: 69, errorMessage: 'Group s is not a classic group.' }
   ])
-  t.match(world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { groups: [] })
-  t.match(await world.coordinator.deleteGroups(['s']), [{ errorCode: 69 }])
   await world.clock.advance(30 * 24 * HOUR_MS)
-  t.equal(await offsetsOf(world, 's'), 't:0=4', 'offsets of a group with an unsupported protocol do not expire')
+  t.match(world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { groups: [{ groupType: 'share' }] })
 })
 
 test('group requests fail until the coordinator has loaded its log and the end of that log is committed', async t => {

@@ -71,7 +71,7 @@ test('unknown records in __consumer_offsets are ignored', async t => {
       [0, 0]
     ],
     [
-      [0, 5, 0, 1, 97, 0, 1, 98],
+      [0, 5, 0, 1, 97, 0, 1],
       [0, 0]
     ],
     [

@@ -110,7 +110,10 @@ test('ApiVersions lists exactly the supported APIs', async t => {
       [
         ['metadata.version', 33],
         ['eligible.leader.replicas.version', 1],
-        ['transaction.version', 2]
+        ['group.version', 1],
+        ['transaction.version', 2],
+        ['share.version', 2],
+        ['streams.version', 1]
       ]
     )
     t.ok(response.finalizedFeaturesEpoch > 0)
