@@ -1,5 +1,5 @@
 // Runs moldau in a JavaScript process: the real broker on a free port with its own directory, for tests, examples and
-// tools. stop() ends the broker and removes its temporary directory.
+// tools. stop() ends the broker and removes its temporary directory. Also exports the package's other functions.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

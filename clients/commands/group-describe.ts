@@ -1,6 +1,6 @@
 // moldau group describe: the positions of a group, or the state of a queue, and the causes of rebalances.
 import type { Command } from 'commander'
-import type { DeadLetterStatus } from '../operations/dead-letters.ts'
+import { type DeadLetterStatus, isProgressGroup } from '../operations/dead-letters.ts'
 import { type GroupReport, groupReport, type QueueReport } from '../operations/group-report.ts'
 import { ageText, plural } from '../operations/quantities.ts'
 import type { QueueRange } from '../operations/queue-status.ts'
@@ -74,7 +74,7 @@ function printPositions({ members, partitions }: GroupReport): void {
   if (cells.length > 0) printTable(['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'BEHIND', 'MEMBER'], cells)
 }
 
-function printQueue({ group, members, partitions }: GroupReport, queue: QueueReport): void {
+function printQueue({ group, type, members, partitions }: GroupReport, queue: QueueReport): void {
   const counts = new Map(queue.partitions.map(each => [keyOf(each), each]))
   const cells = partitions.map(each => {
     const { waiting, delayed, inWork, accepted, returned, failed } = counts.get(keyOf(each)) ?? {}
@@ -104,7 +104,9 @@ function printQueue({ group, members, partitions }: GroupReport, queue: QueueRep
     'FAILED'
   ]
   if (cells.length > 0) printTable(headings, cells)
-  if (queue.deadLetters !== null) printLine(`dead letters: ${deadLettersText(group, queue.deadLetters)}`)
+  if (isProgressGroup({ group, type }))
+    printLine("This group stores which dead letters 'moldau group redrive' has sent back.")
+  else if (queue.deadLetters !== null) printLine(`dead letters: ${deadLettersText(group, queue.deadLetters)}`)
   for (const fault of new Set(queue.partitions.map(each => each.deadLetterFault))) {
     if (fault !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${fault}`)
   }

@@ -15,13 +15,14 @@ interface Series {
 export class LastingFailures {
   readonly #series = new Map<string, Series>()
 
-  /** Counts a failure, and returns true if the worker should report it. */
-  add(message: string, nowMs: number): boolean {
+  /** Counts a failure, and returns true if the worker should report it. `hasLasted` means that the caller has
+   *  already repeated the request for some seconds. */
+  add(message: string, nowMs: number, hasLasted = false): boolean {
     for (const [key, { lastMs }] of this.#series) if (nowMs - lastMs > SERIES_ENDS_AFTER_MS) this.#series.delete(key)
     const series = this.#series.get(message) ?? { firstMs: nowMs, lastMs: nowMs, isReported: false }
     if (this.#series.size < MESSAGES_MAX) this.#series.set(message, series)
     series.lastMs = nowMs
-    if (series.isReported || nowMs - series.firstMs < REPORTED_AFTER_MS) return false
+    if (series.isReported || (!hasLasted && nowMs - series.firstMs < REPORTED_AFTER_MS)) return false
     series.isReported = true
     return true
   }

@@ -6,6 +6,7 @@ import { PeerLink } from '../../broker/net/peers.ts'
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
@@ -74,7 +75,14 @@ export class Session implements LeaderState {
     return this.locks.size > 0
   }
 
+  /** Without a connection, only connects. A fetch from a broker that hangs would keep the worker from asking other
+   *  leaders for these records until the request times out. */
   fetch(maxRecords: number, maxWaitMs: number): void {
+    if (this.#link === null) {
+      void this.#track(this.#connection().send(apiVersions, 0, {}))
+      this.#o.onChange()
+      return
+    }
     this.requested = maxRecords
     this.hasJustFetched = true
     void this.#track(this.#fetch(maxRecords, maxWaitMs))
@@ -125,7 +133,7 @@ export class Session implements LeaderState {
     return this.#link
   }
 
-  async #track(request: Promise<void>): Promise<void> {
+  async #track(request: Promise<unknown>): Promise<void> {
     this.isBusy = true
     try {
       await request

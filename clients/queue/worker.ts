@@ -75,7 +75,8 @@ export class Worker {
       lock.settle('release')
       const reason = cause instanceof Error ? cause.message : inspect(cause)
       const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${reason}`
-      if (!isFailure(cause, 'ERR_LOCK_LOST')) this.#warn(new Error(message, { cause }))
+      // A lost lock is reported below, and is usually the reason why the handler has failed.
+      if (!job.signal.aborted) this.#warn(new Error(message, { cause }))
     }
     const lost = await lock.ended
     if (lost !== null) this.#warn(lost)
@@ -139,7 +140,7 @@ export class Worker {
     const remote = await Remote.connect({
       ...connection,
       signal: this.#closed.signal,
-      onWait: reason => this.#warn(new MoldauError('ERR_TIMEOUT', `still trying: ${reason}`))
+      onWait: reason => this.#noteFailure(new MoldauError('ERR_TIMEOUT', reason), true)
     })
     await prepareGroup(remote, this.#topics, this.#o, warning => this.#warn(warning))
     if (this.#isStopping) return
@@ -182,7 +183,11 @@ export class Worker {
       return
     }
     this.#membership?.refreshRoutes()
-    if (this.#failures.add(error.message, this.#clock.monotonicMs())) {
+    this.#noteFailure(error, false)
+  }
+
+  #noteFailure(error: MoldauError, hasLasted: boolean): void {
+    if (this.#failures.add(error.message, this.#clock.monotonicMs(), hasLasted)) {
       this.#warn(new MoldauError(error.code, `still trying: ${error.message}`, { cause: error }))
     }
   }

@@ -18,6 +18,7 @@ import { syncGroup } from '../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import { groupedBy } from './grouped.ts'
+import { groupInfo } from './groups.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
 export interface TopicPartitionOffset extends TopicPartition {
@@ -178,8 +179,12 @@ export class GroupMember {
       return null
     }
     if (joined.errorCode === ErrorCode.INCONSISTENT_GROUP_PROTOCOL) {
-      const why = 'its members use another assignment strategy than range or roundrobin; choose another group'
-      throw new ResponseError(joined.errorCode, `group ${this.groupId}`, why)
+      const { type } = await groupInfo(this.#remote, this.groupId)
+      const why =
+        type === 'share' || type === 'streams'
+          ? `it is a ${type} group`
+          : 'its members use another assignment strategy than range or roundrobin'
+      throw new ResponseError(joined.errorCode, `group ${this.groupId}`, `${why}; choose another group`)
     }
     if (this.#mustJoinAgain(joined.errorCode)) return null
     this.#memberId = joined.memberId

@@ -247,6 +247,9 @@ export class Remote {
     let refusal: MoldauError | undefined
     const advertised = [...this.#nodes.values()].map(each => each.address)
     const addresses = new Map([...this.#o.addresses, ...advertised].map(each => [addressText(each), each]))
+    // The broker that has just failed is tried last, because it costs a whole time limit if it hangs.
+    if (this.#bootstrap !== null && addresses.delete(addressText(this.address)))
+      addresses.set(addressText(this.address), this.address)
     for (const address of addresses.values()) {
       const node = this.#nodeAt(address)
       this.#candidate = node

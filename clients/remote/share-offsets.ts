@@ -3,7 +3,6 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import type { TopicPartitionOffset } from './group-member.ts'
 import { groupedBy } from './grouped.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
@@ -42,7 +41,7 @@ export async function shareOffsets(
 export async function setShareOffsets(
   remote: Remote,
   groupId: string,
-  offsets: readonly TopicPartitionOffset[]
+  offsets: readonly (TopicPartition & { readonly offset: Offset })[]
 ): Promise<void> {
   const topics = [...groupedBy(offsets, each => each.topic)].map(([topicName, partitions]) => ({
     topicName,

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { run } from '../clients/commands/command-process.ts'
 import { SCENARIOS, surviveFaults } from '../clients/queue/scenarios.ts'
 import { QUEUE_SETTINGS, Stage } from '../clients/queue/stage.ts'
 import { noTools } from './java-tools.ts'
@@ -34,10 +35,34 @@ const TIMED_SCENARIOS: typeof SCENARIOS = {
   }
 }
 
+const COMMANDS = 'moldau group configures, describes, moves and deletes a queue, and sends its dead letters back'
+
+async function commands(stage: Stage): Promise<void> {
+  const group = async (verb: string, ...flags: string[]): Promise<string> => {
+    const { code, out, err } = await run(stage, ['group', verb, stage.name, ...flags])
+    assert.equal(code, 0, err)
+    return String(out)
+  }
+  await stage.fill(['a'])
+  await group('configure', '--dead-letters')
+  await stage.take(1, 'reject')
+  await stage.finished()
+  assert.match(await group('describe'), /share group, Empty.*dead letters: 1 in/s)
+  assert.match(await group('redrive'), /^sent 1 record /)
+  assert.match(await group('redrive'), /^sent 0 records /)
+  await group('seek', '--to', 'start')
+  assert.deepEqual(await stage.take(2), ['a#1', 'a#1'])
+  await group('delete')
+}
+
 async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: Checks): Promise<void> {
   for (const [index, [title, scenario]] of Object.entries({ ...SCENARIOS, ...TIMED_SCENARIOS }).entries()) {
     await checks.check(`${kind}: ${title}`, () => Stage.use(bootstrap, `queue-${index}-${tag}`, scenario))
   }
+  const { out } = await run({ bootstrap }, ['config', 'get', 'group:any', '--all'])
+  if (out.includes('deadletterqueue'))
+    await checks.check(`${kind}: ${COMMANDS}`, () => Stage.use(bootstrap, `commands-${tag}`, commands))
+  else checks.skip(`${kind}: ${COMMANDS}`, 'dead letters need Apache Kafka 4.4')
   const restart = async (nodeId: number): Promise<void> => {
     await nodes[nodeId - 1]?.stop()
     await nodes[nodeId - 1]?.start()

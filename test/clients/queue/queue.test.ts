@@ -1,8 +1,11 @@
 // queue() on real brokers: the scenarios that also run on Apache Kafka, lost locks, faults, and errors of the user.
 import { once } from 'node:events'
 import { test } from 'tap'
+import { nodeNetwork } from '../../../broker/net/network.ts'
+import { systemClock } from '../../../broker/runtime/clock.ts'
 import { MovingClock } from '../../../clients/in-process/moving-clock.ts'
 import { type Job, queue, startBroker, startCluster } from '../../../clients/index.ts'
+import { Session } from '../../../clients/queue/session.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
@@ -135,4 +138,28 @@ test("a new group obeys its own share.auto.offset.reset unless the worker has th
     await stage.set('share.auto.offset.reset', 'latest')
     t.equal((await stage.worker({ from: 'start' })()).text, 'old')
   })
+})
+
+test('a session requests no records from a broker that has not responded yet', async t => {
+  const broker = await startBroker()
+  t.teardown(() => broker.stop())
+  const ignore = (): void => {}
+  const session = new Session(
+    { host: '127.0.0.1', port: broker.port },
+    {
+      groupId: 'billing',
+      memberId: 'one',
+      clientId: 'test',
+      network: nodeNetwork,
+      clock: systemClock,
+      requestTimeoutMs: LIMIT_MS,
+      onDelivery: ignore,
+      onChange: ignore,
+      onFailure: ignore,
+      onWarning: ignore
+    }
+  )
+  session.fetch(1, 0)
+  t.has(session, { isBusy: true, requested: 0 })
+  session.disconnect('the test has ended')
 })

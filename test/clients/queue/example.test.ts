@@ -1,0 +1,25 @@
+// The queue in the documentation prints exactly what the documentation shows.
+import { spawn } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
+import { test } from 'tap'
+import { brokerWith, run } from '../commands/command-process.ts'
+import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
+
+const BLOCK = /<!-- queue -->.*?<!-- \/queue -->/gs
+const PARTS = /```js\n(?<program>.*?)```.*printf '(?<input>.*?)'.*\$ node worker.mjs\n(?<output>.*?)```/s
+
+test('the documentation shows the actual output of its queue', async t => {
+  const blocks = ['docs/QUEUES.md', 'README.md'].flatMap(path => readFileSync(path, 'utf8').match(BLOCK) ?? [])
+  t.equal(new Set(blocks).size, 1, 'all pages show the same example')
+  const { program = '', input = '', output } = PARTS.exec(blocks[0] ?? '')?.groups ?? {}
+  const { broker } = await brokerWith(t, { orders: 1 }, { settings: QUEUE_SETTINGS })
+  await run(broker, ['produce', 'orders'], input.replaceAll('\\n', '\n'))
+  const worker = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    env: { MOLDAU_BOOTSTRAP: broker.bootstrap },
+    stdio: ['ignore', 'pipe', 'inherit']
+  })
+  const printed = text(worker.stdout)
+  await broker.caughtUp('billing', { timeoutMs: LIMIT_MS }).finally(() => worker.kill())
+  t.equal(await printed, output)
+})
