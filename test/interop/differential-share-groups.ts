@@ -66,8 +66,12 @@ const members: Scenario = {
     await beat('empty rack', 'a', 0, { ...subscription, rackId: '' })
     await beat('no topics', 'a', 0, { subscribedTopicNames: [] })
     const first = await beat('first', 'a', 0, { ...subscription, rackId: 'r' })
-    await stage.settle()
-    const second = await beat('after the initialization', 'a', first)
+    const assigned = await until('the partitions are initialized', 20_000, async () => {
+      const response = await stage.send(shareGroupHeartbeat, version, { groupId, memberId: 'a', memberEpoch: first })
+      return response.assignment ? response : undefined
+    })
+    stage.keep('after the initialization', assigned)
+    const second = assigned.memberEpoch
     await beat('unchanged', 'a', second)
     await beat('full request', 'a', second, subscription)
     await beat('previous epoch', 'a', first)

@@ -23,7 +23,7 @@ async function memberOn(stage: Stage, version: number) {
       acknowledgeTypes
     }))
     const topics = [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }]
-    const limits = { maxWaitMs: 2_000, minBytes: 1, maxRecords: 2, batchSize: 500 }
+    const limits = { maxWaitMs: 10_000, minBytes: 1, maxRecords: 2, batchSize: 500 }
     return { groupId, memberId: 'a', topics, ...limits, ...more, shareSessionEpoch: more.shareSessionEpoch ?? epoch++ }
   }
   return {
@@ -55,8 +55,9 @@ const sessions: Scenario = {
       maxWaitMs: 500,
       topics: [{ topicId: id, partitions: [{ partitionIndex }] }]
     })
-    await acknowledge('closes', [], { shareSessionEpoch: -1 })
-    await stage.settle()
+    // With all records acquired, the fetch of the next session waits until they are released.
+    await fetch('last batch')
+    await acknowledge('closes', [], { shareSessionEpoch: -1, topics: [] })
     await fetch('released by closing', [], { shareSessionEpoch: 0 })
     await fetch('forgotten', [], {
       shareSessionEpoch: 1,

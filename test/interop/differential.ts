@@ -108,7 +108,7 @@ const ON_PURPOSE: [path: RegExp, why: string][] = [
   ],
   [/^unknown partition: (Read|Write)ShareGroupState .*42 \| 3/, 'the error for an unknown partition is more precise'],
   [/^after the reset: .*leaderEpoch/, 'a former partition leader stays fenced after a reset'],
-  [/Share(Fetch|Acknowledge) .*currentLeader .*: 0 \| -1/, '0 is a valid broker id, so an unknown leader is -1'],
+  [/^no group id: DescribeShareGroupOffsets/, 'all APIs of share groups refuse an empty group id'],
   [/^one record is released: .*startOffset/, 'the start offset is stored with the write that moves it'],
   [
     /StreamsGroupHeartbeat .*(statusDetail|endpointInformationEpoch)/,
