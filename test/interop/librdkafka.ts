@@ -153,7 +153,8 @@ async function runOne(
     checks.skip(entry.title, "it needs Kafka's Java client, and tests that were built with RapidJSON")
     return true
   }
-  const file = join(target.scratch, entry.title.replace(/\W+/g, '-'))
+  // The test runner cuts the path of its report after 127 characters.
+  const file = join(target.scratch, `${entry.number} ${entry.subtest ?? 'all'}`.replace(/\W+/g, '-'))
   const report = `${file}.json`
   const scenario = entry.flags.includes('noautocreate') ? ['-s', 'noautocreate'] : []
   const subtests: Record<string, string> = entry.subtest === undefined ? {} : { SUBTESTS: entry.subtest }
