@@ -44,7 +44,7 @@ async function answer(
   }
   const locate = locator(member, services, topicRefusal)
   const pending = acknowledgeAll(request, session, locate, services)
-  const wantsRecords = request.maxRecords > 0 && session.targets.size > 0
+  const wantsRecords = request.maxRecords > 0 && request.maxBytes > 0 && session.targets.size > 0
   const poll = wantsRecords ? new SharePoll({ parts, request, context, session, arrivedMs, locate }) : null
   const acknowledged = pending.length === 0 ? [] : await Promise.all(pending)
   const fetched: Fetched = poll === null ? new Map() : await poll.begin(pending.length > 0)

@@ -1,19 +1,21 @@
-// Metrics of consumer groups: the committed offsets, and how far each group is behind the end of the log, in records
+// Metrics of all groups: the committed offsets, and how far each group is behind the end of the log, in records
 // and in seconds. The coordinator of a group reports them. Names are those of kafka_exporter.
 import { isFailure } from '../../protocol/failure.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
 import { linkTo } from '../controller/links.ts'
+import type { ListedGroup } from '../groups/describe.ts'
 import type { Services } from '../handlers/services.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { distantEnds, type OpenLink } from './distant-ends.ts'
 import { escaped, metricOf } from './exposition.ts'
+import { committedOffsets, type Position, startOffsets } from './group-positions.ts'
 
 export type GroupSources = Pick<
   Services,
-  'nodeId' | 'config' | 'clock' | 'metadata' | 'partitions' | 'groups' | 'security'
+  'nodeId' | 'config' | 'clock' | 'metadata' | 'partitions' | 'groups' | 'security' | 'shareState'
 >
 
 interface Group {
@@ -22,13 +24,10 @@ interface Group {
   readonly offsets: readonly Committed[]
 }
 
-interface Committed {
+interface Committed extends Position {
   /** Identifies group and partition: `consumergroup="a",topic="b",partition="0"`. */
   readonly labels: string
-  readonly topic: string
-  readonly index: number
   readonly leaderId: number
-  readonly offset: number
   /** Null as long as the end offset of the partition is not known. */
   lag: number | null
   readonly partition: Partition | undefined
@@ -52,14 +51,14 @@ export class GroupMetrics {
   async read(sources: GroupSources, openLink: OpenLink = id => linkOf(id, sources)): Promise<Group[]> {
     const reading: Promise<Group>[] = []
     const { groups } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
-    await inSlices(systemClock, groups, ({ groupId }) => reading.push(groupOf(groupId, sources)))
+    await inSlices(systemClock, groups, group => reading.push(groupOf(group, sources)))
     const found = await Promise.all(reading)
     const all = found.flatMap(each => each.offsets)
     const distant = all.filter(each => each.lag === null)
     const ends = await distantEnds(distant, openLink)
     for (const each of distant) {
       const end = ends.get(`${each.topic}-${each.index}`)
-      if (end !== undefined) each.lag = Math.max(0, end - each.offset)
+      if (end !== undefined) each.lag = Math.max(0, end - each.offset - each.finished)
     }
     await this.#findTimes(all, sources.clock.nowMs())
     return found
@@ -92,32 +91,27 @@ export class GroupMetrics {
 const linkOf = (brokerId: number, { metadata, clock, config, security }: GroupSources) =>
   linkTo(brokerId, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
 
-async function groupOf(id: string, sources: GroupSources): Promise<Group> {
+async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSources): Promise<Group> {
   const { groups, metadata } = sources
-  const members = groups.describeGroups([id], 0)[0]?.members.length ?? 0
-  const { response } = await groups.fetchOffsets({ groupId: id, topics: null, requireStable: false })
   const offsets: Committed[] = []
-  for (const { name, partitions } of response ?? []) {
+  for (const position of await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)) {
+    const { topic: name, index, offset, finished } = position
     const topic = metadata.image.topicsByName.get(name)
-    for (const { partitionIndex: index, committedOffset: offset } of partitions) {
-      const registered = topic?.partitions[index]
-      if (topic === undefined || registered === undefined || offset < 0) continue
-      const partition = sources.partitions.get(topic.topicId, index)
-      // If this broker leads a partition and has not opened it, the partition was never used and is empty.
-      const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
-      offsets.push({
-        labels: `consumergroup="${escaped(id)}",topic="${name}",partition="${index}"`,
-        topic: name,
-        index,
-        leaderId: registered.leader,
-        offset,
-        lag: end === null ? null : Math.max(0, end - Math.max(offset, partition?.logStartOffset ?? 0)),
-        partition,
-        lagSeconds: null
-      })
-    }
+    const registered = topic?.partitions[index]
+    if (topic === undefined || registered === undefined || offset < 0) continue
+    const partition = sources.partitions.get(topic.topicId, index)
+    // If this broker leads a partition and has not opened it, the partition was never used and is empty.
+    const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
+    offsets.push({
+      ...position,
+      labels: `consumergroup="${escaped(id)}",topic="${name}",partition="${index}"`,
+      leaderId: registered.leader,
+      lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, partition?.logStartOffset ?? 0)),
+      partition,
+      lagSeconds: null
+    })
   }
-  return { id, members, offsets }
+  return { id, members: groups.sizeOf(id), offsets }
 }
 
 /** The time of the first record in the batch from which the group continues. Null if the batch cannot be read.

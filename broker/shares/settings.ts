@@ -26,13 +26,22 @@ export function shareVersion({ metadata }: Pick<ShareParts, 'metadata'>): number
 export function shareSettings(parts: ShareParts): (groupId: string) => ShareSettings {
   const configOf = groupConfigs(parts.config, parts.metadata)
   const cache = new WeakMap<GroupConfig, ShareSettings>()
+  // One request asks many times for the same group.
+  let latest: { readonly groupId: string; readonly settings: ShareSettings } | null = null
+  const forget = (): void => {
+    latest = null
+  }
+  parts.metadata.onChange(forget)
+  parts.config.onChange(forget)
   return groupId => {
+    if (latest?.groupId === groupId) return latest.settings
     const config = configOf(groupId)
     let settings = cache.get(config)
     if (settings === undefined) {
       settings = settingsOf(config, shareVersion(parts))
       cache.set(config, settings)
     }
+    latest = { groupId, settings }
     return settings
   }
 }

@@ -28,6 +28,7 @@ interface Pass {
   readonly partitionIndex: number
   readonly endOffset: Offset
   readonly endMs: number
+  readonly maxBytes: number
 }
 
 interface Tally {
@@ -39,15 +40,14 @@ interface Tally {
 const RECORD_BYTES = 100
 const BATCHES = 20_000
 const ACCEPT_ALL = [1]
-/** The defaults of the Java consumer. */
-const LIMITS = { maxWaitMs: 500, minBytes: 1, maxBytes: 50 << 20, batchSize: 500 }
 
 function check(...errorCodes: (number | undefined)[]): void {
   if (errorCodes.some(Boolean)) throw new Error(`a request of a worker failed with the error codes ${errorCodes}`)
 }
 
 async function work(pipe: Pipe, memberId: string, pass: Pass, shape: QueueShape, tally: Tally): Promise<void> {
-  const { groupId, topicId, partitionIndex } = pass
+  const { groupId, topicId, partitionIndex, maxBytes } = pass
+  const limits = { maxWaitMs: 500, minBytes: 1, maxBytes, maxRecords: shape.maxRecords, batchSize: shape.maxRecords }
   let acquired: { firstOffset: Offset; lastOffset: Offset }[] = []
   const requestOf = (shareSessionEpoch: number) => {
     const acknowledgementBatches = acquired.map(({ firstOffset, lastOffset }) => ({
@@ -72,12 +72,7 @@ async function work(pipe: Pipe, memberId: string, pass: Pass, shape: QueueShape,
   let offset = 0
   do {
     let beganMs = performance.now()
-    const response = await ask(
-      pipe,
-      shareFetch,
-      1,
-      Object.assign(requestOf(epoch++), LIMITS, { maxRecords: shape.maxRecords })
-    )
+    const response = await ask(pipe, shareFetch, 1, Object.assign(requestOf(epoch++), limits))
     const result = response.responses[0]?.partitions[0]
     check(response.errorCode, result?.errorCode, result?.acknowledgeErrorCode)
     acquired = result?.acquiredRecords ?? []
@@ -119,6 +114,8 @@ async function setUpQueue(scene: Scene, shape: QueueShape): Promise<Stage> {
   const wire = (): number => pipes.reduce((sum, each) => sum + each.sentBytes + each.receivedBytes, 0)
   // The last records are left, so that no worker waits at the end of a partition.
   const endOffset = batches * recordsPerBatch - 2 * workers * shape.maxRecords
+  // Exactly the size of the wanted records. With the Java consumer's default of 50 MiB, Apache Kafka is much slower.
+  const maxBytes = (shape.maxRecords / recordsPerBatch) * batch.length
   let groups = 0
   const measure = async (seconds: number): Promise<Outcome> => {
     const tally: Tally = { requests: 0, records: 0, latency: new Histogram() }
@@ -128,7 +125,7 @@ async function setUpQueue(scene: Scene, shape: QueueShape): Promise<Stage> {
       const groupId = `${topic}-${groups++}`
       const topicId = await createGroup(cluster, groupId, topic, partitions)
       const beganMs = performance.now()
-      const pass = { groupId, topicId, endOffset, endMs: beganMs + seconds * 1000 - workedMs }
+      const pass = { groupId, topicId, endOffset, maxBytes, endMs: beganMs + seconds * 1000 - workedMs }
       await Promise.all(
         pipes.map((pipe, index) =>
           work(pipe, `worker-${index}`, { ...pass, partitionIndex: index % partitions }, shape, tally)

@@ -6,10 +6,18 @@ import { Metrics } from '../../../broker/http/metrics.ts'
 import { writeWhole } from '../../../broker/http/partition-metrics.ts'
 import { quantile, Recent } from '../../../broker/http/recent.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
+import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
+import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
+import { GROUP, queueOf } from '../shares/fixture.ts'
 import { producerOn, worldWithTopics } from '../transactions/fixture.ts'
+import { eventually } from '../transactions/raw-producer.ts'
 import { commit } from './commit.ts'
 
 async function metricsOf({ broker: { services, memory } }: World): Promise<Map<string, number>> {
@@ -218,4 +226,39 @@ test('quantiles of a histogram are interpolated within its buckets', t => {
   t.equal(quantile(0.75, [1, 2, 4], [4, 0, 4, 0]), 3)
   t.equal(quantile(0.99, [1, 2, 4], [0, 0, 0, 3]), 4, 'the last bound at most')
   t.end()
+})
+
+test('the metrics of groups cover consumer groups and share groups', async t => {
+  const { world, admin, worker, add } = await queueOf(t, {}, 'offsets.topic.num.partitions=1')
+  await add(10)
+  await admin.send(findCoordinator, 3, { key: GROUP })
+  const topics = [{ topicName: 'jobs', partitions: [{ partitionIndex: 0, startOffset: 1 }] }]
+  await eventually(
+    () => admin.send(alterShareGroupOffsets, 0, { groupId: GROUP, topics }),
+    each => each.errorCode === 0
+  )
+  await admin.send(offsetCommit, 8, {
+    groupId: 'readers',
+    topics: [{ name: 'jobs', partitions: [{ committedOffset: 3 }] }]
+  })
+  const joining = { memberId: 'a', subscribedTopicNames: ['jobs'] }
+  await admin.send(shareGroupHeartbeat, 1, { ...joining, groupId: GROUP })
+  await admin.send(consumerGroupHeartbeat, 1, {
+    ...joining,
+    groupId: 'readers',
+    rebalanceTimeoutMs: 1000,
+    topicPartitions: []
+  })
+  const a = await worker('a')
+  await a.take()
+  await a.acknowledge(5, 9, AcknowledgeType.ACCEPT)
+  const metrics = await metricsOf(world)
+  for (const [group, lag] of [
+    [GROUP, 4],
+    ['readers', 7]
+  ]) {
+    t.equal(metrics.get(`kafka_consumergroup_members{consumergroup="${group}"}`), 1)
+    t.equal(metrics.get(`kafka_consumergroup_lag{consumergroup="${group}",topic="jobs",partition="0"}`), lag)
+  }
+  t.equal(metrics.get('moldau_share_sessions'), 1)
 })

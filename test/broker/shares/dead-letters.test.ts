@@ -52,10 +52,14 @@ test('rejected and exhausted records are copied to a topic that is created for t
 })
 
 test('while the topic cannot be written, the record stays and later records are delivered', async t => {
-  const { world, worker, view, add, set, shares } = await queueOf(t, {
-    [NAME]: 'failed',
-    'share.partition.max.record.locks': '100'
-  })
+  const { world, worker, view, add, set, shares } = await queueOf(
+    t,
+    {
+      [NAME]: 'failed',
+      'share.partition.max.record.locks': '100'
+    },
+    'errors.deadletterqueue.topic.name.prefix=dlq.j'
+  )
   const untilFault = (reason: RegExp) => eventually(view, each => reason.test(each.deadLetterFault))
   const metrics = async () => (await view()) && [...sharePieces({ shares })].join('')
   const a = await worker('a')
@@ -64,7 +68,7 @@ test('while the topic cannot be written, the record stays and later records are 
   t.equal(await a.take(), '0-99#1')
   await a.acknowledge(1, 99, ACCEPT)
   await a.acknowledge(0, 0, REJECT)
-  t.match(await untilFault(/must begin with "dlq."/), { startOffset: 0, ranges: [{ cause: 'rejected' }] })
+  t.match(await untilFault(/must begin with "dlq.j"/), { startOffset: 0, ranges: [{ cause: 'rejected' }] })
   t.equal(await a.take(), '100-199#1')
   world.clock.advance(1000)
   const text = await eventually(metrics, each => /failures_total\{.*\} 2/.test(each))

@@ -11,7 +11,7 @@ import { eventually, RawProducer } from '../transactions/raw-producer.ts'
 import { LONG, queueOf } from './fixture.ts'
 import { Model, textOf } from './model.ts'
 
-const { ACCEPT, RELEASE } = AcknowledgeType
+const { ACCEPT, RELEASE, RENEW } = AcknowledgeType
 const unavailable = async () => ({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null })
 
 test('share.auto.offset.reset chooses the start offset at the first fetch, which stores it', async t => {
@@ -189,4 +189,26 @@ test('an idle share partition is removed from memory, and keeps its retry pause'
   t.equal(await a.take(), '')
   world.clock.advance(240_000)
   t.equal(await a.take(LONG), '0-0#2')
+})
+
+test('the settings of the broker and of the group limit locks, renewals, pauses and deliveries', async t => {
+  const { world, worker, add, set, view } = await queueOf(
+    t,
+    { 'share.renew.acknowledge.enable': 'false' },
+    'group.share.record.lock.duration.ms=15000',
+    'group.share.partition.max.record.locks=100',
+    'group.share.delivery.count.limit=2'
+  )
+  const a = await worker('a')
+  t.equal((await a.fetch()).acquisitionLockTimeoutMs, 15_000)
+  await add(150)
+  t.equal(await a.take({ shareAcquireMode: 1 }), '0-99#1')
+  t.equal(await a.acknowledge(0, 0, RENEW, { isRenewAck: true }), 'INVALID_RECORD_STATE')
+  await set('moldau.share.retry.backoff.ms', '5000')
+  await set('moldau.share.retry.backoff.max.ms', '1000')
+  await a.acknowledge(0, 99, RELEASE)
+  world.clock.advance(1000)
+  t.equal(await a.take({ shareAcquireMode: 1 }), '0-99#2')
+  await a.acknowledge(0, 99, RELEASE)
+  t.match(await view(), { exhausted: 100, startOffset: 100 })
 })

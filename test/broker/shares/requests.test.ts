@@ -129,6 +129,7 @@ test('byte limits and the consumer quota apply before records are locked', async
   const { world, worker, add, admin, view } = await queueOf(t)
   const [a, b] = [await worker('a'), await worker('b')]
   for (let batch = 0; batch < 3; batch++) await add(100)
+  t.equal(await a.take({ maxBytes: 0 }), '')
   t.equal(await a.take({ maxBytes: 1 }), '0-99#1')
   await setQuotas(admin, { 'client-id': null }, { consumer_byte_rate: 100 })
   t.ok((await a.fetch()).throttleTimeMs > 0)
