@@ -1,5 +1,6 @@
 // DescribeShareGroupOffsets, versions 0-1, AlterShareGroupOffsets and DeleteShareGroupOffsets (KIP-932). Version 1 of
-// the first adds the lag: the number of offsets from the start offset on that are neither acknowledged nor archived (KIP-1226).
+// the first adds the lag: the number of offsets from the start offset on that are neither acknowledged nor archived
+// (KIP-1226).
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'

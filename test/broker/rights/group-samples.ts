@@ -17,7 +17,7 @@ import { streamsGroupDescribe } from '../../../protocol/messages/streams-group-d
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
 import { streamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import { writeShareGroupState } from '../../../protocol/messages/write-share-group-state.ts'
-import type { Uuid } from '../../../protocol/types.ts'
+import { type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { NODE, type Sample, sample } from './sample.ts'
 
 /** The group `name` is a classic group, so no request changes it. group-topics.test.ts has the rights on topics that are
@@ -51,7 +51,7 @@ export function ofAssignedGroups(name: string, topicId: Uuid): Sample[] {
     sample(describeShareGroupOffsets, ['DESCRIBE GROUP'], { groups: [{ groupId: name, topics: null }] }),
     sample(alterShareGroupOffsets, ['READ GROUP'], { groupId: name, topics: [] }),
     sample(deleteShareGroupOffsets, ['DELETE GROUP'], { groupId: name, topics: [] }),
-    sample(findCoordinator, NODE, { keyType: 2, coordinatorKeys: [`${name}:${topicId}:0`] }, { versions: [6] }),
+    sample(findCoordinator, NODE, { keyType: 2, coordinatorKeys: [`${name}:${ZERO_UUID}:0`] }, { versions: [6] }),
     ...stateApis.map(api => sample(api, NODE, { groupId: name, topics }))
   ]
 }

@@ -1,4 +1,5 @@
-// Rights on the topics of consumer, share and streams groups. The user has all rights on groups, and none on the topic `hidden`.
+// Rights on the topics of consumer, share and streams groups. The user has all rights on groups, and none on the topic
+// `hidden`.
 
 import { test } from 'tap'
 import { consumerGroupDescribe } from '../../../protocol/messages/consumer-group-describe.ts'
