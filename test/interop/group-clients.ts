@@ -107,7 +107,9 @@ export class Scene {
           partition,
           value: String(sent.length + partition)
         }))
-        await producer.send({ topic: this.name, messages })
+        // When kafkajs repeats a call, it skips the brokers that have responded, also for partitions that have moved to
+        // them, and reports success. So each call has one partition.
+        await Promise.all(messages.map(message => producer.send({ topic: this.name, messages: [message] })))
         sent.push(...messages.map(each => each.value))
         await sleep(25)
       }
