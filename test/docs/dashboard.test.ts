@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { Metrics } from '../../broker/http/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
-import { worldOf } from '../broker/broker-fixture.ts'
 import { commit } from '../broker/http/commit.ts'
+import { queueOf } from '../broker/shares/fixture.ts'
 import { securedSettings } from '../clients/console/secured-console.ts'
 
 interface Panel {
@@ -21,11 +21,13 @@ const namesIn = (expression: string): string[] => expression.match(/\b(kafka|mol
 
 test('the dashboard and the alert rules use only metrics that exist', async t => {
   const { settings } = await securedSettings(t)
-  const world = await worldOf(
+  const { world, worker } = await queueOf(
     t,
+    {},
     'listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
     ...settings.filter(each => each.startsWith('ssl.'))
   )
+  await (await worker('a')).take()
   await world.create('orders')
   await world.produce('orders', [{ value: 'one' }])
   await world.fetch('orders', 0)

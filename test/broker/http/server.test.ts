@@ -108,6 +108,7 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     measures: new Measures(),
     groups: { listGroups: () => ({ groups: [] }) },
     transactions: services.transactions,
+    shares: services.shares,
     config: services.config,
     security: services.security,
     authorizer: services.authorizer,
