@@ -45,7 +45,7 @@ export class SoakQueue {
   /** The values of the acknowledged jobs by their keys. */
   readonly #produced = new Map<string, string>()
   readonly #counts = { accept: 0, release: 0, reject: 0, unknown: 0 }
-  #producing: Promise<void> = Promise.resolve()
+  #producing: Promise<void>[] = []
   #working: Promise<void>[] = []
   #isProducing = true
 
@@ -60,14 +60,14 @@ export class SoakQueue {
     await configureQueue(this.#admin, RULES, true)
     await createDeadLetterTopic(this.#admin)
     await createOwnTopic(this.#admin, JOBS_TOPIC, {}, PARTITIONS)
-    this.#producing = this.#produce().catch(this.#onFailed)
+    this.#producing = Array.from({ length: PARTITIONS }, (_, index) => this.#produce(index).catch(this.#onFailed))
     this.#working = Array.from({ length: WORKERS }, (_, index) => this.#work(index).catch(this.#onFailed))
   }
 
   /** Called when the cluster has recovered. Returns a line for the summary. */
   async finish(): Promise<string> {
     this.#isProducing = false
-    await this.#producing
+    await Promise.all(this.#producing)
     await demandSoon(systemClock, 'queue-delivers', () => backlogOf(this.#admin, PARTITIONS)).catch(this.#onFailed)
     this.#ending.abort()
     await Promise.all(this.#working)
@@ -84,13 +84,13 @@ export class SoakQueue {
     )
   }
 
-  async #produce(): Promise<void> {
-    for (let partition = 0; this.#isProducing; partition = (partition + 1) % PARTITIONS) {
+  async #produce(partition: number): Promise<void> {
+    while (this.#isProducing) {
       const jobs = drawJobs(this.#dice, Date.now(), true)
       const base = (await deliver(this.#admin, JOBS_TOPIC, jobs, () => false, partition)) as Offset
       for (const { offset, value } of recordsIn(jobs))
         this.#produced.set(jobKeyOf(partition, base + offset), String(value))
-      await pause(this.#dice.below(100))
+      await pause(this.#dice.below(300))
     }
   }
 

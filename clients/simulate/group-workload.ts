@@ -1,10 +1,12 @@
 // The consumer and streams groups of one run, and an administrator that changes their topics and moves their offsets.
 // They need nothing but the protocol, so the soak with real processes runs them too.
+
+import type { CommitListeners } from './at-commit.ts'
 import { demandSoon } from './checkers/settled.ts'
 import type { Dice } from './dice.ts'
 import { type Courier, sleep } from './models/courier.ts'
 import { ChangingGroup, type GroupCounts, type GroupId } from './models/groups/changing-group.ts'
-import { Feeds } from './models/groups/feeds.ts'
+import { FEED_CHANGES, Feeds } from './models/groups/feeds.ts'
 import { HEARTBEAT_MS, SESSION_MS } from './models/groups/group-protocol.ts'
 
 /** The broker settings on which the members rely. */
@@ -30,6 +32,7 @@ export interface GroupWorkloadOptions {
 
 export class GroupWorkload {
   readonly counts: GroupCounts = { assignments: 0, migrations: 0, seeks: 0 }
+  readonly onCommit: CommitListeners = new Set()
   readonly #o: GroupWorkloadOptions
   readonly #admin: Courier
   readonly #feeds: Feeds
@@ -41,7 +44,7 @@ export class GroupWorkload {
     const { groupIds, dice, newCourier } = options
     this.#admin = newCourier('feed-admin')
     this.#feeds = new Feeds(this.#admin)
-    const shared = { feeds: this.#feeds, counts: this.counts, newCourier }
+    const shared = { feeds: this.#feeds, counts: this.counts, onCommit: this.onCommit, newCourier }
     this.#groups = groupIds.map(groupId => {
       const isCoordinator = (nodeId: number): boolean => options.isCoordinator(groupId, nodeId)
       return new ChangingGroup({ ...shared, groupId, dice: dice.of(groupId), isCoordinator })
@@ -53,8 +56,10 @@ export class GroupWorkload {
     const { dice, onFailed } = this.#o
     await this.#feeds.create()
     for (const group of this.#groups) group.run().catch(onFailed)
+    // Some changes are left for `verify`, where no joining member and no new coordinator can hide that one was missed.
+    const changes = dice.between(1, FEED_CHANGES.length)
     while (!this.#isStopping) {
-      if (dice.isOneIn(15)) await this.#feeds.change()
+      if (this.#feeds.version < changes && dice.isOneIn(15)) await this.#feeds.change()
       if (dice.isOneIn(20)) await dice.pick(this.#groups).seek()
       await sleep(this.#admin.room.clock, 1000)
     }
@@ -65,12 +70,17 @@ export class GroupWorkload {
     for (const group of this.#groups) group.calm()
   }
 
-  /** Called when the cluster is whole. The groups must settle, and settle again after a change of their topics. */
+  /** Called when the cluster is whole. The groups must settle, and settle again after each single change. */
   async verify(): Promise<void> {
     const lack = (): string | null => this.#groups.map(group => group.lack()).find(each => each !== null) ?? null
-    await demandSoon(this.#admin.room.clock, 'group-settles', lack)
-    await this.#feeds.change()
-    await demandSoon(this.#admin.room.clock, 'group-settles', lack)
+    const settled = (): Promise<void> => demandSoon(this.#admin.room.clock, 'group-settles', lack)
+    await settled()
+    while (this.#feeds.version < FEED_CHANGES.length) {
+      await this.#feeds.change()
+      await settled()
+    }
+    for (const group of this.#groups) group.restartStaticMember()
+    await settled()
     for (const group of this.#groups) group.stop()
   }
 }

@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import type { Offset } from '../../protocol/types.ts'
+import type { CommitListeners } from './at-commit.ts'
 import { Deliveries, type QueueClocks, type QueueRules } from './checkers/deliveries.ts'
 import { demandSoon } from './checkers/settled.ts'
 import type { Dice } from './dice.ts'
@@ -45,6 +46,7 @@ interface Round {
 
 export class QueueWorkload {
   readonly counts = { deliveries: 0, deadLetters: 0 }
+  readonly onCommit: CommitListeners = new Set()
   readonly #o: QueueWorkloadOptions
   readonly #admin: Courier
   readonly #couriers: readonly Pick<WorkerParts, 'courier' | 'fetcher'>[]
@@ -112,7 +114,13 @@ export class QueueWorkload {
   #startWorkers(): Round {
     const { dice, leaderEpochOf, skewSince, onFailed } = this.#o
     const deliveries = new Deliveries(this.#rules, { nowMs: () => this.#admin.room.clock.nowMs(), skewSince })
-    const shared = { deliveries, leaderEpochOf, lockMs: this.#rules.lockMs, isCalm: () => this.#isStopping }
+    const shared = {
+      deliveries,
+      leaderEpochOf,
+      onCommit: this.onCommit,
+      lockMs: this.#rules.lockMs,
+      isCalm: () => this.#isStopping
+    }
     const workers = this.#couriers.map(each => new Worker({ ...shared, ...each, dice: dice.of(each.courier.clientId) }))
     return { deliveries, workers, running: Promise.all(workers.map(each => each.run().catch(onFailed))) }
   }

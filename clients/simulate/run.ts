@@ -164,7 +164,7 @@ class Run {
     })
     this.#injector = injector
     for (const fault of this.#faults) {
-      scheduleFault(world.agenda, this.#workload.transactions, fault, () => injector.strike(fault))
+      scheduleFault(world.agenda, this.#workload.commits, fault, () => injector.strike(fault))
     }
     world.onEnded = node => {
       if (node.failure !== null) {

@@ -4,6 +4,7 @@ import { partitionFor } from '../../broker/coordination/placement.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
+import type { CommitListeners } from './at-commit.ts'
 import { Operations } from './checkers/operations.ts'
 import type { Transactions } from './checkers/transactions.ts'
 import type { Dice } from './dice.ts'
@@ -79,6 +80,7 @@ export class Workload {
   transactions: Transactions | null = null
   /** What the groups and the queue have counted. */
   readonly counts: Partial<Statistics>[] = []
+  readonly commits: CommitListeners[] = []
   readonly load: Load
   readonly hosts: string[] = []
   readonly #world: World
@@ -190,6 +192,7 @@ export class Workload {
       onFailed
     })
     this.transactions = clients.transactions
+    this.commits.push(clients.transactions.onCommit)
     this.#runVerifier(clients, onFailed)
   }
 
@@ -204,6 +207,7 @@ export class Workload {
       onFailed
     })
     this.counts.push(groups.counts)
+    this.commits.push(groups.onCommit)
     this.#runVerifier(groups, onFailed)
   }
 
@@ -218,6 +222,7 @@ export class Workload {
       onFailed
     })
     this.counts.push(queue.counts)
+    this.commits.push(queue.onCommit)
     this.#runVerifier(queue, onFailed)
   }
 

@@ -33,6 +33,14 @@ test('a partition may get a second owner only after a revocation or a time-out',
   t.throws(() => story.assign('fourth'), /one-owner: group: fourth and third both have topic-0/)
 })
 
+test('a member may be fenced only after its time-out', async t => {
+  const story = new GroupStory()
+  const owner = story.assign('first')
+  t.throws(() => story.ownership.fenced(owner), /member-kept/)
+  story.nowMs = TIMEOUT_MS
+  t.doesNotThrow(() => story.ownership.fenced(owner))
+})
+
 test('an accepted commit of a replaced owner is a violation', async t => {
   const story = new GroupStory()
   const first = story.assign('first')

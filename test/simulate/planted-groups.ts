@@ -33,9 +33,9 @@ const CONSUMER_BUGS: readonly Plant[] = [
     changes: one(`${CONSUMER}/migration.js`, 'withIds(assignment.assignedPartitions, topics)', '[]')
   },
   {
-    name: 'groups: a response is sent before its records are committed',
-    expected: ['one-owner'],
-    changes: one(`${ASSIGNED}/groups.js`, 'group.endOffset <= owner.highWatermark()', 'true')
+    name: 'groups: a member is fenced after a lost response',
+    expected: ['member-kept'],
+    changes: one(`${ASSIGNED}/members.js`, 'memberEpoch === current.previousMemberEpoch', 'false')
   },
   {
     name: 'groups: a new coordinator starts no sessions',

@@ -27,16 +27,20 @@ const BUGS: readonly Plant[] = [
     )
   },
   {
-    name: 'queues: a new leader ignores the stored batches',
-    expected: ['queue-finished', 'queue-attempts'],
+    name: 'queues: a new leader forgets which records are finished',
+    expected: ['queue-finished'],
     kinds: CRASHES,
-    changes: one(`${WINDOW}/stored.js`, 'for (const batch of batches)', 'for (const batch of [])')
+    changes: one(
+      `${WINDOW}/stored.js`,
+      'for (const batch of batches)',
+      'for (const batch of batches.filter(each => statusOf(each, rules)))'
+    )
   },
   {
-    name: 'queues: a new leader skips the records between stored batches',
+    name: 'queues: a new leader skips the records before the first stored batch',
     expected: ['queue-delivers', 'dead-letters'],
     kinds: CRASHES,
-    changes: one(`${WINDOW}/stored.js`, 'Math.max(batch.firstOffset, window.endOffset)', 'window.endOffset')
+    changes: one(`${WINDOW}/stored.js`, 'new Window(startOffset)', 'new Window(batches[0]?.firstOffset ?? startOffset)')
   },
   {
     name: 'queues: a lock never expires',

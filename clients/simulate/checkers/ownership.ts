@@ -66,13 +66,19 @@ export class Ownership {
    *  `timeoutMs` is the shortest time-out that removes a member. */
   confirmed(owner: Owner, sentMs: number, timeoutMs: number): void {
     const nowMs = this.#nowMs()
-    if (sentMs < this.#seekEndMs || sentMs + timeoutMs <= nowMs) return
+    if (owner.owned.size === 0 || sentMs < this.#seekEndMs || sentMs + timeoutMs <= nowMs) return
     owner.safeUntilMs = sentMs + timeoutMs
     for (const other of this.#owners) {
       if (other === owner || other.safeUntilMs <= nowMs) continue
       const key = [...owner.owned.keys()].find(each => other.owned.has(each))
       demand(key === undefined, 'one-owner', () => `${this.#groupId}: ${owner.name} and ${other.name} both have ${key}`)
     }
+  }
+
+  /** Called when the current coordinator has refused the id or the epoch of a member. */
+  fenced({ name, safeUntilMs }: Owner): void {
+    const earlyMs = Math.ceil(safeUntilMs - this.#nowMs())
+    demand(earlyMs <= 0, 'member-kept', () => `${name} was fenced at least ${earlyMs} ms before its time-out`)
   }
 
   committing(): Commit {

@@ -1,5 +1,7 @@
 // A group whose members start, leave and crash all the time. Two of its four members are static. In the migrating group,
 // the members change between the classic and the consumer protocol, so that the group is converted in both directions.
+
+import type { CommitListeners } from '../../at-commit.ts'
 import { Ownership } from '../../checkers/ownership.ts'
 import { unsettledIn } from '../../checkers/settled.ts'
 import type { Dice } from '../../dice.ts'
@@ -34,6 +36,7 @@ export interface ChangingGroupOptions {
   readonly feeds: Feeds
   readonly dice: Dice
   readonly counts: GroupCounts
+  readonly onCommit: CommitListeners
   readonly newCourier: (name: string) => Courier
   readonly isCoordinator: (nodeId: number) => boolean
 }
@@ -48,6 +51,8 @@ export class ChangingGroup {
   readonly #periodShiftMs: number
   #calmSinceMs: number | null = null
   #isStopping = false
+  /** The index of the member that has to restart although the group is calm. */
+  #restarting: number | null = null
   #isClassic: boolean | null = null
 
   constructor(options: ChangingGroupOptions) {
@@ -75,6 +80,12 @@ export class ChangingGroup {
   /** From now on no member starts or ends, because that could repair a group that is stuck. */
   calm(): void {
     this.#calmSinceMs = this.#nowMs()
+  }
+
+  /** Restarts a static member of the calm group. Its successor must get its partitions without a new assignment. */
+  restartStaticMember(): void {
+    this.calm()
+    this.#restarting = 0
   }
 
   stop(): void {
@@ -108,15 +119,17 @@ export class ChangingGroup {
     const dice = this.#o.dice.of(courier.clientId)
     const isCalm = (): boolean => this.#calmSinceMs !== null
     const shared = { dice, isCalm, isCoordinator, ownership: this.#ownership, nowMs: this.#nowMs }
-    while (!isCalm()) {
+    const mustRestart = (): boolean => this.#restarting === index
+    while (!isCalm() || mustRestart()) {
+      if (mustRestart()) this.#restarting = null
       const link = new CoordinatorLink(courier, groupId, () => !isCalm() && dice.isOneIn(15))
       const protocol = this.#protocolOf(link, index, dice)
       const member = new OwningMember({ ...shared, link, protocol, onAssigned: () => this.#assigned(protocol) })
       const endMs = this.#nowMs() + dice.between(500, groupId === 'migrating' ? 14_000 : 40_000)
       this.#members.add(member)
-      while (isCalm() ? !this.#isStopping : this.#nowMs() < endMs) await member.step()
+      while (isCalm() ? !this.#isStopping && !mustRestart() : this.#nowMs() < endMs) await member.step()
+      await member.end(isCalm() || !dice.isOneIn(6))
       this.#members.delete(member)
-      await member.end(!dice.isOneIn(6))
       if (!isCalm()) await sleep(courier.room.clock, dice.below(dice.isOneIn(5) ? 2 * SESSION_MS : 1000))
     }
   }
@@ -135,6 +148,7 @@ export class ChangingGroup {
 
   #assigned(protocol: GroupProtocol): void {
     this.#o.counts.assignments++
+    for (const listener of this.#o.onCommit) listener()
     if (protocol instanceof ConsumerProtocol) this.#noteKind(false)
   }
 

@@ -11,10 +11,11 @@ export const LATE_FEED = 'feed-late'
 export const REPARTITION_TOPIC = 'counter-repartition'
 
 const FIRST_COUNT = 2
-const CHANGES: readonly (readonly [string, number])[] = [
+/** Topics with their new numbers of partitions. */
+export const FEED_CHANGES: readonly (readonly [string, number])[] = [
   [GROWING_FEED, 3],
-  [LATE_FEED, 1],
-  [GROWING_FEED, 5]
+  [GROWING_FEED, 5],
+  [LATE_FEED, 1]
 ]
 
 export class Feeds {
@@ -31,11 +32,9 @@ export class Feeds {
     for (const topic of [GROWING_FEED, FIXED_FEED]) await createOwnTopic(this.#courier, topic, {}, FIRST_COUNT)
   }
 
-  /** Makes the next change, if one is left. */
+  /** Makes the next change. */
   async change(): Promise<void> {
-    const change = CHANGES[this.version]
-    if (change === undefined) return
-    const [topic, count] = change
+    const [topic, count] = FEED_CHANGES[this.version] as [string, number]
     if (this.#counts.has(topic)) await addPartitions(this.#courier, topic, count)
     else await createOwnTopic(this.#courier, topic, {}, count)
     this.#counts.set(topic, count)

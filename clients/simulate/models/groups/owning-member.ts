@@ -67,7 +67,7 @@ export class OwningMember {
     const sentMs = nowMs()
     const beat = await protocol.beat(this.owned)
     this.settledAtMs = Number.NEGATIVE_INFINITY
-    if (beat === 'lost') this.#own(NOTHING)
+    if (beat === 'lost') this.#lose()
     if (typeof beat === 'string') return await sleep(clock, dice.below(link.nodeId < 0 ? 800 : 200))
     await this.#follow(beat, sentMs)
     const isStalled = !isCalm() && dice.isOneIn(120)
@@ -79,6 +79,7 @@ export class OwningMember {
   }
 
   async end(isClean: boolean): Promise<void> {
+    this.settledAtMs = Number.NEGATIVE_INFINITY
     this.#own(NOTHING)
     if (isClean) await this.protocol.leave()
     this.#o.link.courier.close()
@@ -102,6 +103,13 @@ export class OwningMember {
     if (added.length === 0) return
     onAssigned()
     await this.#checkOffsets(added)
+  }
+
+  #lose(): void {
+    const { link, protocol, ownership, isCoordinator } = this.#o
+    // The generation of a classic member also becomes invalid when its group is converted.
+    if (!(protocol instanceof ClassicProtocol) && isCoordinator(link.nodeId)) ownership.fenced(this.owner)
+    this.#own(NOTHING)
   }
 
   #revocationMs(): number {

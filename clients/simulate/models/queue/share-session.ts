@@ -5,6 +5,7 @@ import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledg
 import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
+import type { CommitListeners } from '../../at-commit.ts'
 import type { Deliveries, Lock, Verdict } from '../../checkers/deliveries.ts'
 import { demand } from '../../checkers/violation.ts'
 import type { Dice } from '../../dice.ts'
@@ -57,6 +58,7 @@ export interface WorkerParts {
   readonly courier: Courier
   readonly fetcher: Courier
   readonly deliveries: Deliveries
+  readonly onCommit: CommitListeners
   readonly dice: Dice
   readonly lockMs: number
   /** Returns the leader epoch if the node is the current leader of the partition, and otherwise null. */
@@ -190,6 +192,7 @@ export class ShareSession {
       else if (this.#isSuccess(errorCode)) {
         deliveries.confirmed(lock, verdict, sentMs, leaderEpochOf(partition, this.#nodeId))
         if (verdict === 'renew') this.#jobs.push(each)
+        else for (const listener of this.#o.onCommit) listener()
       }
     }
   }
