@@ -1,7 +1,7 @@
 // StreamsGroupDescribe, API key 89 (KIP-1071). Version 1 adds the description of the topology (KIP-1331) and the
 // assignor (KIP-1357).
 
-import { api, array, bool, i8, i16, i32, i64, struct, text, u16 } from '../schema.ts'
+import { api, array, bool, i8, i16, i32, i64max, struct, text, u16 } from '../schema.ts'
 import { groupHistory } from './describe-groups.ts'
 import { topologyDescription } from './streams-topology.ts'
 
@@ -25,7 +25,8 @@ const endpoint = {
 const taskOffset = {
   subtopologyId: text,
   partition: i32,
-  offset: i64
+  /** Kafka Streams sends 2^63-1 for some tasks. */
+  offset: i64max
 }
 
 const taskIds = {

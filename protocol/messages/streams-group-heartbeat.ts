@@ -1,6 +1,6 @@
 // StreamsGroupHeartbeat, API key 88 (KIP-1071). Version 1 asks for a description of the topology (KIP-1331).
 
-import { api, array, bool, i8, i16, i32, i64, struct, text, u16 } from '../schema.ts'
+import { api, array, bool, i8, i16, i32, i64, i64max, struct, text, u16 } from '../schema.ts'
 
 const keyValue = {
   key: text,
@@ -27,7 +27,8 @@ const endpoint = {
 const taskOffset = {
   subtopologyId: text,
   partition: i32,
-  offset: i64
+  /** Kafka Streams sends 2^63-1 for some tasks. */
+  offset: i64max
 }
 
 const status = {

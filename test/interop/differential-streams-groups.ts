@@ -2,7 +2,7 @@
 import { deleteGroups } from '../../protocol/messages/delete-groups.ts'
 import { streamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
 import { streamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
-import type { RequestDraft } from '../../protocol/schema.ts'
+import { INT64_MAX, type RequestDraft } from '../../protocol/schema.ts'
 import { seenByCommonApis } from './differential-consumer-groups.ts'
 import { coordinated } from './differential-groups.ts'
 import type { Scenario, Stage } from './differential-stage.ts'
@@ -83,6 +83,8 @@ const tasks: Scenario = {
     await beat('unknown partition', 'a', second, owning('0', 9))
     await describe('stable')
     await seenByCommonApis(stage, groupId, 'streams')
+    const taskEndOffsets = [{ subtopologyId: '0', partition: 0, offset: INT64_MAX }]
+    await beat('largest end offset', 'a', second, { taskOffsets: [], taskEndOffsets })
     const third = await join('second', 'b', topology)
     await beat('leaves and ends the application', 'a', -1, { shutdownApplication: true })
     await beat('is told to end', 'b', third)
