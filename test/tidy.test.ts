@@ -209,12 +209,12 @@ const readmes: Rule = tree => {
 }
 
 /** If a page of the documentation names a source file, the path must exist. The path is relative to the root of the
- *  project or to the folder of the page. */
+ *  project or to the folder of the page. A marked example may name files of the user. */
 const namedFiles: Rule = tree =>
   [...tree]
     .filter(([path]) => /(^|\/)(README|ARCHITECTURE|CONTRIBUTING)\.md$/.test(path))
     .flatMap(([path, text]) =>
-      [...text.matchAll(/[\w./-]+\.(?:ts|cts|mjs|cjs)\b/g)]
+      [...text.replace(/<!-- (\w+) -->.*?<!-- \/\1 -->/gs, '').matchAll(/[\w./-]+\.(?:ts|cts|mjs|cjs)\b/g)]
         .map(([name]) => name)
         .filter(name => !name.startsWith('build/') && !tree.has(name) && !tree.has(resolveFrom(path, name)))
         .map(name => `${path} names ${name}, which does not exist`)
