@@ -15,6 +15,8 @@ interface Share {
   readonly total: { load: number }
   held: number
   quota: number
+  /** The partitions to revoke from the topics seen so far, multiplied by `held` to avoid fractions. */
+  excess: number
 }
 
 export function* assignUniformly(cohorts: readonly Cohort[]): Work<Map<string, Target>> {
@@ -53,7 +55,7 @@ function* keepPrevious({ members, topics }: Pool, totals: Map<Assignee, Share['t
     const total = totals.get(member) ?? { load: 0 }
     totals.set(member, total)
     total.load += held
-    shares.push({ index, total, held, quota: held })
+    shares.push({ index, total, held, quota: held, excess: 0 })
     yield 5 + held + member.previous.length
   }
   return shares
@@ -80,18 +82,19 @@ function balance({ topics }: Pool, shares: readonly Share[]): boolean {
   return hasChanged
 }
 
-/** Takes partitions at even distances, so that a member gives up a part of each topic and not whole topics. */
+/** A member gives up the same fraction of each topic, and not whole topics. As in Kafka, it keeps its lowest partitions. */
 function* revokeExcess({ topics }: Pool, shares: readonly Share[]): Work<void> {
-  const credits = new Int32Array(shares.length)
   for (const { owners } of topics) {
-    for (let partition = 0; partition < owners.length; partition++) {
+    for (const index of owners) {
+      const share = index === NO_OWNER ? undefined : shares[index]
+      if (share) share.excess += share.held - share.quota
+    }
+    for (let partition = owners.length - 1; partition >= 0; partition--) {
       const index = owners[partition] as number
-      if (index === NO_OWNER) continue
-      const { held, quota } = shares[index] as Share
-      if (held <= quota) continue
-      const credit = (credits[index] as number) + held - quota
-      credits[index] = credit % held
-      if (credit >= held) owners[partition] = NO_OWNER
+      const share = index === NO_OWNER ? undefined : shares[index]
+      if (!share || share.excess < share.held) continue
+      share.excess -= share.held
+      owners[partition] = NO_OWNER
     }
     yield owners.length
   }

@@ -15,12 +15,12 @@ test('a partition moves only after its owner has reported that it is revoked', a
   const { scene, a, b } = await pair()
   t.same([a.partitions, b.partitions, scene.listed], [[0, 1, 2, 3], [], 'consumer Reconciling'])
   await a.beat()
-  t.same([a.partitions, a.epoch], [[0, 2], 2])
+  t.same([a.partitions, a.epoch], [[0, 1], 2])
   await a.beat({ topicPartitions: null })
   await b.beat()
   t.same(b.partitions, [], 'a heartbeat without a list of partitions is no report')
   await scene.converge(a, b)
-  t.same([b.partitions, a.epoch, scene.listed], [[1, 3], 3, 'consumer Stable'])
+  t.same([b.partitions, a.epoch, scene.listed], [[2, 3], 3, 'consumer Stable'])
   const { appends } = scene.log
   await a.beat()
   t.same([a.last.assignment, scene.log.appends], [null, appends], 'an idle heartbeat writes nothing')
@@ -85,7 +85,7 @@ test('a static member that restarts gets its partitions again without a new epoc
   await b.beat({ memberEpoch: -2 })
   await scene.restart('crash')
   await scene.converge(a, successor)
-  t.same([a.partitions, successor.partitions, successor.epoch, scene.listed], [[0, 2], [1, 3], 3, 'consumer Stable'])
+  t.same([a.partitions, successor.partitions, successor.epoch, scene.listed], [[0, 1], [2, 3], 3, 'consumer Stable'])
   t.equal(await b.beat({ memberEpoch: 3 }), E.FENCED_INSTANCE_ID)
   await scene.done(scene.coordinator.leaveGroup('g', [{ memberId: '', groupInstanceId: 'i', reason: null }]))
   t.equal(await successor.beat(), E.UNKNOWN_MEMBER_ID, 'an administrator can remove it')
@@ -121,8 +121,8 @@ test('a commit with an older epoch is accepted only for partitions that the memb
   await a.beat()
   await scene.restart('clean')
   t.equal(await scene.commit('a', 2, 0), 0)
-  t.equal(await scene.commit('a', 3, 1), E.STALE_MEMBER_EPOCH)
-  t.equal(await scene.commit('a', 4, 1), 0)
+  t.equal(await scene.commit('a', 3, 2), E.STALE_MEMBER_EPOCH)
+  t.equal(await scene.commit('a', 4, 2), 0)
   t.equal(await scene.commit('a', 5, 1), E.STALE_MEMBER_EPOCH)
   t.equal(await scene.commit('a', 4, 1, 8), E.UNSUPPORTED_VERSION)
   t.equal(await scene.commit('', -1, 1), E.UNKNOWN_MEMBER_ID)
@@ -131,7 +131,7 @@ test('a commit with an older epoch is accepted only for partitions that the memb
     [6, E.STALE_MEMBER_EPOCH]
   ] as const) {
     const outcome = scene.coordinator.commitInTransaction(
-      scene.commitRequest('a', 3, 1),
+      scene.commitRequest('a', 3, 2),
       { producerId: 1, producerEpoch: 0 },
       version
     )
@@ -151,7 +151,7 @@ test('after a seek, no coordinator accepts an earlier commit, and members get th
   await a.rejoin()
   await b.rejoin()
   t.equal(await scene.commit('a', 3, 0), E.STALE_MEMBER_EPOCH)
-  t.same([a.partitions, await scene.offsets(), scene.listed], [[0, 2], [77], 'consumer Stable'])
+  t.same([a.partitions, await scene.offsets(), scene.listed], [[0, 1], [77], 'consumer Stable'])
 })
 
 test('offsets expire only without subscribers, and the empty group is deleted with them', async t => {
@@ -172,7 +172,7 @@ test('a change that cannot be appended is reverted, and the removal of a member 
   await scene.converge(a, b)
   scene.log.failAppends = new MoldauError('ERR_LOG_OFFLINE', 'the disk is full')
   t.equal(await b.beat({ memberEpoch: -1 }), E.NOT_COORDINATOR)
-  t.same([await a.beat(), a.partitions], [0, [0, 2]])
+  t.same([await a.beat(), a.partitions], [0, [0, 1]])
   await scene.clock.advance(50_000)
   t.equal(scene.listed, 'consumer Stable')
   scene.log.failAppends = null

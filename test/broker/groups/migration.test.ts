@@ -17,10 +17,10 @@ test('a classic member keeps its partitions and can commit while its group becom
   t.equal(await scene.commit(old.memberId, old.generationId, 1, 5), 0)
   await old.beat()
   await modern.beat()
-  t.same([old.partitions, modern.partitions], [[0, 2], []])
+  t.same([old.partitions, modern.partitions], [[0, 1], []])
   await scene.converge(old, modern)
-  t.same([modern.partitions, scene.listed], [[1, 3], 'consumer Stable'])
-  t.equal(await scene.commit(old.memberId, 1, 1, 5), E.ILLEGAL_GENERATION)
+  t.same([modern.partitions, scene.listed], [[2, 3], 'consumer Stable'])
+  t.equal(await scene.commit(old.memberId, 1, 2, 5), E.ILLEGAL_GENERATION)
   t.equal(await new ClassicConsumer(scene).join('other'), E.INCONSISTENT_GROUP_PROTOCOL)
 })
 
@@ -57,10 +57,10 @@ test('a static member can restart with the other protocol and keep its partition
   const { scene, old, modern } = await mixed('bidirectional', { groupInstanceId: 'i' })
   await scene.converge(old, modern)
   const successor = await scene.joined('successor', { instanceId: 'i' })
-  t.same([successor.partitions, await old.heartbeat()], [[0, 2], E.FENCED_INSTANCE_ID])
+  t.same([successor.partitions, await old.heartbeat()], [[0, 1], E.FENCED_INSTANCE_ID])
   const back = Object.assign(new ClassicConsumer(scene), { groupInstanceId: 'i' })
   await back.join()
-  t.same(back.partitions, [0, 2])
+  t.same(back.partitions, [0, 1])
 })
 
 test('a seek removes the classic members of a consumer group', async t => {
