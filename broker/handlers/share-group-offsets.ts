@@ -58,9 +58,16 @@ async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
   if (found instanceof Refusal && found.errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, ...found }
   const used = found instanceof Refusal ? [] : found
   const usedIds = new Set(used.map(({ topicId }) => topicId))
-  const described = (topics ?? used).map(async ({ topicName, partitions }) => {
+  // Each partition is read once, because these reads share a queue with the writes of acknowledgements.
+  const asked = new Map<string, Set<number>>()
+  for (const { topicName, partitions } of topics ?? used) {
+    const indexes = asked.get(topicName) ?? new Set()
+    for (const index of partitions) indexes.add(index)
+    asked.set(topicName, indexes)
+  }
+  const described = [...asked].map(async ([topicName, partitions]) => {
     const topic = services.metadata.image.topicsByName.get(topicName)
-    const results = [...new Set(partitions)].map(async partitionIndex => ({
+    const results = [...partitions].map(async partitionIndex => ({
       partitionIndex,
       startOffset: -1,
       ...(topic && usedIds.has(topic.topicId) ? await progressOf(groupId, topic, partitionIndex, services) : {})

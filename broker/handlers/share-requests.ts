@@ -6,6 +6,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { type Outcome, refused } from '../../replication/controller/decision.ts'
 import type { TopicRefusal } from '../fetch/read.ts'
+import { MEMBER_ID_MAX } from '../groups/share/heartbeat.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { CLOSING_EPOCH, type Member, type PartitionId, partitionKey, type Session } from '../shares/sessions.ts'
 import { shareVersion } from '../shares/settings.ts'
@@ -24,7 +25,6 @@ type Request = RequestOf<typeof shareAcknowledge>
 type Locate = (id: PartitionId) => SharePartition | Outcome
 export type Acknowledged = PartitionId & Outcome
 
-const MEMBER_ID_LENGTH_MAX = 36
 /** The longest text that the records of coordinators can hold. */
 const GROUP_ID_LENGTH_MAX = 32_767
 
@@ -35,8 +35,8 @@ export function memberOf({ groupId, memberId }: Request, services: Needs): Membe
   if (!groupId || groupId.length > GROUP_ID_LENGTH_MAX) {
     return refused(ErrorCode.INVALID_REQUEST, `the group id must have 1 to ${GROUP_ID_LENGTH_MAX} characters`)
   }
-  if (!memberId || memberId.length > MEMBER_ID_LENGTH_MAX) {
-    return refused(ErrorCode.INVALID_REQUEST, `the member id must have 1 to ${MEMBER_ID_LENGTH_MAX} characters`)
+  if (!memberId || memberId.length > MEMBER_ID_MAX) {
+    return refused(ErrorCode.INVALID_REQUEST, `the member id must have 1 to ${MEMBER_ID_MAX} characters`)
   }
   return { groupId, memberId }
 }

@@ -1,8 +1,9 @@
 // Sends the dead letters of a share group back: appends their original records to the partitions that they came from.
 // The progress is stored after each step, when the brokers have acknowledged its records. So an interrupted redrive
 // loses nothing, and the next one repeats at most one step.
+
+import { createHash } from 'node:crypto'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { knownGroup, listedGroups } from '../remote/groups.ts'
 import { readSpans } from '../remote/reader.ts'
@@ -90,7 +91,8 @@ class Redrive {
     const spans = (await pendingSpans(this.#remote, this.#group, info as TopicInfo)).filter(each => each.from < each.to)
     this.#groupPartitions = new Set((await shareOffsets(this.#remote, this.#group)).map(keyOf))
     this.#result.remaining = offsetCount(spans)
-    if (!this.#o.dryRun) this.#writer = await RecordWriter.open(this.#remote)
+    // A large record may fit into its topic only if it is compressed.
+    if (!this.#o.dryRun) this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
     for (const span of spans) this.#result.remaining -= (await this.#sendSpan(span)) - span.from
     this.#result.notes.push(...(await this.#notes()))
     return this.#result
@@ -109,14 +111,15 @@ class Redrive {
     // A user that may not store the progress must fail before any record is sent.
     await this.#storeProgress(span, next)
     for await (const read of readSpans(this.#remote, [span], { isolation: 'read_uncommitted' })) {
-      const records = [...read.records]
-      while (records.length > 0) {
-        const step = records.splice(0, this.#stepSize)
-        if (step.length === 0) return next
-        await this.#sendStep(step)
-        next = records[0]?.offset ?? Math.min(span.to, read.nextOffset)
+      const letters = [...read.records]
+        .map(deadLetterOf)
+        .filter((each): each is DeadLetter => each?.group === this.#group)
+      do {
+        if (this.#stepSize === 0) return next
+        await this.#sendStep(this.#takeStep(letters))
+        next = letters[0]?.record.offset ?? Math.min(span.to, read.nextOffset)
         await this.#storeProgress(span, next)
-      }
+      } while (letters.length > 0)
     }
     return span.to
   }
@@ -126,16 +129,31 @@ class Redrive {
       await setShareOffsets(this.#remote, progressGroupOf(this.#group), [{ topic, partition, offset }])
   }
 
-  async #sendStep(records: readonly LogRecord[]): Promise<void> {
+  /** Removes the letters of the next step from `letters`. After a change of the leader, a record may have a second dead
+   *  letter, which is left out. The same offset with another copy belongs to a later topic of the same name. */
+  #takeStep(letters: DeadLetter[]): DeadLetter[] {
     if (this.#seen.size > REMEMBERED_MAX) this.#seen.clear()
-    const letters: DeadLetter[] = []
-    for (const letter of records.map(deadLetterOf)) {
-      if (letter?.group !== this.#group) continue
-      // After a change of the leader, a record may get a second dead letter.
+    const step = new Map<string, DeadLetter>()
+    let taken = 0
+    for (const letter of letters.slice(0, this.#stepSize)) {
       const origin = `${keyOf(letter)}\0${letter.offset}`
-      if (!this.#seen.has(origin)) letters.push(letter)
-      this.#seen.add(origin)
+      const { key, value } = letter.record
+      const id = `${origin} ${createHash('sha256')
+        .update(key ?? '')
+        .update(value ?? '')
+        .digest('base64')}`
+      if (!this.#seen.has(id)) {
+        if (step.has(origin)) break
+        step.set(origin, letter)
+        this.#seen.add(id)
+      }
+      taken++
     }
+    letters.splice(0, taken)
+    return [...step.values()]
+  }
+
+  async #sendStep(letters: readonly DeadLetter[]): Promise<void> {
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
       this.#count(recovered)
       if (recovered.content === null) continue

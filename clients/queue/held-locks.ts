@@ -74,11 +74,18 @@ export class HeldLocks {
     for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.confirm()
   }
 
+  /** Handles the error of one partition in a fetch. The next leader may already deliver its records to other workers. */
+  fetchFailed(source: SharePartition, { errorCode }: PartitionResult): void {
+    if (!NOT_LEADER.includes(errorCode)) return
+    const locks = this.all.filter(each => sourceKey(each.source) === sourceKey(source))
+    this.lose(locks, `${errorMessage(errorCode)} (${errorName(errorCode)})`)
+  }
+
   /** Handles the error with which the leader has refused the locks of one partition. */
   refused(locks: readonly Lock[], isRenewal: boolean, result: PartitionResult, nowMs: number): void {
     const { errorCode } = result
     const isWrongState = errorCode === ErrorCode.INVALID_RECORD_STATE
-    if (isWrongState && locks.length > 1) {
+    if ((isWrongState || errorCode === ErrorCode.INVALID_REQUEST) && locks.length > 1) {
       // One lost lock makes the leader refuse all locks of the partition, and the response does not say which it is.
       for (const lock of locks) lock.isSentAlone = true
     } else if (isWrongState && isRenewal) {

@@ -78,7 +78,11 @@ async function unreadTopics(
   group: string,
   topics: readonly TopicInfo[]
 ): Promise<readonly TopicInfo[]> {
-  const read = new Set((await shareOffsets(remote, group)).map(each => each.topic))
+  // The offset is -1 if a member has joined, but no member has fetched.
+  const offsets = await shareOffsets(remote, group)
+  const read = new Set(
+    offsets.filter(each => each.offset >= 0 || each.errorCode !== ErrorCode.NONE).map(each => each.topic)
+  )
   return topics.filter(each => !read.has(each.name))
 }
 

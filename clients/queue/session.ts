@@ -187,7 +187,10 @@ export class Session implements LeaderState {
   }
 
   #receive(source: SharePartition, fetched: Fetched, lockMs: number): void {
-    if (fetched.errorCode !== ErrorCode.NONE) this.#o.onFailure(partitionError(source, fetched))
+    if (fetched.errorCode !== ErrorCode.NONE) {
+      this.locks.fetchFailed(source, fetched)
+      this.#o.onFailure(partitionError(source, fetched))
+    }
     for (const part of acquiredIn(fetched.records ?? Buffer.alloc(0), fetched.acquiredRecords)) {
       this.emptyFetches = 0
       const lock = new Lock(source, { firstOffset: part.firstOffset, lastOffset: part.lastOffset }, this.#o.onChange)

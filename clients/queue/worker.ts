@@ -17,6 +17,11 @@ import { Sessions } from './sessions.ts'
 const STOP_TIMEOUT_MS = 10_000
 /** How long a stop waits for the brokers to confirm the last acknowledgements, and again to confirm the leave. */
 const LAST_REQUESTS_MS = 3000
+/** With the default limit, a leader isolates records from this delivery on, but only within one response. If the worker
+ *  fetched more meanwhile, a record that crashes it would use up the last deliveries of the other records. */
+const ISOLATED_FROM_DELIVERY = 4
+/** A long job must not leave the rest of the worker's capacity unused. */
+const ISOLATION_MS = 10_000
 
 export class Worker {
   readonly #topics: readonly string[]
@@ -31,6 +36,8 @@ export class Worker {
   readonly #fetched: Delivery[] = []
   /** The number of jobs that the application has received and not finished. */
   #inWork = 0
+  /** The number of jobs for which fetching is paused. */
+  #isolated = 0
   #wantsJob = false
   #isStopping = false
   #failure: Error | null = null
@@ -117,8 +124,23 @@ export class Worker {
     return this.#fetched.shift()
   }
 
+  #receive(delivery: Delivery): void {
+    this.#fetched.push(delivery)
+    if (delivery.job.deliveryCount < ISOLATED_FROM_DELIVERY) return
+    this.#isolated++
+    let hasEnded = false
+    void delivery.lock.ended.then(() => {
+      hasEnded = true
+      this.#changed()
+    })
+    void this.#until(() => hasEnded, ISOLATION_MS).then(() => {
+      this.#isolated--
+      this.#changed()
+    })
+  }
+
   #wanted(): number {
-    if (!this.#wantsJob || this.#isStopping) return 0
+    if (!this.#wantsJob || this.#isStopping || this.#isolated > 0) return 0
     return (this.#o.concurrency ?? 1) - this.#inWork - this.#fetched.length
   }
 
@@ -154,7 +176,7 @@ export class Worker {
       ...connection,
       ...member,
       wanted: () => this.#wanted(),
-      onDelivery: delivery => this.#fetched.push(delivery),
+      onDelivery: delivery => this.#receive(delivery),
       onChange: () => this.#changed(),
       onWarning: warning => this.#warn(warning)
     })

@@ -114,7 +114,7 @@ async function setUpQueue(scene: Scene, shape: QueueShape): Promise<Stage> {
   const wire = (): number => pipes.reduce((sum, each) => sum + each.sentBytes + each.receivedBytes, 0)
   // The last records are left, so that no worker waits at the end of a partition.
   const endOffset = batches * recordsPerBatch - 2 * workers * shape.maxRecords
-  // Exactly the size of the wanted records. With the Java consumer's default of 50 MiB, Apache Kafka is much slower.
+  // Exactly the size of the wanted records, so that no broker reads more of the log than it delivers.
   const maxBytes = (shape.maxRecords / recordsPerBatch) * batch.length
   let groups = 0
   const measure = async (seconds: number): Promise<Outcome> => {

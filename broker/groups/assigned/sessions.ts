@@ -8,7 +8,9 @@ import { untilAssignmentMs } from './target.ts'
 const AFTER_REMOVAL_MS = 60_000
 const AFTER_REMOVAL_FACTOR = 5
 /** Limits the size of the batch with the tombstones. The remaining members are removed by the next check. */
-const REMOVALS_MAX = 500
+const REMOVAL_BYTES_MAX = 256 * 1024
+const TOMBSTONES_PER_MEMBER = 3
+const TOMBSTONE_BYTES = 20
 const NEGLECTED: Readonly<Record<Duty['what'], string>> = {
   revoke: 'it did not revoke partitions',
   rejoin: 'it did not join again',
@@ -39,10 +41,13 @@ export function expect(group: AssignedGroup, { now }: Context, memberId: string,
 /** Removes the members whose time is over. Their limits stay until the next check, because the append may fail. */
 export function expireMembers(group: AssignedGroup, context: Context): void {
   const late = new Map<string, string>()
+  let bytes = 0
   group.checkAtMs = Infinity
   const check = (memberId: string, atMs: number, why: () => string): void => {
     group.checkAtMs = Math.min(group.checkAtMs, atMs)
-    if (atMs <= context.now.monotonicMs && late.size < REMOVALS_MAX) late.set(memberId, `was removed: ${why()}`)
+    if (atMs > context.now.monotonicMs || bytes >= REMOVAL_BYTES_MAX) return
+    bytes += TOMBSTONES_PER_MEMBER * (TOMBSTONE_BYTES + Buffer.byteLength(group.groupId + memberId))
+    late.set(memberId, `was removed: ${why()}`)
   }
   for (const [memberId, { what, memberEpoch, atMs }] of group.duties) {
     const current = group.currents.get(memberId)

@@ -13,6 +13,8 @@ const WORK_PER_SLICE = 20_000
 /** The work for comparing the target of one member, and for writing it. */
 const WORK_TO_COMPARE = 30
 const WORK_TO_WRITE = 130
+/** Keeps the batch of a slice far below max.message.bytes. A record is about as long as its JSON. */
+const CHARACTERS_PER_WORK = 10
 
 /** Asks for a new assignment if a subscribed topic was created or deleted, or has got more partitions. */
 export function followTopics(group: AssignedGroup, { topics }: Context): void {
@@ -89,6 +91,9 @@ export function assignIfDue<T>(
 
 function* store(group: AssignedGroup, assignment: Work<ReadonlyMap<string, unknown>>): Work<void> {
   for (const [memberId, target] of yield* assignment) {
-    yield group.members.get(memberId) && group.targets.set(memberId, target) ? WORK_TO_WRITE : WORK_TO_COMPARE
+    const isWritten = group.members.get(memberId) && group.targets.set(memberId, target)
+    yield isWritten
+      ? WORK_TO_WRITE + JSON.stringify([group.groupId, memberId, target]).length / CHARACTERS_PER_WORK
+      : WORK_TO_COMPARE
   }
 }

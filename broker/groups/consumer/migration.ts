@@ -12,6 +12,8 @@ import { assignmentBytes, readMember, withIds } from './classic-bytes.ts'
 import type { ConsumerState } from './state.ts'
 
 const POLICY = 'group.consumer.migration.policy'
+/** The size of a record without its strings. */
+const RECORD_BYTES = 20
 
 export function allows({ broker }: Context, direction: 'upgrade' | 'downgrade'): boolean {
   return ['bidirectional', direction].includes(broker.get(POLICY).toLowerCase())
@@ -67,7 +69,7 @@ function give(group: ConsumerState, memberId: string, wanted: readonly TopicPart
 /** Returns true if the group has become a classic group. */
 export function downgradeIfDue(group: ConsumerState, context: Context): boolean {
   const { size } = group
-  if (size === 0 || group.classicCount < size) return false
+  if (size === 0 || group.classicCount < size || group.tooLargeInEpoch === group.epoch) return false
   if (!allows(context, 'downgrade') || size > context.broker.get('group.max.size')) return false
   const [protocol = ''] = [...group.protocolCounts].find(([, count]) => count === size) ?? []
   const members = Array.from(group.members.all, ([memberId, member]) => ({
@@ -81,6 +83,16 @@ export function downgradeIfDue(group: ConsumerState, context: Context): boolean 
       member.classicMemberMetadata?.supportedProtocols.find(({ name }) => name === protocol)?.metadata ?? NO_ASSIGNMENT,
     assignment: assignmentBytes(member, group.heldBy(memberId), context.topics)
   }))
+  // A batch that is too large would also prevent the removal of the member that has left. Each member has three
+  // tombstones and its entry in the classic record.
+  const sizeOf = ({ memberId, clientId, subscription, assignment }: (typeof members)[number]): number =>
+    4 * (RECORD_BYTES + Buffer.byteLength(group.groupId + memberId + clientId)) +
+    subscription.length +
+    assignment.length
+  if (members.reduce((sum, each) => sum + sizeOf(each), 0) > context.broker.get('message.max.bytes') / 2) {
+    group.tooLargeInEpoch = group.epoch
+    return false
+  }
   // With the latest member epoch as the generation, members can commit before they join again. A generation without a
   // leader makes every coordinator that loads it begin a rebalance.
   const generation = [...group.currents.all.values()].reduce((most, each) => Math.max(most, each.memberEpoch), 1)

@@ -1,6 +1,6 @@
 // Subscriptions by regular expression. A job finds the matching topics, and all members with the same expression share
 // the result. Until the job has ended, the expression matches no topic.
-import type { Context } from '../assigned/context.ts'
+import { type Context, Refusal } from '../assigned/context.ts'
 import { isSame } from '../assigned/table.ts'
 import { followTopics } from '../assigned/target.ts'
 import type { ConsumerState } from './state.ts'
@@ -26,7 +26,7 @@ export function resolveIfDue(group: ConsumerState, context: Context, memberId: s
     name,
     async work(job) {
       const { topics, version } = await resolve(regex)
-      void job.run(later => {
+      const result = job.run(later => {
         if (!usedRegexes(group).has(regex)) return
         const before = group.regexes.get(regex)?.topics
         if (!isSame(before, topics)) {
@@ -36,6 +36,8 @@ export function resolveIfDue(group: ConsumerState, context: Context, memberId: s
         }
         group.resolutions.set(regex, { atMs: later.now.monotonicMs, namesVersion })
       })
+      // The next attempt has to wait for the pause.
+      if (result instanceof Refusal) group.resolutions.set(regex, { atMs: context.now.monotonicMs, namesVersion: -1 })
     }
   })
   return true

@@ -18,6 +18,8 @@ export abstract class ConsumerState extends CommittingGroup {
   readonly protocolCounts = new Map<string, number>()
   /** For each regular expression, when this coordinator last resolved it, and the `namesVersion` of the topics then. */
   readonly resolutions = new Map<string, { readonly atMs: number; readonly namesVersion: number }>()
+  /** The group epoch in which the group was found too large to become a classic group. */
+  tooLargeInEpoch = -1
   readonly #votes = new Map<string, number>()
   #topics: Set<string> | null = null
 

@@ -16,8 +16,8 @@ import type { ShareGroupState } from './state.ts'
 
 type Request = RequestOf<typeof shareGroupHeartbeat>
 
-/** The length of a UUID as text. ShareFetch accepts no longer member id. */
-const MEMBER_ID_MAX = 36
+/** The length of a UUID as text. ShareFetch refuses longer member ids. */
+export const MEMBER_ID_MAX = 36
 
 /** The checks that need no group. */
 export function shareFault(request: Request): Refusal | null {

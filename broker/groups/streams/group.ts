@@ -45,7 +45,7 @@ export class StreamsGroup extends CommittingGroup {
   readonly offsets = new Map<string, Offsets>()
   /** Grows when an endpoint for interactive queries or its tasks change. */
   endpointEpoch = 0
-  /** The member that has asked all members to shut down. It is forgotten when the group is empty. */
+  /** The member that has asked all members to shut down. It is forgotten when all members have left. */
   shutdownBy: string | null = null
   /** When internal topics were last requested, on the monotonic clock, and why that failed. */
   creation: { readonly atMs: number; readonly failure: string | null } = { atMs: -Infinity, failure: null }

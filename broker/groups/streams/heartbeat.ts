@@ -57,8 +57,8 @@ export function streamsHeartbeat(
   if (request.shutdownApplication) group.shutdownBy ??= memberId
   const reported = group.offsets.get(memberId)
   group.offsets.set(memberId, {
-    taskOffsets: request.taskOffsets ?? reported?.taskOffsets ?? [],
-    taskEndOffsets: request.taskEndOffsets ?? reported?.taskEndOffsets ?? []
+    taskOffsets: ofKnownTasks(group, context, request.taskOffsets) ?? reported?.taskOffsets ?? [],
+    taskEndOffsets: ofKnownTasks(group, context, request.taskEndOffsets) ?? reported?.taskEndOffsets ?? []
   })
   updateTarget(group, context)
   const isCreating = createMissingTopics(group, context, createTopics)
@@ -101,6 +101,20 @@ function checkTasks(group: StreamsGroup, { topics }: Context, request: StreamsRe
   }
 }
 
+/** Keeps at most one offset for each task, so that the memory for a member does not depend on what it sends. */
+function ofKnownTasks(
+  group: StreamsGroup,
+  { topics }: Context,
+  offsets: StreamsRequest['taskOffsets']
+): StreamsRequest['taskOffsets'] {
+  if (offsets === null) return null
+  const { subtopologies } = group.layout(topics)
+  const known = offsets.filter(
+    ({ subtopologyId, partition }) => partition >= 0 && partition < (subtopologies?.get(subtopologyId)?.taskCount ?? 0)
+  )
+  return [...new Map(known.map(each => [`${each.partition} ${each.subtopologyId}`, each])).values()]
+}
+
 function differs(reported: readonly Entry[] | null, assigned: readonly Entry[]): boolean {
   return reported !== null && !(ownsOnly(reported, assigned) && ownsOnly(assigned, reported))
 }
@@ -118,8 +132,11 @@ function acceptTopology(group: StreamsGroup, { now, config }: Context, { epoch, 
       "the topology differs from the group's, and updates are not supported yet: delete the group, or use another application.id"
     )
   }
+  // Static members stay in the group after they have shut down.
+  if (group.shutdownBy !== null && [...group.currents.all.values()].every(each => each.memberEpoch <= JOIN_EPOCH)) {
+    group.shutdownBy = null
+  }
   if (group.size > 0) return
-  group.shutdownBy = null
   group.assignFromMs = now.monotonicMs + config.get('streams.initial.rebalance.delay.ms')
 }
 

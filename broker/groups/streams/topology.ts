@@ -58,6 +58,8 @@ export function topologyFault({ subtopologies }: Topology): Refusal | null {
   if (new Set(subtopologies.map(each => each.subtopologyId)).size < subtopologies.length) {
     return invalidTopology('two subtopologies have the same id')
   }
+  const inputs = subtopologies.flatMap(inputsOf)
+  if (new Set(inputs).size < inputs.length) return invalidTopology('the topology reads a topic twice')
   for (const each of subtopologies) {
     const name = `subtopology ${each.subtopologyId}`
     if (each.sourceTopicRegex.length > 0)
@@ -73,7 +75,7 @@ export function topologyFault({ subtopologies }: Topology): Refusal | null {
     if (hasWrongIndex) return invalidTopology(`${name}: a copartition group refers to a topic that is not listed`)
   }
   const counts = partitionCounts(subtopologies, () => 1)
-  const unknown = subtopologies.flatMap(inputsOf).find(name => !counts.has(name))
+  const unknown = inputs.find(name => !counts.has(name))
   return unknown === undefined ? null : invalidTopology(`no source topic leads to the repartition topic ${unknown}`)
 }
 

@@ -228,3 +228,13 @@ test('1,000 members and 10,000 partitions', async t => {
     'no other member loses a partition'
   )
 })
+
+test('targets and tombstones of members with very long ids are written in batches below 1 MB', async t => {
+  const scene = await Scene.open({ 'group.consumer.assignment.interval.ms': 1000 })
+  const members = Array.from({ length: 40 }, (_, i) => new Consumer(scene, `${i}`.padEnd(30_000, 'x')))
+  await beatTogether(scene, members)
+  await scene.clock.advance(1_000)
+  await beatTogether(scene, members)
+  await scene.clock.advance(45_000)
+  t.same([scene.listed, scene.log.batches.filter(each => each.length > 1e6).length], ['consumer Empty', 0])
+})

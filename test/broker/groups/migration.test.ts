@@ -97,3 +97,11 @@ test('an empty group changes its type under every policy, and keeps its offsets'
   await scene.restart('crash')
   t.same([scene.listed, await scene.offsets()], ['consumer Stable', [1]])
 })
+
+test('a group that is too large for the record of a classic group stays a consumer group', async t => {
+  const { scene, old, modern } = await mixed()
+  scene.surroundings.configure({ 'message.max.bytes': 100, 'group.consumer.assignment.interval.ms': 0 })
+  await modern.beat({ memberEpoch: -1 })
+  await old.beat()
+  t.same([scene.listed, old.partitions], ['consumer Stable', [0, 1, 2, 3]])
+})

@@ -119,6 +119,7 @@ test('the partitions of internal topics follow from the source topics and from j
   }
   for (const part of [
     {},
+    { sourceTopics: ['t', 't'] },
     { repartitionSourceTopics: [internal('loop')], repartitionSinkTopics: ['loop'] },
     { sourceTopics: ['t'], copartitionGroups: join([1], []) },
     { sourceTopics: ['t'], stateChangelogTopics: [internal('store', 1)] }
@@ -231,4 +232,12 @@ test('an application can change from the classic protocol only while it is stopp
   t.equal(await a.beat(), E.GROUP_ID_NOT_FOUND)
   await scene.clock.advance(10_000)
   t.same([await a.beat(), await new ClassicConsumer(scene).join()], [0, E.INCONSISTENT_GROUP_PROTOCOL])
+})
+
+test('a request to shut down ends when all static members have left', async t => {
+  const { a, b } = await open()
+  await a.beat({ instanceId: 'i' })
+  await a.beat({ instanceId: 'i', memberEpoch: -2, shutdownApplication: true })
+  await b.beat({ instanceId: 'i' })
+  t.same(b.statuses, [])
 })

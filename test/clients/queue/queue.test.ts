@@ -163,3 +163,22 @@ test('a session requests no records from a broker that has not responded yet', a
   t.has(session, { isBusy: true, requested: 0 })
   session.disconnect('the test has ended')
 })
+
+test('a worker begins no other job during the last two deliveries of a record', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a', 'b'])
+    const events: string[] = []
+    void stage.queue({ concurrency: 2 }).run(async job => {
+      if (job.deliveryCount < 4) return await job.release()
+      events.push('begin')
+      // During these requests, the worker could fetch the other record.
+      for (let i = 0; i < 5; i++) await groupInfo(stage.remote, 'orders')
+      events.push('end')
+      if (job.deliveryCount === 4) await job.release()
+    })
+    await stage.finished()
+    t.same(events, Array(4).fill(['begin', 'end']).flat())
+  })
+})

@@ -99,3 +99,16 @@ test('a redrive uses the copy of a deleted record, and skips duplicates and lett
     )
     t.same(await broker.records('other'), [])
   }))
+
+test('dead letters with the same offset and different copies are both sent back', t =>
+  withQueue(t, ['new'], async (stage, broker) => {
+    await writeLetters(
+      stage,
+      ['old', 'new', 'new'].map(copy => ({ offset: '0', copy }))
+    )
+    await redrive(stage.remote, 'orders', {})
+    t.same(
+      (await broker.records('orders')).map(each => each.text),
+      ['new', 'old', 'new']
+    )
+  }))

@@ -1,0 +1,15 @@
+// Regular expressions from clients.
+import { test } from 'tap'
+import { matcherOf } from '../../../broker/handlers/patterns.ts'
+
+test('a pattern must match the whole text', async t => {
+  const matches = matcherOf('orders-[0-9a-f]{8}(-\\d{2,4}){3}', 100) as (text: string) => boolean
+  t.same(['orders-0123abcd-11-22-33', 'orders-0123abcd-11-22-33x'].map(matches), [true, false])
+})
+
+test('a pattern with large repetitions is refused before it is compiled', async t => {
+  // The compiler would report the open parenthesis.
+  for (const pattern of ['a{1000}'.repeat(11), '(abcdefghijk[(]\\(){1,1000}'])
+    t.equal(matcherOf(`${pattern}(`, 10_000), 'it is too complex')
+  t.match(matcherOf('a{1000}(', 10_000), 'missing closing )')
+})
