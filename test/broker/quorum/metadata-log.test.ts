@@ -118,7 +118,7 @@ test('metadata snapshots are also written after a time interval', async t => {
 })
 
 test('a node refuses a cluster with unsupported features, and the error names the feature', async t => {
-  const rich = recordAt(30, 'FeatureLevelRecord', { name: 'group.version', featureLevel: 1 })
+  const rich = recordAt(30, 'FeatureLevelRecord', { name: 'group.version', featureLevel: 2 })
   const level = recordAt(30, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: 30 })
   const o = { epoch: 0, lastContainedLogTimestamp: 0, nowMs: 0 }
   const formatted = new Node({ bootstrap: () => Buffer.concat([...snapshotBatches([level, rich], o)]) })
@@ -131,7 +131,7 @@ test('a node refuses a cluster with unsupported features, and the error names th
   const more = metadataBatch([rich], 1, 0)
   more.writeBigInt64BE(BigInt(lastOf(bytes)), 0)
   await used.files.writeFileAtomically(log, Buffer.concat([bytes, more]))
-  await t.rejects(used.begin(), { code: 'ERR_WRONG_DIRECTORY', message: /group\.version at 1/ })
+  await t.rejects(used.begin(), { code: 'ERR_WRONG_DIRECTORY', message: /group\.version at 2/ })
 })
 
 function lastOf(log: Buffer): number {
