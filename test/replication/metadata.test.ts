@@ -280,9 +280,11 @@ test('a cluster with dynamic voters is refused, and the error names the feature'
 })
 
 test('a cluster with unsupported features is refused, and the error names them', async t => {
-  t.throws(() => checkFeatures(imageOf(snapshotRecords(snapshotBytes, SNAPSHOT))), {
+  const ofKafka = [...snapshotRecords(snapshotBytes, SNAPSHOT)]
+  const later = recordAt(LEVEL, 'FeatureLevelRecord', { name: 'group.version', featureLevel: 2 })
+  t.throws(() => checkFeatures(imageOf([...ofKafka, later])), {
     code: 'ERR_WRONG_DIRECTORY',
-    message: /group\.version at 1, outside of the supported range 0-0/
+    message: /group\.version at 2, outside of the supported range 0-1/
   })
   for (const { name, minVersion, maxVersion } of FEATURES) {
     const at = (featureLevel: number) =>

@@ -231,7 +231,7 @@ test('feature levels change together, and only if every node supports them', asy
     [ELR, 2],
     [ELR, -1],
     [ELR, 1, 9],
-    ['group.version', 1],
+    ['group.version', 2],
     ['never.heard', 1]
   ]
   for (const one of refusals) {
