@@ -13,13 +13,13 @@ test('the documentation shows the actual output of its queue', async t => {
   const blocks = ['docs/QUEUES.md', 'README.md'].flatMap(path => readFileSync(path, 'utf8').match(BLOCK) ?? [])
   t.equal(new Set(blocks).size, 1, 'all pages show the same example')
   const { program = '', input = '', output } = PARTS.exec(blocks[0] ?? '')?.groups ?? {}
-  const { broker } = await brokerWith(t, { orders: 1 }, { settings: QUEUE_SETTINGS })
-  await run(broker, ['produce', 'orders'], input.replaceAll('\\n', '\n'))
+  const { broker } = await brokerWith(t, { jobs: 1 }, { settings: QUEUE_SETTINGS })
+  await run(broker, ['produce', 'jobs'], input.replaceAll('\\n', '\n'))
   const worker = spawn(process.execPath, ['--input-type=module', '-e', program], {
     env: { MOLDAU_BOOTSTRAP: broker.bootstrap },
     stdio: ['ignore', 'pipe', 'inherit']
   })
   const printed = text(worker.stdout)
-  await broker.caughtUp('billing', { timeoutMs: LIMIT_MS }).finally(() => worker.kill())
+  await broker.caughtUp('kitchen', { timeoutMs: LIMIT_MS }).finally(() => worker.kill())
   t.equal(await printed, output)
 })
