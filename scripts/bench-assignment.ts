@@ -1,5 +1,6 @@
 // Measures assignments of 10,000 partitions to 1,000 members of a consumer group, in a coordinator with its log in memory:
-// the time until the new target is appended, and the longest turn of the event loop in that time.
+// the time until the new target is appended, and the longest turn of the event loop in that time. Except for the first
+// assignment of a group, the figures are medians.
 import { beatTogether, Consumer, Scene } from '../test/broker/groups/consumer-fixture.ts'
 
 const MEMBERS = 1_000
@@ -23,7 +24,10 @@ async function measure(scene: Scene, member: Consumer): Promise<{ totalMs: numbe
   return { totalMs: lastMs - beganMs, turnMs }
 }
 
-const median = (values: number[]): string => (values.sort((a, b) => a - b)[values.length >> 1] as number).toFixed(1)
+function report(what: string, rounds: readonly { totalMs: number; turnMs: number }[]): string {
+  const median = (key: 'totalMs' | 'turnMs') => rounds.map(each => each[key]).sort((a, b) => a - b)[rounds.length >> 1]
+  return `${what} ${median('totalMs')?.toFixed(0)} ms (longest turn ${median('turnMs')?.toFixed(0)})`
+}
 
 for (const topics of [1, 100]) {
   for (const assignor of ['uniform', 'range']) {
@@ -37,14 +41,21 @@ for (const topics of [1, 100]) {
     await beatTogether(scene, members)
     const last = members.at(-1) as Consumer
     const first = await measure(scene, last)
+    const complete = []
+    for (let round = 0; round < ROUNDS; round++) {
+      // Topics that are created again have new ids, so every member gets a new target.
+      for (const name of subscribedTopicNames) {
+        scene.surroundings.setTopic(name, 0)
+        scene.surroundings.setTopic(name, PARTITIONS / topics)
+      }
+      complete.push(await measure(scene, last))
+    }
     const later = []
     for (const member of members.slice(0, ROUNDS)) {
       await member.beat({ memberEpoch: -1 })
       later.push(await measure(scene, last))
     }
-    console.log(
-      `${assignor}, ${topics} topics: all join ${first.totalMs.toFixed(1)} ms (longest turn ${first.turnMs.toFixed(1)}); ` +
-        `one leaves ${median(later.map(each => each.totalMs))} ms (${median(later.map(each => each.turnMs))}), median of ${ROUNDS}`
-    )
+    const parts = [report('first', [first]), report('all targets change', complete), report('one member leaves', later)]
+    console.log(`${assignor}, ${topics} topics: ${parts.join('; ')}`)
   }
 }
