@@ -13,9 +13,7 @@ import type { Partition } from '../partitions/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import type { Waiting } from '../runtime/waiters.ts'
 import { BatchSelector, type Selection } from './batches.ts'
-import type { DeadLetterTopics } from './dead-letter-topics.ts'
-import { DeadLetters } from './dead-letters.ts'
-import type { ShareLogger, ShareParts } from './parts.ts'
+import { type DeadLetterOptions, DeadLetters } from './dead-letters.ts'
 import { initialOffset, type ShareSettings } from './settings.ts'
 import { NOT_LEADER, StoredWindow } from './stored-window.ts'
 import { type Acknowledgements, acknowledge } from './window/acknowledge.ts'
@@ -27,13 +25,7 @@ import { NEVER, type Window } from './window/window.ts'
 /** Delays that end within this time of each other are ended together. */
 const TIMER_MS_MIN = 5
 
-export interface SharePartitionOptions {
-  readonly parts: ShareParts
-  readonly groupId: string
-  readonly partition: Partition
-  readonly deadLetterTopics: DeadLetterTopics
-  readonly settings: () => ShareSettings
-  readonly logger: ShareLogger
+export interface SharePartitionOptions extends Omit<DeadLetterOptions, 'onChange'> {
   readonly onClose: () => void
 }
 
