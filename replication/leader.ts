@@ -231,9 +231,7 @@ export function highWatermarkOnceSynced(leader: Leader, ownEndOffset: Offset): O
   let to = ownEndOffset
   for (const [id, follower] of leader.followers) {
     if (follower.logEndOffset >= to) continue
-    if (isInMaximalIsr(leader, id) || (isCaughtUp(leader, follower) && mayJoin(leader, id, follower))) {
-      to = follower.logEndOffset
-    }
+    if (isAwaited(leader, id, follower)) to = follower.logEndOffset
   }
   return Math.max(leader.highWatermark, to)
 }
@@ -371,6 +369,11 @@ function keepFollowers(leader: Leader, replicas: readonly BrokerId[]): void {
       lastCaughtUpMs: leader.isr.has(id) ? leader.nowMs : Number.NEGATIVE_INFINITY
     })
   }
+}
+
+/** Whether the high watermark waits for this follower (see `advance`). */
+export function isAwaited(leader: Leader, id: BrokerId, follower: Follower): boolean {
+  return isInMaximalIsr(leader, id) || (isCaughtUp(leader, follower) && mayJoin(leader, id, follower))
 }
 
 function isInMaximalIsr(leader: Leader, id: BrokerId): boolean {

@@ -1,7 +1,7 @@
 // Quotas: the samples from which rates are computed. Names, types, defaults and bounds are Kafka's.
-import { ignoredRows, int, LATER } from './setting.ts'
+import { ignoredRows, int } from './setting.ts'
 
-const ofReplication = ignoredRows(LATER.quotas, {
+const ofReplication = ignoredRows('throttles of replicas use no samples', {
   'alter.log.dirs.replication.quota.window.num': int(
     11,
     'The number of samples from which the rate of moves between directories is computed.',
@@ -15,9 +15,6 @@ const ofReplication = ignoredRows(LATER.quotas, {
     { min: 1 }
   ),
   'replication.quota.window.num': int(11, 'The number of samples from which the replication rate is computed.', {
-    min: 1
-  }),
-  'replication.quota.window.size.seconds': int(1, 'The time span of one sample of the replication rate.', {
     min: 1
   })
 })
@@ -33,5 +30,10 @@ export const quotasSettings = {
   }),
   'quota.window.num': int(11, 'The number of samples from which the rates of clients are computed.', { min: 1 }),
   'quota.window.size.seconds': int(1, 'The time span of one sample of the rates of clients.', { min: 1 }),
+  'replication.quota.window.size.seconds': int(
+    1,
+    'After a pause, throttled replicas may receive the bytes of this many seconds at once.',
+    { min: 1 }
+  ),
   ...ofReplication
 }

@@ -1,5 +1,12 @@
 // Replicas, elections, and connections between brokers. Names, types, defaults and bounds are Kafka's.
-import { boolean, int, LATER, long, text } from './setting.ts'
+import { boolean, int, list, long, NEVER, text } from './setting.ts'
+
+const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+
+/** Whether leaders send consumers to followers with this value of replica.selector.class. */
+export function selectsReplicas(selector: string | null): boolean {
+  return selector === RACK_AWARE_SELECTOR
+}
 
 export const replicationSettings = {
   'min.insync.replicas': int(
@@ -50,7 +57,34 @@ export const replicationSettings = {
     ignored: "Node.js has no call for it; the system's own tuning is used"
   }),
   'replica.socket.timeout.ms': int(30000, "Time-out of a follower's request."),
-  'replica.selector.class': text(null, 'A Java class that chooses the replica to read from.', { ignored: LATER.jvm }),
+  'replica.selector.class': text(
+    null,
+    `With ${RACK_AWARE_SELECTOR}, a consumer reads from an in-sync replica whose broker.rack is its client.rack. With any other value, consumers read from the leader.`
+  ),
+  'moldau.machine': text(
+    null,
+    'The name of the machine on which this broker runs. Replicas of a partition share a machine only if there are fewer machines than replicas. A broker without this setting counts as a machine of its own.',
+    { pattern: { like: /^\S{1,255}$/, says: 'a name of at most 255 characters without blanks' } }
+  ),
+  'moldau.balance.run': text(
+    null,
+    'Set by moldau cluster balance, drain and replace: identifies the running command.',
+    {
+      update: 'cluster-wide'
+    }
+  ),
+  'moldau.balance.partitions': list(
+    '',
+    'Set by moldau cluster balance, drain and replace: the partitions that are being moved, as topic:partition.',
+    {
+      update: 'cluster-wide'
+    }
+  ),
+  'moldau.balance.rate': long(
+    NEVER,
+    'Set by moldau cluster balance, drain and replace: the bytes per second that each broker sends, and that it fetches, for the new replicas of moldau.balance.partitions.',
+    { update: 'cluster-wide', min: 0 }
+  ),
   'num.replica.fetchers': int(
     1,
     'The number of connections of a follower to each leader. The partition number determines the connection. ' +

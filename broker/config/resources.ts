@@ -127,7 +127,7 @@ export const clientMetricsSettings = ignoredRows('requesting metrics from client
 
 /** Broker settings that only an admin request can change. A file cannot contain them
  *  (server-common/.../config/QuotaConfig.java). */
-export const brokerQuotaSettings = ignoredRows(LATER.quotas, {
+export const brokerQuotaSettings = {
   'leader.replication.throttled.rate': long(
     NEVER,
     'The maximum number of bytes per second that leaders send to throttled replicas.',
@@ -149,7 +149,8 @@ export const brokerQuotaSettings = ignoredRows(LATER.quotas, {
     'The maximum number of bytes per second that are moved between directories.',
     {
       update: 'per-broker',
-      min: 0
+      min: 0,
+      ignored: 'there is one log directory'
     }
   )
-})
+}

@@ -45,7 +45,6 @@ export const NEVER = '9223372036854775807'
 /** Reasons that many settings without effect have in common. */
 export const LATER = {
   warmup: 'warm-up tasks are never assigned, as in Kafka 4.4',
-  quotas: 'replication is not throttled',
   tiered: 'tiered storage is not supported',
   metrics: 'metrics are not sampled; /metrics has the current values',
   threads: 'a single event loop does the work of these threads',

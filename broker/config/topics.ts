@@ -40,8 +40,8 @@ export const topicSettings = {
   'flush.ms': long(NEVER, 'The maximum time between an append and the sync of the log.', { min: 0 }),
   'follower.replication.throttled.replicas': list(
     '',
-    'The replicas that fetch with a limited rate from their leaders, as partition:broker, separated by commas; *: all.',
-    { pattern: THROTTLED, ignored: LATER.quotas }
+    'The replicas that fetch with a limited rate while they are out of sync, as partition:broker, separated by commas; *: all.',
+    { pattern: THROTTLED }
   ),
   'index.interval.bytes': int(4096, 'The number of bytes of records between two index entries.', { min: 0 }),
   'internal.segment.bytes': int(null, 'Replaces segment.bytes in tests that need very small segments.', {
@@ -49,8 +49,8 @@ export const topicSettings = {
   }),
   'leader.replication.throttled.replicas': list(
     '',
-    'The replicas to which leaders send records with a limited rate, as partition:broker, separated by commas; *: all.',
-    { pattern: THROTTLED, ignored: LATER.quotas }
+    'The replicas that, as leaders, send with a limited rate to followers that are out of sync, as partition:broker, separated by commas; *: all.',
+    { pattern: THROTTLED }
   ),
   'local.retention.bytes': long(-2, 'How many bytes are kept on the local disk; -2: as retention.bytes.', {
     min: -2,

@@ -215,7 +215,7 @@ export class Controller implements MachineState<MetadataRecord> {
 
   #rules(): Rules {
     const { config, random } = this.#o
-    return rulesOf(config, random, brokerId => this.#sessions.hasRoom(brokerId))
+    return rulesOf(config, random, this.#sessions)
   }
 
   /** Like `decide`, but resolves when all live brokers know the change and this broker has applied it. Clients then see
@@ -320,6 +320,7 @@ export class Controller implements MachineState<MetadataRecord> {
       const { errorCode, isInControlledShutdown, shouldShutDown } = decision.response
       if (errorCode === ErrorCode.NONE) {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
+        this.#sessions.reportedLoad(brokerId, request.load)
         this.#sessions.reportedDisk(brokerId, isFull(image.brokers.get(brokerId), request.fullLogDirs))
       }
       // The last offset of the log, including the records of this decision. A broker in controlled shutdown may exit

@@ -15,10 +15,11 @@ const SCOPE_OF: Readonly<Record<number, Scope>> = {
   [ResourceType.CLIENT_METRICS]: 'client metrics'
 }
 
-export function rulesOf(config: BrokerConfig, random: Random, hasRoom: Rules['hasRoom']): Rules {
+export function rulesOf(config: BrokerConfig, random: Random, reports: Pick<Rules, 'hasRoom' | 'loadOf'>): Rules {
   return {
     random,
-    hasRoom,
+    hasRoom: brokerId => reports.hasRoom(brokerId),
+    loadOf: brokerId => reports.loadOf(brokerId),
     numPartitions: config.get('num.partitions'),
     defaultReplicationFactor: config.get('default.replication.factor'),
     deleteTopicEnable: config.get('delete.topic.enable'),

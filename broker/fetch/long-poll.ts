@@ -5,7 +5,8 @@ import { bytesBetween, isSegmentBehind } from '../../storage/log/reader.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
 import { Later } from '../runtime/later.ts'
 import { type PacedWaiters, type Waiters, type Waiting, waitersFor } from '../runtime/waiters.ts'
-import { type FetchPlan, locate, type Pass, type Result, readAll, readableEnd } from './read.ts'
+import { type FetchPlan, locate, type Pass, readAll, readableEnd } from './read.ts'
+import type { Result } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
 
 /** A fetch that is examined repeatedly until it has enough records, its time is up, or its connection has ended. */
@@ -56,7 +57,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     let response: Response
     try {
       if (!this.#isOver && !isDone(pass)) {
-        this.#wait(pass.results)
+        this.#wait(pass)
         return
       }
       response = this.#respond(pass.results)
@@ -69,13 +70,18 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
 
   /** Waits until a partition has new records since `results` were read, the time limit is reached, or the connection
    *  has ended. */
-  #wait(results: readonly Result[]): void {
-    const { targets, services, context, responseMemory, replicaId } = this.#plan
+  #wait({ results, throttledMs }: Pass): void {
+    const { targets, services, context, responseMemory, replicaId, selectsReplicas } = this.#plan
     const among = [waitersFor(context.signal)]
     let isNews = context.signal.aborted
     for (let index = 0; index < targets.length; index++) {
       const { partition } = locate(targets[index] as FetchTarget, this.#plan)
       if (partition) among.push(replicaId < 0 ? partition.consumers : partition.followers)
+      if (partition && replicaId >= 0 && selectsReplicas) {
+        // Like a consumer, the follower is woken when the high watermark advances.
+        among.push(partition.consumers)
+        if (partition.highWatermark !== results[index]?.highWatermark) isNews = true
+      }
       // The partition may have received records while another one was read from the disk.
       if (partition === null || readableEnd(this.#plan, partition) !== results[index]?.readableEnd) isNews = true
     }
@@ -86,14 +92,15 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     // The records that this pass has read are not enough. Their memory is released, and a later pass reads them again.
     context.holds?.letGo()
     responseMemory.clear()
-    this.#park(among)
+    this.#park(among, throttledMs)
   }
 
-  #park(among: Waiters[]): void {
+  #park(among: Waiters[], limitMs = Number.POSITIVE_INFINITY): void {
     const { services, deadlineMs } = this.#plan
     this.#among = among
     for (const each of among) each.add(this)
-    this.#deadline = services.partitions.deadlines.add(deadlineMs - services.clock.monotonicMs(), () => this.wake())
+    const waitMs = Math.min(limitMs, deadlineMs - services.clock.monotonicMs())
+    this.#deadline = services.partitions.deadlines.add(waitMs, () => this.wake())
   }
 
   wake(): void {
@@ -123,14 +130,22 @@ export function isDone(pass: Pass): boolean {
 function isEnough(pass: Pass): boolean {
   const { plan, results } = pass
   const { targets, replicaId } = plan
-  if (targets.length === 0) return true
+  if (targets.length === 0 || pass.isUrgent) return true
   for (let index = 0; index < results.length; index++) {
     const result = results[index] as Result
     if (result.errorCode !== ErrorCode.NONE || result.divergingEpoch !== null) return true
-    const { toldLogStartOffset } = targets[index] as FetchTarget
-    if (replicaId >= 0 && toldLogStartOffset >= 0 && toldLogStartOffset < result.logStartOffset) return true
+    if (replicaId < 0) continue
+    const target = targets[index] as FetchTarget
+    if (target.toldLogStartOffset >= 0 && target.toldLogStartOffset < result.logStartOffset) return true
+    if (plan.selectsReplicas && raisesHighWatermark(target, result)) return true
   }
   return hasMinBytes(pass)
+}
+
+/** Whether the result lets the follower serve more records to its consumers. */
+function raisesHighWatermark(target: FetchTarget, { highWatermark }: Result): boolean {
+  const known = target.toldHighWatermark >= 0 ? target.toldHighWatermark : target.reportedHighWatermark
+  return known < Math.min(highWatermark, target.fetchOffset)
 }
 
 /** Whether there are as many bytes as fetch.min.bytes asks for. As in DelayedFetch.scala, the available bytes of a

@@ -1,59 +1,43 @@
 // Reads the partitions of one fetch, within the limits of the request. Whole batches are read from memory or from the
 // disk. Followers can read up to the log end offset, consumers up to the high watermark, or with read_committed up to
 // the last stable offset. A follower's fetch offset also confirms that the follower has synced all earlier records.
-// Only leaders serve reads, with one exception: a consumer with the replica id -2 (a debugging consumer) may also read
-// from followers.
+// Followers serve only consumers in their rack (nearest-replica.ts) and debugging consumers (replica id -2).
 import { ErrorCode } from '../../protocol/errors.ts'
-import { isFailure } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { isAwaited, isOfEarlierLife } from '../../replication/leader.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { AbortedTransaction } from '../../storage/log/aborted-index.ts'
 import { abortedIn } from '../../storage/log/committed-read.ts'
 import { readForConsumer } from '../../storage/log/consumer-read.ts'
 import type { ReadResult } from '../../storage/log/log.ts'
 import type { ResponseMemory } from '../memory/responses.ts'
-import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../partitions/local-replica.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Located, Partitions } from '../partitions/partitions.ts'
+import type { ByteLimit, ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { PacedWaiters } from '../runtime/waiters.ts'
-import type { FetchedPartition, FetchTarget } from './sessions.ts'
+import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
+import { failed, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
+import type { FetchTarget } from './sessions.ts'
 import type { SharedRead, WokenFetches } from './woken.ts'
 
 export const READ_COMMITTED = 1
 /** The first version of the request with which clients may read from followers (KIP-392; FetchParams.java,
  *  fetchOnlyLeader). */
 const REPLICAS_SINCE = 11
-const NO_RECORDS: Buffer[] = []
-const NONE_ABORTED: readonly AbortedTransaction[] = []
 /** Records up to this size are copied into one buffer that several fetches share. Copying them is cheaper than sending
  *  the pieces. */
 const SHARED_BYTES_MAX = 64 * 1024
 
-/** The result for one partition. */
-export interface Result extends FetchedPartition {
-  /** Null after an error. */
-  readonly partition: Partition | null
-  /** `readableEnd` is the offset up to which the client may read, and `readEnd` the offset up to which this fetch has
-   *  read. */
-  readonly readableEnd: Offset
-  readonly readEnd: Offset
-  readonly records: readonly Buffer[]
-  /** For read_committed: the transactions whose records the consumer has to drop. */
-  readonly aborted: readonly AbortedTransaction[]
-  readonly leaderId: number
-  readonly leaderEpoch: number
-  readonly divergingEpoch: { epoch: number; endOffset: number } | null
-}
-
 /** The parts of the broker that a fetch uses. */
 export interface FetchServices {
+  readonly nodeId: number
   readonly clock: Clock
+  readonly leaderThrottle: ReplicationThrottle
   readonly metadata: MetadataCache
   readonly partitions: Partitions
   readonly wokenFetches: WokenFetches
@@ -75,6 +59,8 @@ export interface FetchPlan {
   /** The id of a follower, -1 for a consumer, -2 for a debugging consumer. */
   readonly replicaId: number
   readonly deadlineMs: number
+  /** Whether consumers are sent to the followers in their racks. */
+  readonly selectsReplicas: boolean
 }
 
 /** One attempt to read all partitions of a fetch. A fetch that has to wait needs several passes. */
@@ -89,6 +75,10 @@ export class Pass {
   /** PacedWaiters wakes consumers in rounds. If this consumer has to wait for the next round, although there may be
    *  records already, it waits in this set. Otherwise null. */
   restsWith: PacedWaiters | null = null
+  /** The time until a throttled partition that was left out may be read. */
+  throttledMs = Number.POSITIVE_INFINITY
+  /** True if the response must not wait for more bytes. */
+  isUrgent = false
 
   constructor(plan: FetchPlan, isFirst: boolean) {
     this.plan = plan
@@ -102,13 +92,19 @@ export class Pass {
   }
 }
 
-export function locate(target: FetchTarget, { services, replicaId, context }: FetchPlan): Located {
+export function locate(target: FetchTarget, { services, replicaId, context, request }: FetchPlan): Located {
   if (target.topic === null && target.topicId !== '') {
     target.topic = services.metadata.image.topicsById.get(target.topicId)?.name ?? null
   }
   const located = services.partitions.locateTarget(target.topic, target.topicId, target.partition)
-  const asksReplica = replicaId === DEBUGGING_CONSUMER && context.apiVersion >= REPLICAS_SINCE
-  return asksReplica ? localReplica(located, target.partition, services) : located
+  if (located.partition !== null || replicaId >= 0 || context.apiVersion < REPLICAS_SINCE) return located
+  const local = localReplica(located, target.partition, services)
+  if (replicaId === DEBUGGING_CONSUMER || local.partition === null) return local
+  const consumer = { rackId: request.rackId, fetchOffset: target.fetchOffset }
+  const { nodeId, metadata } = services
+  return request.rackId !== '' && isServedByFollower(nodeId, local.partition, metadata.image, consumer)
+    ? local
+    : located
 }
 
 /** Reads partitions in the requested order. The first partition with records may exceed the limits, so that a large
@@ -160,16 +156,75 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   if (isOutside || diverging) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
   if (pass.isFirst && plan.replicaId >= 0) noteFollower(plan, target, partition)
   const nothing = (): Result => resultOf(partition, leaderId, upto, nothingFrom(fetchOffset), null)
+  const preferredReadReplica = preferredReplica(plan, partition, fetchOffset)
+  if (preferredReadReplica !== NO_REPLICA) {
+    pass.isUrgent = true
+    return { ...nothing(), preferredReadReplica }
+  }
   if (fetchOffset >= upto || (leftBytes <= 0 && !minOneMessage)) return nothing()
   if (pass.isFirst && isToRest(plan, target, partition)) {
     pass.restsWith = partition.consumers
     return nothing()
   }
-  const { responseMemory } = plan
   // Negative limits count as 0.
   const wanted = Math.max(0, Math.min(leftBytes, target.partitionMaxBytes))
+  const limit = limitOf(plan, partition)
+  if (limit === null) return readRecords(pass, partition, fetchOffset, upto, wanted)
+  return readThrottled(pass, partition, fetchOffset, wanted, limit)
+}
+
+function preferredReplica(plan: FetchPlan, { leadership }: Partition, fetchOffset: Offset): number {
+  const { rackId } = plan.request
+  if (!plan.selectsReplicas || plan.replicaId !== CONSUMER || rackId === '' || leadership === null) return NO_REPLICA
+  const { listenerName } = plan.context
+  return nearestFollower(leadership, plan.services.metadata.image, { rackId, listenerName, fetchOffset })
+}
+
+/** The limit for a throttled follower. A follower for which the high watermark waits has none, because a limit would
+ *  delay producers. */
+function limitOf({ replicaId, services }: FetchPlan, { leadership, topicPartition }: Partition): ByteLimit | null {
+  if (replicaId < 0 || leadership === null || !services.leaderThrottle.isActive) return null
+  const follower = leadership.followers.get(replicaId)
+  if (follower === undefined || isAwaited(leadership, replicaId, follower)) return null
+  return services.leaderThrottle.limitOf(topicPartition, replicaId)
+}
+
+function readThrottled(
+  pass: Pass,
+  partition: Partition,
+  from: Offset,
+  wanted: number,
+  limit: ByteLimit
+): Result | Promise<Result> {
+  const upto = partition.logEndOffset
+  const reserved = limit.reserve(Math.max(1, wanted))
+  if (reserved === 0) {
+    pass.throttledMs = Math.min(pass.throttledMs, limit.waitMs)
+    // The partition counts as read to its end, so that its records do not end the wait of the fetch.
+    return resultOf(partition, partition.leaderId, upto, nothingFrom(upto), null)
+  }
+  const settled = (result: Result): Result => {
+    limit.settle(reserved, result.sizeInBytes)
+    // Another pass would read and count these bytes again.
+    if (result.sizeInBytes > 0) pass.isUrgent = true
+    return result
+  }
+  const result = readRecords(pass, partition, from, upto, reserved)
+  return result instanceof Promise ? result.then(settled) : settled(result)
+}
+
+function readRecords(
+  { plan, leftBytes }: Pass,
+  partition: Partition,
+  fetchOffset: Offset,
+  upto: Offset,
+  wanted: number
+): Result | Promise<Result> {
+  const { responseMemory } = plan
+  const { leaderId, leaderEpoch } = partition
+  const minOneMessage = leftBytes === plan.maxBytes
   const maxBytes = responseMemory.ask(wanted, minOneMessage)
-  if (maxBytes === 0 && wanted > 0) return nothing()
+  if (maxBytes === 0 && wanted > 0) return resultOf(partition, leaderId, upto, nothingFrom(fetchOffset), null)
   const done = (read: ReadResult | SharedRead): Result => {
     responseMemory.settle(maxBytes, read.sizeInBytes)
     const result = resultOf(partition, leaderId, upto, read, null)
@@ -250,9 +305,10 @@ function readShared(
 
 /** Whether the leader answers this request. Consumers always get an answer. A follower must be a replica of the
  *  partition and use its current registration (Partition.scala, followerReplicaOrThrow; KIP-903). */
-function isServed({ request, replicaId }: FetchPlan, partition: Partition): boolean {
+function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition): boolean {
   if (replicaId < 0) return true
-  return partition.hasFollower(replicaId) && !partition.isOfEarlierLife(replicaId, request.replicaState.replicaEpoch)
+  if (leadership === null || !leadership.followers.has(replicaId)) return false
+  return !isOfEarlierLife(leadership, replicaId, request.replicaState.replicaEpoch)
 }
 
 /** Reports to the partition that the follower has synced the leader's records up to the fetch offset. This must happen
@@ -279,55 +335,4 @@ function divergence(target: FetchTarget, partition: Partition): Result['divergin
   if (leaderEpoch < 0 || endOffset < 0) return 'unknown'
   const diverges = leaderEpoch < target.lastFetchedEpoch || endOffset < target.fetchOffset
   return diverges ? { epoch: leaderEpoch, endOffset } : null
-}
-
-function resultOf(
-  partition: Partition,
-  leaderId: number,
-  readableEnd: Offset,
-  { records, sizeInBytes, endOffset }: ReadResult | SharedRead,
-  divergingEpoch: Result['divergingEpoch']
-): Result {
-  return {
-    partition,
-    errorCode: ErrorCode.NONE,
-    highWatermark: partition.highWatermark,
-    lastStableOffset: partition.lastStableOffset,
-    logStartOffset: partition.logStartOffset,
-    readableEnd,
-    readEnd: endOffset,
-    sizeInBytes,
-    records,
-    aborted: NONE_ABORTED,
-    leaderId,
-    leaderEpoch: partition.leaderEpoch,
-    divergingEpoch
-  }
-}
-
-function nothingFrom(fetchOffset: Offset): ReadResult {
-  return { records: NO_RECORDS, sizeInBytes: 0, endOffset: fetchOffset }
-}
-
-function failed(errorCode: number, leaderId: number, leaderEpoch: number): Result {
-  return {
-    partition: null,
-    errorCode,
-    highWatermark: -1,
-    lastStableOffset: -1,
-    logStartOffset: -1,
-    readableEnd: -1,
-    readEnd: -1,
-    sizeInBytes: 0,
-    records: NO_RECORDS,
-    aborted: NONE_ABORTED,
-    leaderId,
-    leaderEpoch,
-    divergingEpoch: null
-  }
-}
-
-function unreadable(error: unknown, leaderId: number, leaderEpoch: number): Result {
-  if (!isFailure(error)) throw error
-  return failed(errorCodeOf(error), leaderId, leaderEpoch)
 }

@@ -3,6 +3,7 @@
 // -1 closes the session, or asks for a response without a session. Otherwise the epoch increases with each request;
 // 2^31-1 is followed by 1. Callers pass the time and the random session ids. (server/.../FetchManager.java)
 import { ErrorCode } from '../../protocol/errors.ts'
+import { INT64_MAX } from '../../protocol/schema.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 
 /** A session that was unused for this long may be replaced (KafkaBroker.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS). */
@@ -22,6 +23,8 @@ export interface FetchTarget {
   currentLeaderEpoch: number
   lastFetchedEpoch: number
   logStartOffset: number
+  /** The high watermark that a follower had when it added the partition. INT64_MAX if it reported none (KIP-1166). */
+  readonly reportedHighWatermark: number
   /** The values in the last response, or -1 for a value that the next response must contain. */
   toldHighWatermark: number
   toldLastStableOffset: number
@@ -38,6 +41,8 @@ export interface FetchedPartition {
   readonly records?: readonly Buffer[]
   /** Null or absent if the log of the fetching client does not diverge from the leader's. */
   readonly divergingEpoch?: object | null
+  /** The follower to which the consumer is sent. Negative or absent if there is none. */
+  readonly preferredReadReplica?: number
 }
 
 interface Session {
@@ -177,6 +182,7 @@ export function newTarget(
     readonly currentLeaderEpoch: number
     readonly lastFetchedEpoch: number
     readonly logStartOffset: number
+    readonly highWatermark?: number
   }
 ): FetchTarget {
   return {
@@ -189,6 +195,7 @@ export function newTarget(
     currentLeaderEpoch: wanted.currentLeaderEpoch,
     lastFetchedEpoch: wanted.lastFetchedEpoch,
     logStartOffset: wanted.logStartOffset,
+    reportedHighWatermark: wanted.highWatermark ?? INT64_MAX,
     toldHighWatermark: -1,
     toldLastStableOffset: -1,
     toldLogStartOffset: -1
@@ -216,6 +223,8 @@ function update(session: Session, wanted: FetchTarget): void {
   known.currentLeaderEpoch = wanted.currentLeaderEpoch
   known.lastFetchedEpoch = wanted.lastFetchedEpoch
   known.logStartOffset = wanted.logStartOffset
+  // A follower ignores the high watermark in a response that makes it truncate its log.
+  if (wanted.reportedHighWatermark < known.toldHighWatermark) known.toldHighWatermark = wanted.reportedHighWatermark
 }
 
 function remember(target: FetchTarget, result: FetchedPartition): boolean {
@@ -236,6 +245,7 @@ function report(session: Session, target: FetchTarget, result: FetchedPartition)
     session.targets.delete(target.key)
     session.targets.set(target.key, target)
   }
-  const { errorCode, records = [], sizeInBytes, divergingEpoch = null } = result
+  const { errorCode, records = [], sizeInBytes, divergingEpoch = null, preferredReadReplica = -1 } = result
+  if (preferredReadReplica >= 0) return true
   return changed || sizeInBytes > 0 || records.length > 0 || errorCode !== ErrorCode.NONE || divergingEpoch !== null
 }

@@ -15,7 +15,15 @@ import type { Services } from './services.ts'
 /** The parts of the broker that this file uses. */
 type Needs = Pick<
   Services,
-  'nodeId' | 'clusterId' | 'config' | 'hostGateway' | 'metadata' | 'controller' | 'measures' | 'authorizer'
+  | 'nodeId'
+  | 'clusterId'
+  | 'config'
+  | 'hostGateway'
+  | 'metadata'
+  | 'controller'
+  | 'measures'
+  | 'authorizer'
+  | 'partitions'
 >
 
 /** EndpointType.java */
@@ -37,9 +45,21 @@ export const onDescribeCluster = handler(describeCluster, (request, context, ser
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? services.authorizer.clusterOperations(context)
       : OPERATIONS_NOT_ASKED,
-    ...(request.includeMeasures && { measures: [measuresOf(services)] })
+    ...(request.includeMeasures && { measures: [measuresOf(services)] }),
+    ...(request.includePlacement && placementOf(brokers, services))
   }
 })
+
+function placementOf<Node extends { readonly brokerId: number }>(
+  nodes: readonly Node[],
+  { metadata, partitions }: Needs
+) {
+  const used = [...partitions.all()].filter(({ traffic }) => traffic.requests > 0)
+  return {
+    brokers: nodes.map(each => ({ ...each, machine: metadata.image.brokers.get(each.brokerId)?.machine ?? null })),
+    traffic: used.map(({ topicPartition, traffic }) => ({ ...topicPartition, ...traffic }))
+  }
+}
 
 function measuresOf({ nodeId, measures }: Needs) {
   const { userCPUTime, systemCPUTime } = process.resourceUsage()

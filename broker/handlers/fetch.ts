@@ -4,8 +4,10 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
+import { selectsReplicas } from '../config/replication.ts'
 import { isDone, LongPoll } from '../fetch/long-poll.ts'
-import { type FetchPlan, READ_COMMITTED, type Result, readAll, type TopicRefusal } from '../fetch/read.ts'
+import { type FetchPlan, READ_COMMITTED, readAll, type TopicRefusal } from '../fetch/read.ts'
+import type { Result } from '../fetch/result.ts'
 import { type FetchContext, type FetchTarget, newTarget } from '../fetch/sessions.ts'
 import { WITHOUT_ACCOUNT } from '../memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -29,6 +31,7 @@ type Needs = Pick<
   | 'fetchSessions'
   | 'wokenFetches'
   | 'measures'
+  | 'leaderThrottle'
 >
 
 type Request = RequestOf<typeof fetch>
@@ -57,7 +60,8 @@ function answer(
     maxBytes: Math.min(request.maxBytes, services.config.get('fetch.max.bytes')),
     responseMemory: context.responseMemory ?? WITHOUT_ACCOUNT,
     replicaId: replicaOf(request),
-    deadlineMs: nowMs + request.maxWaitMs
+    deadlineMs: nowMs + request.maxWaitMs,
+    selectsReplicas: selectsReplicas(services.config.get('replica.selector.class'))
   }
   const respondWith = (results: readonly Result[]): Response<typeof fetch> =>
     respond(request, context, session, results, services)
@@ -164,6 +168,7 @@ function partitionResponse(
     logStartOffset: result.logStartOffset,
     abortedTransactions:
       request.isolationLevel === READ_COMMITTED || isUnknown(result.errorCode) ? result.aborted : null,
+    preferredReadReplica: result.preferredReadReplica,
     records: result.records
   }
   if (!hasMoved && result.divergingEpoch === null) return response
@@ -185,7 +190,7 @@ function count(
   let topic: string | null = null
   let counts: TopicCounts | null = null
   for (let index = 0; index < targets.length; index++) {
-    const { errorCode, sizeInBytes } = results[index] as Result
+    const { errorCode, sizeInBytes, partition } = results[index] as Result
     if (isLeaderChange(errorCode) || isUnknown(errorCode)) continue
     const name = (targets[index] as FetchTarget).topic ?? ''
     if (counts === null || name !== topic) {
@@ -195,7 +200,11 @@ function count(
     counts.fetchRequests++
     if (errorCode !== ErrorCode.NONE) counts.failedFetchRequests++
     if (isFollower) measures.replicationBytesOut += sizeInBytes
-    else counts.bytesOut += sizeInBytes
+    else if (sizeInBytes > 0 && partition !== null) {
+      counts.bytesOut += sizeInBytes
+      partition.traffic.bytesOut += sizeInBytes
+      partition.traffic.requests++
+    }
   }
 }
 

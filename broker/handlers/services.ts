@@ -11,6 +11,7 @@ import type { WokenFetches } from '../fetch/woken.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Quotas } from '../quotas/quotas.ts'
+import type { ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Measures } from '../runtime/measures.ts'
@@ -44,6 +45,8 @@ export interface Services extends TransactionServices {
   readonly security: Security
   readonly authorizer: Authorizer
   readonly quotas: Quotas
+  /** Limits what this broker sends to followers that are out of sync. */
+  readonly leaderThrottle: ReplicationThrottle
   readonly groups: GroupCoordinator
   readonly shareState: ShareStateServices
   readonly shares: Shares

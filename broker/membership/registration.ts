@@ -52,6 +52,9 @@ export interface RegistrationOptions {
   /** The addresses of this node's controller. */
   readonly controllerEndPoints: readonly Endpoint[]
   readonly rack: string | null
+  readonly machine: string | null
+  /** The recent load of clients, by which the controller places new leaders. */
+  readonly load: () => number
   /** The directory.id of each log directory that was online at the start. */
   readonly logDirs: readonly Uuid[]
   readonly offlineLogDirs: () => readonly Uuid[]
@@ -234,13 +237,14 @@ export class Registration {
   }
 
   #self() {
-    const { nodeId, clusterId, incarnationId, endpoints, rack, logDirs } = this.#o
+    const { nodeId, clusterId, incarnationId, endpoints, rack, machine, logDirs } = this.#o
     const logDirsNow = logDirs.filter(id => !this.#o.offlineLogDirs().includes(id))
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',
       incarnationId,
       rack,
+      machine,
       isMigratingZkBroker: false,
       listeners: [...endpoints],
       features: OWN_FEATURES,
@@ -252,6 +256,7 @@ export class Registration {
     const { channel, nodeId, metadataEndOffset, offlineLogDirs, sickness } = this.#o
     const { fullLogDirs, unreadableReplicas } = sickness()
     const state = {
+      load: this.#o.load(),
       wantFence: false,
       wantShutDown,
       offlineLogDirs: [...offlineLogDirs()],

@@ -54,6 +54,7 @@ export class BrokerSessions {
   readonly #over = new Set<BrokerId>()
   /** Brokers whose last heartbeat reported a full disk. */
   readonly #full = new Set<BrokerId>()
+  readonly #loads = new Map<BrokerId, number>()
   #signs = 0
   #timer: Timer | null = null
   #stalledMs = 0
@@ -105,6 +106,14 @@ export class BrokerSessions {
     else this.#full.delete(brokerId)
   }
 
+  reportedLoad(brokerId: BrokerId, load: number): void {
+    this.#loads.set(brokerId, Math.max(0, load))
+  }
+
+  loadOf(brokerId: BrokerId): number {
+    return this.#loads.get(brokerId) ?? 0
+  }
+
   hasRoom(brokerId: BrokerId): boolean {
     return !this.#full.has(brokerId)
   }
@@ -134,6 +143,7 @@ export class BrokerSessions {
     this.#callers.delete(brokerId)
     this.#heard.delete(brokerId)
     this.#full.delete(brokerId)
+    this.#loads.delete(brokerId)
     this.#reachable.delete(brokerId)
     this.#over.delete(brokerId)
   }

@@ -6,8 +6,8 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
-import type { Effect } from '../../replication/leader.ts'
-import { RECOVERED } from '../../replication/metadata/partition.ts'
+import type { Effect, Input } from '../../replication/leader.ts'
+import { RECOVERED, RECOVERING } from '../../replication/metadata/partition.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
@@ -49,6 +49,19 @@ const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_REQUEST,
   ErrorCode.NEW_LEADER_ELECTED
 ])
+
+/** Converts the controller's answer to an input for the leader. Returns null for an error that leaves open whether the
+ *  controller has accepted the proposal. The proposal then stays open until the metadata shows the result. */
+export function inputOf(proposal: IsrProposal, answer: PartitionAnswer, nowMs: number): Input | null {
+  const { errorCode, isr, partitionEpoch, leaderRecoveryState } = answer
+  const proposedAt = proposal.partitionEpoch
+  if (errorCode === ErrorCode.NONE) {
+    const isRecovering = leaderRecoveryState === RECOVERING
+    return { kind: 'isr-answered', proposedAt, isr, partitionEpoch, isRecovering, nowMs }
+  }
+  const isRefused = errorCode === ErrorCode.INELIGIBLE_REPLICA || errorCode === ErrorCode.OPERATION_NOT_ATTEMPTED
+  return isRefused ? { kind: 'isr-refused', proposedAt, nowMs } : null
+}
 
 export class IsrUpdates {
   readonly #o: IsrUpdatesOptions

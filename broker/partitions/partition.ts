@@ -10,22 +10,21 @@ import {
   hasTooFewTakers,
   highWatermarkOnceSynced,
   type Input,
-  isOfEarlierLife,
   isUnderMinIsr,
   type Leader,
   lead,
   lowWatermark,
   step
 } from '../../replication/leader.ts'
-import { RECOVERING } from '../../replication/metadata/partition.ts'
 import { lastStableOffset } from '../../storage/log/committed-read.ts'
 import type { AppendResult, Log } from '../../storage/log/log.ts'
 import { advanceLogStartOffset } from '../../storage/log/retention.ts'
 import type { Clock } from '../runtime/clock.ts'
+import type { Traffic } from '../runtime/load.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PacedWaiters, Waiters } from '../runtime/waiters.ts'
 import { Following } from './following.ts'
-import type { IsrProposal, PartitionAnswer } from './isr-updates.ts'
+import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
 import { OffsetWaiters, type Waiter } from './offset-waiters.ts'
 import type { FollowerRole, LeaderRole } from './roles.ts'
 
@@ -52,7 +51,10 @@ export class Partition {
   readonly topicPartition: TopicPartition
   readonly topicId: Uuid
   readonly log: Log
+  /** Counted since this process opened the partition. */
+  readonly traffic: Traffic = { bytesIn: 0, bytesOut: 0, requests: 0 }
   readonly #o: PartitionOptions
+  #minIsrMax = Number.POSITIVE_INFINITY
   #leader: Leader | null = null
   #following: Following | null = null
   /** Resolves when a truncation that began in an earlier leader epoch is finished. */
@@ -151,14 +153,9 @@ export class Partition {
     return (this.#leader?.followers.size ?? 0) > 0
   }
 
-  hasFollower(brokerId: BrokerId): boolean {
-    return this.#leader?.followers.has(brokerId) ?? false
-  }
-
-  /** True if the request was sent in an earlier registration of the follower's broker. Such a request is ignored
-   *  (KIP-903). */
-  isOfEarlierLife(brokerId: BrokerId, brokerEpoch: number): boolean {
-    return this.#leader !== null && isOfEarlierLife(this.#leader, brokerId, brokerEpoch)
+  /** The state of the leadership, while this broker leads. */
+  get leadership(): Readonly<Leader> | null {
+    return this.#leader
   }
 
   /** Called for each fetch of a follower. The follower has synced everything before the fetch offset, and its log
@@ -182,7 +179,9 @@ export class Partition {
   becomeLeader(role: LeaderRole): void {
     assert(role.leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
     const nowMs = this.#o.lagMs()
+    this.#minIsrMax = role.minIsrMax
     if (this.#leader !== null && this.#leaderEpoch === role.leaderEpoch) {
+      this.#configureLeader(role.replicaLagTimeMaxMs)
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
       this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
       if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
@@ -197,7 +196,7 @@ export class Partition {
     this.#leader = lead({
       ...role,
       nodeId: this.#o.nodeId,
-      minInsyncReplicas: this.log.config.minInsyncReplicas,
+      minInsyncReplicas: Math.min(this.log.config.minInsyncReplicas, role.minIsrMax),
       logStartOffset: this.log.logStartOffset,
       logEndOffset: this.log.logEndOffset,
       syncedEndOffset: this.log.syncedEndOffset,
@@ -263,9 +262,13 @@ export class Partition {
 
   /** Applies changed topic settings. */
   configured(replicaLagTimeMaxMs: number): void {
-    const { minInsyncReplicas } = this.log.config
-    this.#step({ kind: 'configured', minInsyncReplicas, replicaLagTimeMaxMs })
+    this.#configureLeader(replicaLagTimeMaxMs)
     this.#tellCoordinator()
+  }
+
+  #configureLeader(replicaLagTimeMaxMs: number): void {
+    const minInsyncReplicas = Math.min(this.log.config.minInsyncReplicas, this.#minIsrMax)
+    this.#step({ kind: 'configured', minInsyncReplicas, replicaLagTimeMaxMs })
   }
 
   /** Appends one batch of a client or a coordinator. Its offsets are assigned at once, but its bytes are written to the
@@ -279,6 +282,8 @@ export class Partition {
       isValid
     })
     if (result.kind === 'appended') {
+      this.traffic.bytesIn += result.bytes
+      this.traffic.requests++
       this.#step({ kind: 'appended', logEndOffset: this.log.logEndOffset })
       this.followers.wake()
     }
@@ -357,18 +362,9 @@ export class Partition {
   }
 
   #propose(leader: Leader, proposal: IsrProposal): void {
-    this.#o.proposeIsr?.(this, proposal, ({ errorCode, isr, partitionEpoch, leaderRecoveryState }) => {
-      if (this.#leader !== leader) return
-      const nowMs = this.#o.lagMs()
-      const proposedAt = proposal.partitionEpoch
-      if (errorCode === ErrorCode.NONE) {
-        const isRecovering = leaderRecoveryState === RECOVERING
-        this.#step({ kind: 'isr-answered', proposedAt, isr, partitionEpoch, isRecovering, nowMs })
-      } else if (errorCode === ErrorCode.INELIGIBLE_REPLICA || errorCode === ErrorCode.OPERATION_NOT_ATTEMPTED) {
-        this.#step({ kind: 'isr-refused', proposedAt, nowMs })
-      }
-      // All other errors leave open whether the controller has accepted the proposal. So the proposal stays open until
-      // the metadata shows the result.
+    this.#o.proposeIsr?.(this, proposal, answer => {
+      const input = inputOf(proposal, answer, this.#o.lagMs())
+      if (this.#leader === leader && input !== null) this.#step(input)
     })
   }
 

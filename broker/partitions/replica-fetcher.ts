@@ -7,26 +7,23 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
-import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import { INT64_MAX, type RequestDraft, type ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
-import type { BrokerConfig } from '../config/config.ts'
-import type { Clock } from '../runtime/clock.ts'
+import { selectsReplicas } from '../config/replication.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { Following } from './following.ts'
 import { LeaderLink, type LogBounds, type ReplicaLink, SHORT_WAIT_MS } from './leader-link.ts'
 import type { Partition } from './partition.ts'
 import { ReplicaSession, type SessionMember } from './replica-session.ts'
+import { ReplicaThrottling, type ReplicaThrottlingOptions } from './replica-throttling.ts'
 
-export interface ReplicaFetcherOptions {
+export interface ReplicaFetcherOptions extends ReplicaThrottlingOptions {
   readonly leaderId: BrokerId
-  readonly nodeId: BrokerId
   /** The epoch of this broker's registration. The leader refuses requests that have the epoch of an earlier
    *  registration (KIP-903). */
   readonly brokerEpoch: () => number
   readonly openLink: () => ReplicaLink
-  readonly config: BrokerConfig
-  readonly clock: Clock
   readonly logger: Logger
 }
 
@@ -65,6 +62,7 @@ export class ReplicaFetcher {
   readonly #round = new Set<Entry>()
   readonly #session = new ReplicaSession()
   readonly #leader: LeaderLink
+  readonly #throttling: ReplicaThrottling<Entry>
   #failures = 0
   #retriesNow = false
   #wake: (() => void) | null = null
@@ -76,6 +74,7 @@ export class ReplicaFetcher {
     this.#denials = new PeerDenials(options)
     this.leaderId = options.leaderId
     this.#leader = new LeaderLink(options)
+    this.#throttling = new ReplicaThrottling(options)
   }
 
   get isIdle(): boolean {
@@ -96,6 +95,7 @@ export class ReplicaFetcher {
       following,
       sent: null,
       maxBytes: 0,
+      highWatermark: INT64_MAX,
       backOff: 0,
       retryAtMs: 0,
       isLocating: false
@@ -119,6 +119,7 @@ export class ReplicaFetcher {
     this.#entries.delete(key)
     entry.following.onChange = () => {}
     for (const set of [this.#changed, this.#backingOff, this.#busy, this.#short, this.#round]) set.delete(entry)
+    this.#throttling.delete(entry)
     this.#session.set(entry, null)
     this.#wake?.()
   }
@@ -202,16 +203,7 @@ export class ReplicaFetcher {
       this.#session.restart()
       for (const entry of this.#entries.values()) this.#changed.add(entry)
     }
-    this.#short.clear()
-    for (const entry of this.#changed) {
-      const ask = entry.retryAtMs > 0 ? null : entry.following.ask()
-      const isShort = ask !== null && entry.following.isShortOfRoom
-      if (isShort) this.#short.add(entry)
-      // To the leader, 0 bytes mean that this broker's disk is full. So another value is sent if the setting is 0.
-      entry.maxBytes = isShort ? 0 : Math.max(1, config.get('replica.fetch.max.bytes'))
-      this.#session.set(entry, ask)
-    }
-    this.#changed.clear()
+    this.#updateSession()
     if (this.#session.size === 0) {
       this.#session.restart()
       return null
@@ -225,6 +217,29 @@ export class ReplicaFetcher {
       ...this.#session.request(),
       rackId: ''
     }
+  }
+
+  /** Passes the changed partitions to the session. */
+  #updateSession(): void {
+    const { config } = this.#o
+    // To the leader, 0 bytes mean that this broker's disk is full. So another value is sent if the setting is 0.
+    const wantedBytes = Math.max(1, config.get('replica.fetch.max.bytes'))
+    const servesConsumers = selectsReplicas(config.get('replica.selector.class'))
+    this.#throttling.admit(this.#changed, wantedBytes)
+    this.#short.clear()
+    for (const entry of this.#changed) {
+      const allowedBytes = this.#throttling.allowedBytes(entry, wantedBytes)
+      const ask = entry.retryAtMs > 0 || allowedBytes === 0 ? null : entry.following.ask()
+      const isShort = ask !== null && entry.following.isShortOfRoom
+      if (isShort) this.#short.add(entry)
+      const maxBytes = isShort ? 0 : allowedBytes
+      // The session sends a new limit only for a partition that is added or has another offset.
+      if (maxBytes !== entry.maxBytes) this.#session.set(entry, null)
+      entry.maxBytes = maxBytes
+      if (servesConsumers) entry.highWatermark = entry.following.highWatermark
+      this.#session.set(entry, ask)
+    }
+    this.#changed.clear()
   }
 
   /** Stops fetching records until there is space again. Meanwhile the replica falls behind and leaves the in-sync
@@ -244,7 +259,7 @@ export class ReplicaFetcher {
   #untilRetryMs(): number {
     let earliest = Number.POSITIVE_INFINITY
     for (const { retryAtMs } of this.#backingOff) earliest = Math.min(earliest, retryAtMs)
-    return Math.max(1, earliest - this.#o.clock.monotonicMs())
+    return Math.max(1, Math.min(earliest - this.#o.clock.monotonicMs(), this.#throttling.waitMs))
   }
 
   #longestBackOffMs(): number {
@@ -297,9 +312,10 @@ export class ReplicaFetcher {
         // high watermark, its log start offset or a truncation may free disk space.
         const isDropped = entry.following.isShortOfRoom && (answer.records?.length ?? 0) > 0
         entry.following.answered(entry.sent, isDropped ? { ...answer, records: null } : answer)
+        this.#throttling.answered(entry, answer)
         this.#refresh(entry)
         if (isDropped) this.#waitForRoom(entry)
-        if (this.#busy.has(entry)) this.#round.add(entry)
+        if (this.#busy.has(entry) && !this.#throttling.isThrottled(entry)) this.#round.add(entry)
       }
     }
     for (const entry of this.#short) this.#waitForRoom(entry)

@@ -3,6 +3,7 @@
 // follows none.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import type { ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { IsrUpdatesOptions } from './isr-updates.ts'
@@ -16,6 +17,8 @@ export interface ReplicationOptions {
   readonly brokerEpoch: () => number
   /** Opens a connection to the broker's inter-broker endpoint according to the current metadata. */
   readonly openLink: (brokerId: number) => ReplicaLink
+  /** Limits what this broker fetches for replicas that are out of sync. */
+  readonly throttle: ReplicationThrottle
   /** Sends the request to the active controller (broker/controller/channel.ts). */
   readonly alterPartition: IsrUpdatesOptions['alterPartition']
   /** Monotonic time that does not include pauses of this process, for measuring the lag of followers. By default,
@@ -30,6 +33,7 @@ export interface ReplicaFetchersOptions {
   readonly brokerEpoch: () => number
   /** Opens a connection to the broker's inter-broker endpoint according to the current metadata. */
   readonly openLink: (brokerId: BrokerId) => ReplicaLink
+  readonly throttle: ReplicationThrottle
   readonly config: BrokerConfig
   readonly clock: Clock
   readonly logger: Logger
@@ -84,10 +88,11 @@ export class ReplicaFetchers {
     const key = `${leaderId}/${index % this.#o.config.get('num.replica.fetchers')}`
     const known = this.#fetchers.get(key)
     if (known) return known
-    const { nodeId, brokerEpoch, openLink, config, clock, logger } = this.#o
+    const { nodeId, brokerEpoch, openLink, throttle, config, clock, logger } = this.#o
     const fetcher = new ReplicaFetcher({
       nodeId,
       brokerEpoch,
+      throttle,
       config,
       clock,
       logger,

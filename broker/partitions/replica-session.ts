@@ -17,6 +17,8 @@ export interface SessionMember {
   sent: FetchAsk | null
   /** The maximum number of bytes to fetch. The session reads this value whenever it adds the partition to a request. */
   maxBytes: number
+  /** The follower's high watermark, or INT64_MAX if it is not reported (KIP-1166). Read like `maxBytes`. */
+  highWatermark: number
 }
 
 export class ReplicaSession {
@@ -66,9 +68,9 @@ export class ReplicaSession {
   request(): Pick<RequestDraft<typeof fetch>, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'> {
     const topics = byTopic(this.#named).map(([topicId, members]) => ({
       topicId,
-      partitions: members.map(({ index, sent, maxBytes: partitionMaxBytes }) => {
+      partitions: members.map(({ index, sent, maxBytes: partitionMaxBytes, highWatermark }) => {
         const { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset } = sent as FetchAsk
-        const ask = { fetchOffset, lastFetchedEpoch, logStartOffset, partitionMaxBytes }
+        const ask = { fetchOffset, lastFetchedEpoch, logStartOffset, partitionMaxBytes, highWatermark }
         return { partition: index, currentLeaderEpoch: leaderEpoch, ...ask }
       })
     }))

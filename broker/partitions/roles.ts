@@ -11,6 +11,8 @@ export interface LeaderRole {
   readonly isr: readonly number[]
   readonly eligible: ReadonlyMap<number, number>
   readonly replicaLagTimeMaxMs: number
+  /** A higher min.insync.replicas counts as this number. */
+  readonly minIsrMax: number
   /** True if this broker was elected without being in sync (LeaderRecoveryState). */
   readonly isRecovering?: boolean
 }
@@ -25,7 +27,15 @@ export function leaderRole(registered: Partition, image: MetadataImage, replicaL
   const { leaderEpoch, partitionEpoch, replicas, isr, leaderRecoveryState } = registered
   const isRecovering = leaderRecoveryState === RECOVERING
   const eligible = eligibleBrokers(image)
-  return { leaderEpoch, partitionEpoch, replicas, isr, eligible, replicaLagTimeMaxMs, isRecovering }
+  const minIsrMax = minIsrMaxOf(registered)
+  return { leaderEpoch, partitionEpoch, replicas, isr, eligible, replicaLagTimeMaxMs, minIsrMax, isRecovering }
+}
+
+/** Replicas that a reassignment is adding do not count. Otherwise a partition with one replica and
+ *  min.insync.replicas=2 would refuse writes during its whole move. They do count while there are eligible leader
+ *  replicas, because the controller relies on these having every committed record (KIP-966). */
+function minIsrMaxOf({ replicas, addingReplicas, elr }: Partition): number {
+  return replicas.length - (elr.length === 0 ? addingReplicas.length : 0)
 }
 
 /** The result of `eligibleBrokers` for each image, so that it is computed once for all partitions. */

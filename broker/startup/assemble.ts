@@ -23,7 +23,9 @@ import { countedReplication } from '../partitions/counted-replication.ts'
 import { sicknessOf } from '../partitions/damaged-logs.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { Quotas } from '../quotas/quotas.ts'
+import { ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
+import { recentLoad } from '../runtime/load.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Measures } from '../runtime/measures.ts'
 import { Stalls } from '../runtime/stalls.ts'
@@ -111,6 +113,7 @@ export async function assemble(
     replication: countedReplication(measures, metadata, {
       brokerEpoch: () => registration.brokerEpoch,
       openLink: brokerId => linkTo(brokerId, { metadata, network: toBrokers, clock, config }),
+      throttle: new ReplicationThrottle('follower', { nodeId, config, metadata, clock }),
       alterPartition: request => channel.alterPartition(request),
       lagMs: () => clock.monotonicMs() - stalls.totalMs
     })
@@ -121,7 +124,7 @@ export async function assemble(
   const base = { catalog, controller, channel, partitions, stalls, measures, producerIds }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
-  const registration: Registration = registrationOf(o, { catalog, controller, channel }, identity)
+  const registration: Registration = registrationOf(o, base, identity)
   return { ...parts, services: servicesOf(o, parts), registration }
 }
 
@@ -143,7 +146,12 @@ function coordinatorsOf(
 
 function registrationOf(
   { config, clock, logger, files, network }: AssemblyOptions,
-  { catalog, controller, channel }: Pick<Running, 'catalog' | 'controller' | 'channel'>,
+  {
+    catalog,
+    controller,
+    channel,
+    measures
+  }: Pick<Running, 'catalog' | 'controller' | 'channel'> & Pick<Services, 'measures'>,
   identity: Pick<RegistrationOptions, 'incarnationId' | 'endpoints' | 'controllerEndPoints'>
 ): Registration {
   const { metadata } = controller
@@ -156,6 +164,8 @@ function registrationOf(
     logger,
     clusterId: () => catalog.clusterId,
     rack: config.get('broker.rack'),
+    machine: config.get('moldau.machine'),
+    load: recentLoad(measures, clock),
     logDirs: [catalog.directoryId],
     offlineLogDirs: () => (catalog.isOffline ? [catalog.directoryId] : []),
     sickness: () => sicknessOf(catalog, metadata),
@@ -187,6 +197,7 @@ function servicesOf(
     metadata,
     security,
     authorizer: new Authorizer({ config, metadata, logger, clock }),
+    leaderThrottle: new ReplicationThrottle('leader', { nodeId, config, metadata, clock }),
     quotas: new Quotas({ config, metadata, clock, logger }),
     controller,
     channel,

@@ -27,7 +27,9 @@ export const registerBrokerRecord = message({
     fenced: bool.default(true),
     inControlledShutdown: bool.since(1),
     logDirs: array(uuid).tag(0, 3),
-    cordonedLogDirs: array(uuid).orNull().tag(1, 4).default(null)
+    cordonedLogDirs: array(uuid).orNull().tag(1, 4).default(null),
+    /** moldau.machine of the broker. Kafka skips this field. */
+    machine: text.orNull().tag(1000, 0).default(null)
   }
 })
 

@@ -23,7 +23,9 @@ export const brokerHeartbeat = api({
      *  clients. */
     fullLogDirs: array(uuid).tag(1000, 0),
     /** Replicas whose log cannot be read from the disk. */
-    unreadableReplicas: array({ topicId: uuid, partitions: array(i32) }).tag(1001, 0)
+    unreadableReplicas: array({ topicId: uuid, partitions: array(i32) }).tag(1001, 0),
+    /** The recent load of clients, in bytes per second (broker/runtime/load.ts). */
+    load: i64.tag(1002, 0)
   },
   response: {
     throttleTimeMs: i32,

@@ -1,5 +1,5 @@
 // DescribeCluster, API key 60 (KIP-700). Version 1 can ask for controllers (KIP-919), version 2 for fenced brokers
-// (KIP-1073). Fields with tag 1000 are moldau's own. Kafka skips them.
+// (KIP-1073). Fields with tags from 1000 on are moldau's own. Kafka skips them.
 
 import { api, array, bool, i8, i16, i32, i64, text } from '../schema.ts'
 
@@ -15,7 +15,9 @@ export const describeCluster = api({
     endpointType: i8.since(1).default(1),
     includeFencedBrokers: bool.since(2),
     /** Asks the responding broker for its counters. */
-    includeMeasures: bool.tag(1000, 0)
+    includeMeasures: bool.tag(1000, 0),
+    /** Asks for the machine of each broker, and for the traffic of the responding broker's partitions. */
+    includePlacement: bool.tag(1001, 0)
   },
   response: {
     throttleTimeMs: i32,
@@ -29,7 +31,8 @@ export const describeCluster = api({
       host: text,
       port: i32,
       rack: text.orNull().default(null),
-      isFenced: bool.since(2)
+      isFenced: bool.since(2),
+      machine: text.orNull().tag(1000, 0).default(null)
     }),
     clusterAuthorizedOperations: i32.default(-2147483648),
     /** The counters of the responding broker since the start of its process. Empty unless the request asked for
@@ -47,6 +50,11 @@ export const describeCluster = api({
       requests: array({ api: text, counts: array(i64) }),
       /** The records and bytes that clients wrote and read. Topics without traffic since the start are missing. */
       topics: array({ name: text, recordsIn: i64, bytesIn: i64, bytesOut: i64 })
-    }).tag(1000, 0)
+    }).tag(1000, 0),
+    /** Counters of the partitions that clients have used on the responding broker. Null unless the request asked. */
+    traffic: array({ topic: text, partition: i32, bytesIn: i64, bytesOut: i64, requests: i64 })
+      .orNull()
+      .tag(1001, 0)
+      .default(null)
   }
 })

@@ -71,6 +71,7 @@ export function decideRegisterBroker(
       endPoints: request.listeners,
       features: request.features,
       rack: request.rack,
+      machine: request.machine,
       fenced: isSameLife ? existing.fenced : true,
       inControlledShutdown: isSameLife && existing.inControlledShutdown,
       logDirs: request.logDirs

@@ -54,6 +54,8 @@ export interface Rules {
   mayElectUnclean(overrides: ReadonlyMap<string, string>): boolean
   /** False while the broker reports a full disk. */
   hasRoom(brokerId: BrokerId): boolean
+  /** The recent load of clients that the broker reports, in bytes per second. */
+  loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */
   configFault(resourceType: number, resourceName: string, configs: ReadonlyMap<string, string>): string | null
   /** The default of a list setting; null for other settings. */

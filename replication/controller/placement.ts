@@ -1,6 +1,7 @@
-// Chooses the brokers for the replicas of new partitions. The choice begins with a random broker and alternates between
-// racks, and between the brokers of a rack. Fenced brokers come last. This spreads leaders and load evenly (goals of
-// metadata/.../placement/StripedReplicaPlacer.java).
+// Chooses the brokers for the replicas of new partitions. The replicas of a partition are on different machines and in
+// different racks, as far as there are enough of them. Each topic is spread evenly over the brokers. Where that leaves a
+// choice, a leadership goes to the broker with the fewest leaderships and the least load, and a replica to the broker
+// with the fewest replicas.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { Broker } from '../metadata/image.ts'
 import { type Chance, isCordoned } from './decision.ts'
@@ -8,37 +9,165 @@ import { type Chance, isCordoned } from './decision.ts'
 export interface UsableBroker {
   readonly brokerId: BrokerId
   readonly rack: string | null
-  /** Fenced brokers get replicas only if there are not enough live ones. */
+  /** Null if the broker is a machine of its own. */
+  readonly machine: string | null
+  /** A fenced broker gets a replica only if no live broker would add a machine or a rack as well. */
   readonly fenced: boolean
+  /** The recent load of clients, in bytes per second. */
+  readonly load: number
 }
 
-/** Returns the replicas of each partition, preferred leader first, or the reason why that is not possible. */
-export function placeReplicas(
-  brokers: readonly UsableBroker[],
-  partitionCount: number,
-  replicationFactor: number,
-  random: Chance
-): BrokerId[][] | string {
-  if (replicationFactor <= 0) return `Invalid replication factor ${replicationFactor}: it must be positive.`
-  if (!brokers.some(broker => !broker.fenced)) {
-    return 'All brokers are currently fenced, or have all their log directories cordoned.'
+type Placed = Iterable<{ readonly replicas: readonly BrokerId[] }>
+
+/** A machine or a rack. */
+interface Domain {
+  /** Its replicas of the partition that is being placed. */
+  replicas: number
+  /** Its leaders in the topic that is being placed. */
+  leaders: number
+}
+
+interface Candidate {
+  readonly broker: UsableBroker
+  readonly machine: Domain
+  readonly rack: Domain
+  /** The number of leaderships in all topics, plus the load in units of an average leadership. */
+  burden: number
+  replicas: number
+  topicLeaders: number
+  topicReplicas: number
+}
+
+/** A leadership counts as at least this load, so that the little traffic of an idle cluster decides nothing. */
+const LEADERSHIP_LOAD_MIN = 16 * 1024
+
+/** Places the topics of one request. Each placement counts for the following ones. */
+export class Placement {
+  readonly #candidates = new Map<BrokerId, Candidate>()
+  readonly #random: Chance
+
+  /** `topics` are the existing topics of the cluster. */
+  constructor(brokers: readonly UsableBroker[], topics: Iterable<{ readonly partitions: Placed }>, random: Chance) {
+    this.#random = random
+    const machines = new Map<unknown, Domain>()
+    const racks = new Map<unknown, Domain>()
+    for (const broker of brokers) {
+      const domains = { machine: domainOf(machines, machineOf(broker)), rack: domainOf(racks, broker.rack) }
+      this.#candidates.set(broker.brokerId, {
+        broker,
+        ...domains,
+        burden: 0,
+        replicas: 0,
+        topicLeaders: 0,
+        topicReplicas: 0
+      })
+    }
+    for (const { partitions } of topics) this.#count(partitions, 'burden', 'replicas')
+    const all = [...this.#candidates.values()]
+    const leaderships = all.reduce((sum, each) => sum + each.burden, 0)
+    const load = brokers.reduce((sum, each) => sum + each.load, 0)
+    const unit = Math.max(LEADERSHIP_LOAD_MIN, load / Math.max(1, leaderships))
+    for (const each of all) each.burden += Math.round(each.broker.load / unit)
   }
-  if (replicationFactor > brokers.length) {
-    return `The target replication factor of ${replicationFactor} cannot be reached because only ${brokers.length} broker(s) are registered.`
+
+  /** Returns the replicas of each new partition, preferred leader first, or the reason why that is not possible.
+   *  `present` are the partitions that the topic has already. */
+  place(partitionCount: number, replicationFactor: number, present: Placed = []): BrokerId[][] | string {
+    const all = [...this.#candidates.values()]
+    const live = all.filter(each => !each.broker.fenced)
+    if (replicationFactor <= 0) return `Invalid replication factor ${replicationFactor}: it must be positive.`
+    if (live.length === 0) return 'All brokers are currently fenced, or have all their log directories cordoned.'
+    if (replicationFactor > all.length) {
+      return `The target replication factor of ${replicationFactor} cannot be reached because only ${all.length} broker(s) are registered.`
+    }
+    for (const each of all) {
+      each.topicLeaders = 0
+      each.topicReplicas = 0
+      each.machine.leaders = 0
+      each.rack.leaders = 0
+    }
+    this.#count(present, 'topicLeaders', 'topicReplicas')
+    // All leaders are chosen first, so that the followers can even out the numbers of replicas.
+    const leaders = Array.from({ length: partitionCount }, () => this.#chooseLeader(live))
+    return leaders.map(leader => this.#withFollowers(leader, all, replicationFactor))
   }
-  const placed: BrokerId[][] = []
-  // When every live broker is the leader of one new partition, the brokers are shuffled again. Otherwise all partitions
-  // with the same leader would also have the same second replica. If their leader failed, a single broker would have to
-  // lead all of them.
-  const turns = Math.max(1, brokers.filter(broker => !broker.fenced).length)
-  while (placed.length < partitionCount) {
-    const racks = racksOf(brokers, random)
-    const firstRack = random.below(racks.length)
-    for (let turn = 0; turn < turns && placed.length < partitionCount; turn++) {
-      placed.push(placeOne(racks, firstRack + turn, turn, replicationFactor))
+
+  #count(partitions: Placed, leaders: 'burden' | 'topicLeaders', all: 'replicas' | 'topicReplicas'): void {
+    for (const { replicas } of partitions) {
+      for (const id of replicas) {
+        const candidate = this.#candidates.get(id)
+        if (candidate === undefined) continue
+        candidate[all]++
+        if (id === replicas[0]) candidate[leaders]++
+      }
     }
   }
-  return placed
+
+  #chooseLeader(live: readonly Candidate[]): Candidate {
+    const leader = this.#take(live, compareLeaders)
+    leader.burden++
+    leader.topicLeaders++
+    leader.machine.leaders++
+    leader.rack.leaders++
+    return leader
+  }
+
+  #withFollowers(leader: Candidate, all: readonly Candidate[], replicationFactor: number): BrokerId[] {
+    const chosen = [leader]
+    for (let last = leader; chosen.length < replicationFactor; ) {
+      last.machine.replicas++
+      last.rack.replicas++
+      const others = all.filter(each => !chosen.includes(each))
+      last = this.#take(others, compareFollowers)
+      // The followers are in random order, so that the leaderships of a failed broker go to many brokers.
+      chosen.splice(1 + this.#random.below(chosen.length), 0, last)
+    }
+    for (const { machine, rack } of chosen) {
+      machine.replicas = 0
+      rack.replicas = 0
+    }
+    return chosen.map(each => each.broker.brokerId)
+  }
+
+  /** Gives a replica to a random one of the best candidates. */
+  #take(candidates: readonly Candidate[], compare: (a: Candidate, b: Candidate) => number): Candidate {
+    const first = candidates.reduce((a, b) => (compare(b, a) < 0 ? b : a))
+    const best = candidates.filter(each => compare(each, first) === 0)
+    const taken = best.length === 1 ? first : (best[this.#random.below(best.length)] as Candidate)
+    taken.replicas++
+    taken.topicReplicas++
+    return taken
+  }
+}
+
+function compareLeaders(a: Candidate, b: Candidate): number {
+  return (
+    a.topicLeaders - b.topicLeaders ||
+    a.burden - b.burden ||
+    a.rack.leaders - b.rack.leaders ||
+    a.machine.leaders - b.machine.leaders
+  )
+}
+
+function compareFollowers(a: Candidate, b: Candidate): number {
+  return (
+    a.machine.replicas - b.machine.replicas ||
+    a.rack.replicas - b.rack.replicas ||
+    Number(a.broker.fenced) - Number(b.broker.fenced) ||
+    a.topicReplicas - b.topicReplicas ||
+    a.replicas - b.replicas
+  )
+}
+
+function domainOf(domains: Map<unknown, Domain>, key: unknown): Domain {
+  const domain = domains.get(key) ?? { replicas: 0, leaders: 0 }
+  domains.set(key, domain)
+  return domain
+}
+
+/** A value that is equal for the brokers of one machine. */
+export function machineOf({ machine, brokerId }: Pick<UsableBroker, 'machine' | 'brokerId'>): string | BrokerId {
+  return machine ?? brokerId
 }
 
 /** Validates a list of replicas from a request; returns the error, or null. */
@@ -53,53 +182,4 @@ export function replicasFault(registered: ReadonlyMap<BrokerId, Broker>, replica
     if (replicas.indexOf(broker) !== index) return `${list} the broker ${broker} more than once.`
   }
   return null
-}
-
-interface Rack {
-  readonly live: readonly BrokerId[]
-  readonly fenced: readonly BrokerId[]
-}
-
-function racksOf(brokers: readonly UsableBroker[], random: Chance): Rack[] {
-  const byRack = new Map<string, { live: BrokerId[]; fenced: BrokerId[] }>()
-  for (const { brokerId, rack, fenced } of brokers) {
-    const key = rack ?? ''
-    const own = byRack.get(key) ?? { live: [], fenced: [] }
-    byRack.set(key, own)
-    ;(fenced ? own.fenced : own.live).push(brokerId)
-  }
-  const racks = [...byRack.values()].map(own => ({
-    live: shuffled(own.live, random),
-    fenced: shuffled(own.fenced, random)
-  }))
-  return shuffled(racks, random)
-}
-
-/** Chooses the replicas of one partition: one per rack in turn, the first on a live broker. `turn` counts the
- *  partitions since the last shuffle. It rotates the brokers of each rack, so that the partitions start with different
- *  brokers. */
-function placeOne(racks: readonly Rack[], firstRack: number, turn: number, replicationFactor: number): BrokerId[] {
-  const turned = racks.map((_, index) => racks[(firstRack + index) % racks.length] as Rack)
-  const round = Math.floor(turn / racks.length)
-  const queues = turned.map(rack => [...rotated(rack.live, round), ...rotated(rack.fenced, round)])
-  const leading = turned.findIndex(rack => rack.live.length > 0)
-  const replicas = [queues[leading]?.shift() as BrokerId]
-  for (let index = leading + 1; replicas.length < replicationFactor; index++) {
-    const next = queues[index % queues.length]?.shift()
-    if (next !== undefined) replicas.push(next)
-  }
-  return replicas
-}
-
-function rotated<T>(list: readonly T[], by: number): T[] {
-  return list.map((_, index) => list[(index + by) % list.length] as T)
-}
-
-function shuffled<T>(list: readonly T[], random: Chance): T[] {
-  const out = [...list]
-  for (let left = out.length - 1; left > 0; left--) {
-    const other = random.below(left + 1)
-    ;[out[left], out[other]] = [out[other] as T, out[left] as T]
-  }
-  return out
 }

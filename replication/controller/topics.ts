@@ -25,7 +25,7 @@ import {
   refused
 } from './decision.ts'
 import { newPartition } from './election.ts'
-import { placeReplicas, replicasFault } from './placement.ts'
+import { Placement, replicasFault } from './placement.ts'
 import { collisionKey, METADATA_TOPIC, mayCollide, topicNameFault } from './topic-names.ts'
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
@@ -54,10 +54,11 @@ export function decideCreateTopics(
 ): Decision<CreatedTopic[]> {
   const records: MetadataRecord[] = []
   const taken = collisionNames(image, request.topics)
+  const place = placerOf(image, rules)
   const response = [...grouped(request.topics, topic => topic.name)].map(([name, [topic, twice]]) => {
     const made = twice
       ? refused(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
-      : createOne(image, topic, taken, RECORDS_MAX - records.length, rules)
+      : createOne(image, topic, taken, RECORDS_MAX - records.length, rules, place)
     if ('errorCode' in made) return notCreated(name, made)
     if (!admits(made.created.partitionCount)) return notCreated(name, THROTTLED)
     taken.set(collisionKey(name), name)
@@ -82,7 +83,8 @@ function createOne(
   topic: CreatableTopic,
   taken: ReadonlyMap<string, string>,
   recordsMax: number,
-  rules: Rules
+  rules: Rules,
+  place: Place
 ): Outcome | { records: MetadataRecord[]; created: CreatedTopic } {
   const fault = nameFault(image, topic.name, taken)
   if (fault) return fault
@@ -94,7 +96,7 @@ function createOne(
   const configs = new Map(topic.configs.map(({ name, value }) => [name, value as string]))
   const configFault = rules.configFault(ResourceType.TOPIC, topic.name, configs)
   if (configFault !== null) return refused(ErrorCode.INVALID_CONFIG, configFault)
-  const partitions = partitionsOf(image, topic, recordsMax - 1 - configs.size, rules)
+  const partitions = partitionsOf(image, topic, recordsMax - 1 - configs.size, rules, place)
   if ('errorCode' in partitions) return partitions
 
   const topicId = rules.random.uuid()
@@ -128,7 +130,8 @@ function partitionsOf(
   image: MetadataImage,
   topic: CreatableTopic,
   countMax: number,
-  rules: Rules
+  rules: Rules,
+  place: Place
 ): Outcome | Partition[] {
   if (topic.assignments.length > countMax) return TOO_MANY
   if (topic.assignments.length > 0) return assignedPartitions(image, topic, rules)
@@ -142,22 +145,33 @@ function partitionsOf(
   const count = topic.numPartitions === -1 ? rules.numPartitions : topic.numPartitions
   if (count > countMax) return TOO_MANY
   const factor = topic.replicationFactor === -1 ? rules.defaultReplicationFactor : topic.replicationFactor
-  return placedPartitions(image, count, factor, rules)
+  return place(count, factor, [])
 }
 
-function placedPartitions(image: MetadataImage, count: number, factor: number, rules: Rules): Outcome | Partition[] {
+/** Creates `count` partitions for a topic that has the partitions `present`. */
+type Place = (count: number, factor: number, present: readonly Partition[]) => Outcome | Partition[]
+
+function placerOf(image: MetadataImage, rules: Rules): Place {
+  // Created only when needed, because it counts all partitions of the cluster.
+  let placement: Placement | undefined
+  return (count, factor, present) => {
+    placement ??= placementOf(image, rules)
+    const placed = placement.place(count, factor, present)
+    if (typeof placed !== 'string') return placed.map(replicas => partitionOn(image, replicas, rules))
+    const message = `Unable to replicate the partition ${factor} time(s): ${placed}`
+    return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
+  }
+}
+
+function placementOf(image: MetadataImage, rules: Rules): Placement {
   // A stopping broker can get replicas, just like a broker that has died, because both may return. Kafka excludes
   // brokers that are stopping, so clients cannot create topics during a rolling restart.
   const takesRecords = takersAmong(image, [...image.brokers.keys()], rules)
   const brokers = [...image.brokers.values()]
     .filter(one => !isCordoned(one))
-    .map(one => ({ ...one, fenced: !takesRecords.includes(one.brokerId) }))
-  const placed = placeReplicas(brokers, count, factor, rules.random)
-  if (typeof placed === 'string') {
-    const message = `Unable to replicate the partition ${factor} time(s): ${placed}`
-    return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
-  }
-  return placed.map(replicas => partitionOn(image, replicas, rules))
+    .map(one => ({ ...one, fenced: !takesRecords.includes(one.brokerId), load: rules.loadOf(one.brokerId) }))
+  // With one broker there is no choice, so the existing topics are not counted.
+  return new Placement(brokers, brokers.length > 1 ? image.topicsById.values() : [], rules.random)
 }
 
 /** Returns the live brokers that have disk space. If there are none, returns all live brokers. */
@@ -289,6 +303,7 @@ export function decideCreatePartitions(
   admits: AdmitsPartitions = ALWAYS
 ): Decision<GrownTopic[]> {
   const isTooMany = additionalPartitions(image, request.topics) > RECORDS_MAX
+  const place = placerOf(image, rules)
   const records: MetadataRecord[] = []
   const make = recordFor(image)
   const response = [...grouped(request.topics, nameOf)].map(([name, [asked, twice]]): GrownTopic => {
@@ -296,7 +311,7 @@ export function decideCreatePartitions(
     if (isTooMany) return { name, ...TOO_MANY }
     const topic = image.topicsByName.get(name)
     if (!topic) return { name, ...refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) }
-    const grown = grow(image, topic, asked, RECORDS_MAX - records.length, rules)
+    const grown = grow(image, topic, asked, RECORDS_MAX - records.length, rules, place)
     if ('errorCode' in grown) return { name, ...grown }
     if (!admits(grown.length)) return { name, ...THROTTLED }
     const first = topic.partitions.length
@@ -325,7 +340,8 @@ function grow(
   topic: Topic,
   asked: GrowingTopic,
   countMax: number,
-  rules: Rules
+  rules: Rules,
+  place: Place
 ): Outcome | Partition[] {
   const present = topic.partitions.length
   if (asked.count === present) {
@@ -337,8 +353,10 @@ function grow(
   }
   const additional = asked.count - present
   if (additional > countMax) return TOO_MANY
-  const factor = topic.partitions[0]?.replicas.length ?? 1
-  if (asked.assignments === null) return placedPartitions(image, additional, factor, rules)
+  const [first] = topic.partitions
+  // During a reassignment, a partition has both its old and its new replicas.
+  const factor = first === undefined ? 1 : first.replicas.length - first.removingReplicas.length
+  if (asked.assignments === null) return place(additional, factor, topic.partitions)
   if (asked.assignments.length !== additional) {
     const message = `Attempted to add ${additional} additional partition(s), but only ${asked.assignments.length} assignment(s) were specified.`
     return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)

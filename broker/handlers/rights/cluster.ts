@@ -64,12 +64,14 @@ export const guardDescribeCluster: Guard<typeof describeCluster, 'controllers' |
   const errorCode = check.context.listener === 'controller' ? check.refusal('controllers') : ErrorCode.NONE
   if (errorCode !== ErrorCode.NONE) return check.refuse(request, errorCode)
   const includeMeasures = request.includeMeasures && check.has('measures')
-  const response = await check.responseTo({ ...request, includeMeasures })
+  const includePlacement = request.includePlacement && check.has('measures')
+  const response = await check.responseTo({ ...request, includeMeasures, includePlacement })
   const measures = response.measures?.map(each => ({
     ...each,
     topics: each.topics?.filter(({ name = '' }) => check.has('topic', name))
   }))
-  return { ...response, measures }
+  const traffic = response.traffic?.filter(({ topic = '' }) => check.has('topic', topic))
+  return { ...response, measures, traffic }
 }
 
 /** The request in the envelope passes through its own guard, with the principal and the address of the client. */

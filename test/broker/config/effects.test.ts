@@ -170,8 +170,6 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
 /** Settings without an effect. The table of settings says why. */
 const IGNORED_OF_TOPICS = [
   'compression.lz4.level',
-  'leader.replication.throttled.replicas',
-  'follower.replication.throttled.replicas',
   'local.retention.ms',
   'local.retention.bytes',
   'remote.log.copy.disable',

@@ -119,10 +119,12 @@ export class Life {
       endpoints: [endpoint],
       controllerEndPoints: [],
       offlineLogDirs: () => [],
+      load: () => 0,
       sickness: () => ({ fullLogDirs: [], unreadableReplicas: [] }),
       metadataEndOffset: () => controller.metadata.endOffset,
       isAlone: () => isWithoutQuorum(surroundings),
       rack: null,
+      machine: null,
       logDirs: [catalog.directoryId],
       previousBrokerEpoch: () => Promise.resolve(-1),
       clock,
@@ -189,6 +191,7 @@ export function registrationOf(life: Life, brokerId: number, host = 'elsewhere')
     clusterId: life.catalog.clusterId ?? '',
     incarnationId: life.node.random.uuid(),
     rack: null,
+    machine: null,
     features: self?.features ?? [],
     isMigratingZkBroker: false,
     previousBrokerEpoch: -1,
@@ -214,6 +217,7 @@ export function signOfLife(
     wantShutDown: false,
     offlineLogDirs: [],
     cordonedLogDirs: null,
+    load: 0,
     fullLogDirs: [],
     unreadableReplicas: []
   }

@@ -21,6 +21,7 @@ test('metrics count the bytes fetched by followers and the accepted changes of i
     { partitionIndex: 3, errorCode: 0, isr: [1] }
   ]
   const replication = countedReplication(measures, metadata, {
+    throttle: {} as never,
     brokerEpoch: () => 1,
     openLink: () => ({ send: async api => (api.key === fetch.key ? fetched : { topics: [] }) as never, close() {} }),
     alterPartition: async () => ({ topics: [{ topicId: 'a', partitions: answers }] }) as never

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type BrokerConfig, loadConfig } from '../../../broker/config/config.ts'
+import { followDynamicConfig } from '../../../broker/config/dynamic-config.ts'
 import { FetchSessions } from '../../../broker/fetch/sessions.ts'
 import { WokenFetches } from '../../../broker/fetch/woken.ts'
 import { onDeleteRecords } from '../../../broker/handlers/delete-records.ts'
@@ -19,6 +20,7 @@ import type { RequestContext } from '../../../broker/net/request-context.ts'
 import type { ReplicaLink } from '../../../broker/partitions/leader-link.ts'
 import type { Partition } from '../../../broker/partitions/partition.ts'
 import { Partitions } from '../../../broker/partitions/partitions.ts'
+import { ReplicationThrottle } from '../../../broker/quotas/replication.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
 import { Authorizer } from '../../../broker/security/acls/authorizer.ts'
@@ -81,7 +83,7 @@ export class Node {
   constructor(of: Cluster, id: number, set: readonly string[]) {
     this.cluster = of
     this.id = id
-    this.config = loadConfig({ set: [...set] }).config
+    this.config = loadConfig({ set: [`node.id=${id}`, ...set] }).config
   }
 
   /** Starts a new process. The process is not registered yet. */
@@ -105,6 +107,8 @@ export class Node {
       onOffline: () => this.partitions.storageFailed()
     })
     this.metadata = new MetadataCache(new MetadataImage(), 0, new MetadataDelta())
+    followDynamicConfig(config, this.metadata, logger)
+    const throttled = { nodeId: id, config, metadata: this.metadata, clock }
     this.partitions = new Partitions({
       nodeId: id,
       catalog: this.catalog,
@@ -114,12 +118,13 @@ export class Node {
       logger,
       replication: {
         brokerEpoch: () => this.brokerEpoch,
+        throttle: new ReplicationThrottle('follower', throttled),
         openLink: to => this.#open(to),
         alterPartition: request => this.cluster.alterPartition(this, request)
       }
     })
     const fetchSessions = new FetchSessions(
-      () => 100,
+      () => config.get('max.incremental.fetch.session.cache.slots'),
       () => 1 + random.below(2 ** 30)
     )
     const { metadata, partitions, catalog } = this
@@ -134,6 +139,7 @@ export class Node {
       partitions,
       catalog,
       fetchSessions,
+      leaderThrottle: new ReplicationThrottle('leader', throttled),
       wokenFetches
     }
     this.services = { ...parts, measures: new Measures(), authorizer: new Authorizer(parts) } as unknown as Services

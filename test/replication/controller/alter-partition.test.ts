@@ -6,13 +6,11 @@ import { decideAlterPartition } from '../../../replication/controller/alter-part
 import { decideFence, decideHeartbeat, decideRegisterBroker } from '../../../replication/controller/brokers.ts'
 import { FEATURES } from '../../../replication/controller/features.ts'
 import { decideElectLeaders } from '../../../replication/controller/leaders.ts'
-import { placeReplicas } from '../../../replication/controller/placement.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { alter, epochOf } from './alter-fixture.ts'
 import {
   type Cluster,
-  chance,
   cluster,
   directoryOf,
   heartbeat,
@@ -119,6 +117,7 @@ test('a replica in a failed log directory never leads, and one in a new director
           wantShutDown: false,
           offlineLogDirs,
           cordonedLogDirs: null,
+          load: 0,
           fullLogDirs: [],
           unreadableReplicas: []
         },
@@ -191,6 +190,7 @@ test('a stopping broker waits until a new controller has set its shutdownOffset'
     wantShutDown: true,
     offlineLogDirs: [],
     cordonedLogDirs: null,
+    load: 0,
     fullLogDirs: [],
     unreadableReplicas: []
   }
@@ -279,20 +279,4 @@ test('feature levels change together, and only if every node supports them', asy
   )
   t.match(update(on, [[ELR, 1]]).errorMessage, /Broker 2 only supports versions 0-0/)
   t.ok(FEATURES.length > 0)
-})
-
-test('when a broker fails, the new leaders of its partitions are spread over many brokers', async t => {
-  const brokers = [1, 2, 3, 4].map(brokerId => ({ brokerId, rack: null, fenced: false }))
-  const placed = placeReplicas(brokers, 400, 3, chance(5))
-  if (typeof placed === 'string') throw new Error(placed)
-  for (const { brokerId } of brokers) {
-    const led = placed.filter(replicas => replicas[0] === brokerId)
-    t.equal(led.length, 100, 'each broker leads the same number of partitions')
-    const heirs = new Map<number, number>()
-    for (const [, heir] of led) heirs.set(heir as number, (heirs.get(heir as number) ?? 0) + 1)
-    t.ok(
-      [...heirs.values()].every(count => count < 60) && heirs.size === 3,
-      `new leaders for the partitions of ${brokerId}: ${[...heirs]}`
-    )
-  }
 })

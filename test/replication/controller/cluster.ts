@@ -39,6 +39,7 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
       defaultReplicationFactor: 1,
       deleteTopicEnable: true,
       hasRoom: () => true,
+      loadOf: () => 0,
       minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? 1),
       mayElectUnclean: overrides => overrides.get('unclean.leader.election.enable') === 'true',
       configFault: (_type, _name, configs) => (configs.has('bad') ? 'bad is not good' : null),
@@ -74,7 +75,13 @@ export function run<T>(on: Cluster, { records, response }: Decision<T>): T {
 
 export function registration(
   brokerId: number,
-  o: { incarnationId?: string; previousBrokerEpoch?: number; rack?: string | null; directory?: string } = {}
+  o: {
+    incarnationId?: string
+    previousBrokerEpoch?: number
+    rack?: string | null
+    machine?: string
+    directory?: string
+  } = {}
 ) {
   const { rack = null, previousBrokerEpoch = -1, incarnationId = idOf(`first life of ${brokerId}`) } = o
   return {
@@ -82,6 +89,7 @@ export function registration(
     clusterId: CLUSTER_ID,
     incarnationId,
     rack,
+    machine: o.machine ?? null,
     previousBrokerEpoch,
     isMigratingZkBroker: false,
     listeners: [{ name: 'PLAINTEXT', host: `host-${brokerId}`, port: 9092, securityProtocol: 0 }],
@@ -134,6 +142,7 @@ export function heartbeat(
     wantShutDown: o.wantShutDown ?? false,
     offlineLogDirs: [],
     cordonedLogDirs: o.cordoned ?? null,
+    load: 0,
     fullLogDirs: o.isFull ? [directoryOf(brokerId)] : [],
     unreadableReplicas: (o.unreadable ?? []).map(topicId => ({ topicId, partitions: [0] }))
   }

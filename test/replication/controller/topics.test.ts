@@ -1,18 +1,16 @@
 // Creation of topics: names, counts, replicas and settings, with Kafka's error code for each fault. Also the placement
 // of replicas.
-import fc from 'fast-check'
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { autoTopics } from '../../../replication/controller/auto-create.ts'
-import { placeReplicas } from '../../../replication/controller/placement.ts'
 import { topicNameFault } from '../../../replication/controller/topic-names.ts'
 import {
   decideCreatePartitions,
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../replication/controller/topics.ts'
-import { chance, cluster, directoryOf, heartbeat, run, shows } from './cluster.ts'
+import { cluster, directoryOf, heartbeat, run, shows } from './cluster.ts'
 
 type Asked = Partial<Parameters<typeof decideCreateTopics>[1]['topics'][number]>
 
@@ -271,41 +269,4 @@ test("the broker's internal topics are created with as many replicas as a small 
   )
   const [meant] = autoTopics(cluster([1]).image, ['__consumer_offsets'], { ...settings, brokersMeant: 3 }) ?? []
   t.equal(meant?.replicationFactor, 3, 'replicas are planned for brokers that have not started yet')
-})
-
-test('replicas are placed on distinct brokers, over all racks, with leaders spread evenly over live brokers', async t => {
-  const brokers = fc.array(fc.record({ rack: fc.constantFrom(null, 'a', 'b', 'c'), fenced: fc.boolean() }), {
-    minLength: 1,
-    maxLength: 12,
-    size: 'max'
-  })
-  fc.assert(
-    fc.property(
-      brokers,
-      fc.integer({ min: 1, max: 40 }),
-      fc.integer({ min: 1, max: 5 }),
-      fc.nat(),
-      (list, count, factor, seed) => {
-        const all = list.map((one, index) => ({ ...one, brokerId: index + 1 }))
-        const live = all.filter(one => !one.fenced)
-        const placed = placeReplicas(all, count, factor, chance(seed))
-        if (live.length === 0 || factor > all.length) return typeof placed === 'string'
-        if (typeof placed === 'string') return false
-        const racks = new Set(all.map(one => one.rack))
-        return (
-          placed.length === count &&
-          placed.every(replicas => {
-            const used = new Set(replicas.map(id => all[id - 1]?.rack))
-            const isDistinct = new Set(replicas).size === factor && replicas.length === factor
-            return isDistinct && used.size === Math.min(racks.size, factor) && !all[(replicas[0] as number) - 1]?.fenced
-          })
-        )
-      }
-    ),
-    { numRuns: 500 }
-  )
-  const three = [1, 2, 3].map(brokerId => ({ brokerId, rack: null, fenced: false }))
-  const placed = placeReplicas(three, 9, 3, chance(7))
-  const leaders = typeof placed === 'string' ? [] : placed.map(replicas => replicas[0] as number).sort()
-  t.strictSame(leaders, [1, 1, 1, 2, 2, 2, 3, 3, 3])
 })

@@ -1,0 +1,84 @@
+// The result of a fetch for one partition: records, nothing, or an error.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import type { Offset } from '../../protocol/types.ts'
+import type { AbortedTransaction } from '../../storage/log/aborted-index.ts'
+import type { ReadResult } from '../../storage/log/log.ts'
+import { errorCodeOf } from '../net/error-code.ts'
+import type { Partition } from '../partitions/partition.ts'
+import { NO_REPLICA } from './nearest-replica.ts'
+import type { FetchedPartition } from './sessions.ts'
+import type { SharedRead } from './woken.ts'
+
+const NO_RECORDS: Buffer[] = []
+const NONE_ABORTED: readonly AbortedTransaction[] = []
+
+/** The result for one partition. */
+export interface Result extends FetchedPartition {
+  /** Null after an error. */
+  readonly partition: Partition | null
+  /** `readableEnd` is the offset up to which the client may read, and `readEnd` the offset up to which this fetch has
+   *  read. */
+  readonly readableEnd: Offset
+  readonly readEnd: Offset
+  readonly records: readonly Buffer[]
+  /** For read_committed: the transactions whose records the consumer has to drop. */
+  readonly aborted: readonly AbortedTransaction[]
+  readonly preferredReadReplica: number
+  readonly leaderId: number
+  readonly leaderEpoch: number
+  readonly divergingEpoch: { epoch: number; endOffset: number } | null
+}
+
+export function resultOf(
+  partition: Partition,
+  leaderId: number,
+  readableEnd: Offset,
+  { records, sizeInBytes, endOffset }: ReadResult | SharedRead,
+  divergingEpoch: Result['divergingEpoch']
+): Result {
+  return {
+    partition,
+    errorCode: ErrorCode.NONE,
+    highWatermark: partition.highWatermark,
+    lastStableOffset: partition.lastStableOffset,
+    logStartOffset: partition.logStartOffset,
+    readableEnd,
+    readEnd: endOffset,
+    sizeInBytes,
+    records,
+    aborted: NONE_ABORTED,
+    preferredReadReplica: NO_REPLICA,
+    leaderId,
+    leaderEpoch: partition.leaderEpoch,
+    divergingEpoch
+  }
+}
+
+export function nothingFrom(fetchOffset: Offset): ReadResult {
+  return { records: NO_RECORDS, sizeInBytes: 0, endOffset: fetchOffset }
+}
+
+export function failed(errorCode: number, leaderId: number, leaderEpoch: number): Result {
+  return {
+    partition: null,
+    errorCode,
+    highWatermark: -1,
+    lastStableOffset: -1,
+    logStartOffset: -1,
+    readableEnd: -1,
+    readEnd: -1,
+    sizeInBytes: 0,
+    records: NO_RECORDS,
+    aborted: NONE_ABORTED,
+    preferredReadReplica: NO_REPLICA,
+    leaderId,
+    leaderEpoch,
+    divergingEpoch: null
+  }
+}
+
+export function unreadable(error: unknown, leaderId: number, leaderEpoch: number): Result {
+  if (!isFailure(error)) throw error
+  return failed(errorCodeOf(error), leaderId, leaderEpoch)
+}

@@ -1,0 +1,109 @@
+// Applies the follower's replication throttle to the partitions of one replica fetcher. A throttled partition waits
+// outside of the fetch until bytes are reserved for it, so the other partitions are fetched as usual. It then stays in
+// the fetch until it has received records. The leader moves it to the front of the session meanwhile, where a batch of
+// any size is sent.
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { BrokerId, Offset } from '../../protocol/types.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { ByteLimit, ReplicationThrottle } from '../quotas/replication.ts'
+import type { Clock } from '../runtime/clock.ts'
+import type { FetchedPartition } from './following.ts'
+import type { Partition } from './partition.ts'
+
+export interface ReplicaThrottlingOptions {
+  readonly nodeId: BrokerId
+  readonly throttle: ReplicationThrottle
+  readonly config: BrokerConfig
+  readonly clock: Clock
+}
+
+interface Progress {
+  /** The leader's high watermark in the last response. */
+  readonly highWatermark: Offset
+  readonly caughtUpMs: number
+}
+
+/** A fetch waits at the leader for at least this time while a throttled partition syncs its records. */
+const WAIT_MS_MIN = 4
+
+export class ReplicaThrottling<Entry extends { readonly partition: Partition }> {
+  readonly #o: ReplicaThrottlingOptions
+  /** The partitions without a reservation, the longest waiting first. */
+  readonly #waiting = new Set<Entry>()
+  readonly #reserved = new Map<Entry, { readonly limit: ByteLimit; readonly bytes: number }>()
+  readonly #progress = new Map<Entry, Progress>()
+
+  constructor(options: ReplicaThrottlingOptions) {
+    this.#o = options
+  }
+
+  /** The time until a waiting partition may be fetched. */
+  get waitMs(): number {
+    let shortest = Number.POSITIVE_INFINITY
+    for (const entry of this.#waiting) shortest = Math.min(shortest, this.#limitOf(entry)?.waitMs ?? 0)
+    return Math.max(WAIT_MS_MIN, shortest)
+  }
+
+  /** Called before each fetch with the partitions that have changed. Reserves bytes for waiting partitions, and adds
+   *  those whose wait is over to `changed`. */
+  admit(changed: Set<Entry>, wantedBytes: number): void {
+    if (this.#o.throttle.isActive) {
+      for (const entry of changed) if (!this.#reserved.has(entry) && this.isThrottled(entry)) this.#waiting.add(entry)
+    }
+    for (const entry of this.#waiting) {
+      const limit = this.#limitOf(entry)
+      const { following } = entry.partition
+      if (limit !== null && following?.status !== 'offline') {
+        const bytes = following?.ask() ? limit.reserve(wantedBytes) : 0
+        if (bytes === 0) continue
+        this.#reserved.set(entry, { limit, bytes })
+      }
+      this.#waiting.delete(entry)
+      changed.add(entry)
+    }
+  }
+
+  /** How many bytes the next fetch may ask for; 0 if the partition has to wait. */
+  allowedBytes(entry: Entry, wantedBytes: number): number {
+    if (!this.#o.throttle.isActive) return wantedBytes
+    return this.#waiting.has(entry) ? 0 : (this.#reserved.get(entry)?.bytes ?? wantedBytes)
+  }
+
+  isThrottled(entry: Entry): boolean {
+    return this.#limitOf(entry) !== null
+  }
+
+  /** Called after the records of a response were appended. */
+  answered(entry: Entry, { errorCode, divergingEpoch, highWatermark, records }: FetchedPartition): void {
+    const { throttle, clock } = this.#o
+    if (!throttle.isActive && this.#reserved.size === 0) return
+    if (errorCode !== ErrorCode.NONE || divergingEpoch.epoch >= 0) return
+    const before = this.#progress.get(entry) ?? { highWatermark, caughtUpMs: Number.NEGATIVE_INFINITY }
+    const isCaughtUp = entry.partition.logEndOffset >= before.highWatermark
+    this.#progress.set(entry, { highWatermark, caughtUpMs: isCaughtUp ? clock.monotonicMs() : before.caughtUpMs })
+    const bytes = records?.length ?? 0
+    if (bytes > 0 || !this.isThrottled(entry)) this.#settle(entry, bytes)
+  }
+
+  delete(entry: Entry): void {
+    this.#settle(entry, 0)
+    this.#waiting.delete(entry)
+    this.#progress.delete(entry)
+  }
+
+  #settle(entry: Entry, bytes: number): void {
+    const reserved = this.#reserved.get(entry)
+    reserved?.limit.settle(reserved.bytes, bytes)
+    this.#reserved.delete(entry)
+  }
+
+  /** The leader's high watermark waits for a replica that has caught up, even before the replica is in the in-sync set
+   *  (replication/leader.ts). Such a replica has no limit, because a limit would delay producers. */
+  #limitOf(entry: Entry): ByteLimit | null {
+    const { throttle, nodeId, clock, config } = this.#o
+    const limit = throttle.limitOf(entry.partition.topicPartition, nodeId)
+    if (limit === null) return null
+    const caughtUpMs = this.#progress.get(entry)?.caughtUpMs ?? Number.NEGATIVE_INFINITY
+    return clock.monotonicMs() - caughtUpMs <= config.get('replica.lag.time.max.ms') ? null : limit
+  }
+}

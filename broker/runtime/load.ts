@@ -1,0 +1,41 @@
+// The load that clients put on a partition or a broker, as one number that combines bytes and requests. The controller
+// places new leaders by it, and `moldau cluster balance` moves existing ones.
+import type { Clock } from './clock.ts'
+import type { Measures } from './measures.ts'
+
+export interface Traffic {
+  bytesIn: number
+  bytesOut: number
+  /** Appends, and fetches of consumers that returned records. */
+  requests: number
+}
+
+/** A request takes roughly as much processor time as this number of bytes. */
+const REQUEST_BYTES = 16 * 1024
+const SAMPLE_MS = 2000
+/** The weight of past load falls to 1/e in this time. */
+const MEMORY_MS = 60_000
+
+export function loadOf({ bytesIn, bytesOut, requests }: Readonly<Traffic>): number {
+  return bytesIn + bytesOut + requests * REQUEST_BYTES
+}
+
+/** Returns a function that gives the recent load of this broker per second. It has to be called regularly. */
+export function recentLoad(measures: Measures, clock: Clock): () => number {
+  let sampledMs = clock.monotonicMs()
+  let sampled = 0
+  let average = 0
+  return () => {
+    const elapsedMs = clock.monotonicMs() - sampledMs
+    if (elapsedMs >= SAMPLE_MS) {
+      const { bytesIn, bytesOut, produceRequests } = measures.allTopics()
+      // The counter of fetches is left out, because it includes the fetches of idle consumers and followers.
+      const total = loadOf({ bytesIn, bytesOut, requests: produceRequests })
+      const perSecond = ((total - sampled) * 1000) / elapsedMs
+      average += (perSecond - average) * (1 - Math.exp(-elapsedMs / MEMORY_MS))
+      sampled = total
+      sampledMs += elapsedMs
+    }
+    return Math.round(average)
+  }
+}

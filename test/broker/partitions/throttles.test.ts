@@ -1,0 +1,123 @@
+// Replication throttles, and writes during a reassignment. All times are those of the fixture's manual clock.
+import { type Test, test } from 'tap'
+import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
+import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
+import { ResourceType } from '../../../replication/metadata/delta.ts'
+import { Cluster } from './replication-fixture.ts'
+import { isOne } from './replication-story.ts'
+
+const RECORD = 'x'.repeat(1000)
+
+function configure(cluster: Cluster, resourceName: string, name: string, value: string | null): void {
+  const resourceType = resourceName === 'a' ? ResourceType.TOPIC : ResourceType.BROKER
+  const resources = [
+    { resourceType, resourceName, configs: [{ name, value, configOperation: value === null ? 1 : 0 }] }
+  ]
+  cluster.decide(decideIncrementalAlterConfigs(cluster.on.image, resources, false, cluster.on.rules))
+}
+
+async function reassign(cluster: Cluster, replicas: number[], indexes = [0]): Promise<void> {
+  const topics = [{ name: 'a', partitions: indexes.map(partitionIndex => ({ partitionIndex, replicas })) }]
+  const { image, rules } = cluster.on
+  cluster.decide(decideAlterPartitionReassignments(image, { topics, allowReplicationFactorChange: true }, rules))
+  await cluster.settled()
+}
+
+async function pass(cluster: Cluster, ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 10) await cluster.pass(10)
+}
+
+/** Partition 0 has 100 KB on broker 1. Partition 1 is empty on broker 1, and partition 2 is in sync on 1 and 2. */
+async function filled(t: Test): Promise<Cluster> {
+  const cluster = await Cluster.start([1, 2, 3])
+  t.teardown(() => cluster.stop())
+  await cluster.create('a', [[1], [1], [1]], { 'min.insync.replicas': '2' })
+  await Promise.all(Array.from({ length: 100 }, () => cluster.node(1).produce(RECORD)))
+  await reassign(cluster, [1, 2], [2])
+  await cluster.until(() => cluster.registered('a', 2).isr.length === 2)
+  return cluster
+}
+
+const THROTTLES: Record<string, (cluster: Cluster, rate: string | null) => void> = {
+  leader(cluster, rate) {
+    configure(cluster, 'a', 'leader.replication.throttled.replicas', '0:1, 1:1, 2:1')
+    configure(cluster, '1', 'leader.replication.throttled.rate', rate)
+  },
+  follower(cluster, rate) {
+    configure(cluster, 'a', 'follower.replication.throttled.replicas', '*')
+    configure(cluster, '2', 'follower.replication.throttled.rate', rate)
+  },
+  balance(cluster, rate) {
+    configure(cluster, '', 'moldau.balance.partitions', 'a:0,a:1,a:2')
+    configure(cluster, '', 'moldau.balance.rate', rate)
+  }
+}
+
+for (const [name, throttle] of Object.entries(THROTTLES)) {
+  test(`the ${name} throttle keeps its rate until it is removed`, async t => {
+    const cluster = await filled(t)
+    throttle(cluster, '10000')
+    await reassign(cluster, [1, 2])
+    await pass(cluster, 3000)
+    const { sizeInBytes } = cluster.node(2).partition().log.state.segments
+    t.ok(sizeInBytes > 30_000 && sizeInBytes < 43_000, `${sizeInBytes} bytes: 3 seconds, and a burst of 1 second`)
+    throttle(cluster, null)
+    await pass(cluster, 500)
+    t.same(cluster.registered().isr, [1, 2])
+    await isOne(t, [cluster.node(1), cluster.node(2)], 'the logs are equal')
+  })
+
+  test(`the ${name} throttle delays no write, and causes few fetches while it blocks`, async t => {
+    const cluster = await filled(t)
+    throttle(cluster, '0')
+    await reassign(cluster, [1, 2])
+    const before = cluster.requests.length
+    await pass(cluster, 1000)
+    t.ok(cluster.requests.length - before < 10)
+    // The clock stands still from here on.
+    for (const index of [2, 0, 2, 2]) t.match(await cluster.node(1).produce(RECORD, { index }), { errorCode: 0 })
+    t.equal(cluster.node(2).partition().logEndOffset, 0)
+  })
+
+  test(`a batch that is larger than the ${name} rate passes while other partitions have records`, async t => {
+    const cluster = await filled(t)
+    await cluster.node(1).produce(RECORD.repeat(500), { index: 1 })
+    throttle(cluster, '10000')
+    await reassign(cluster, [1, 2], [0, 1])
+    for (let round = 0; round < 50; round++) {
+      await cluster.node(1).produce(RECORD, { index: 2 })
+      await cluster.pass(10)
+    }
+    t.same([cluster.registered('a', 0).isr, cluster.registered('a', 1).isr], [[1], [1, 2]])
+  })
+
+  test(`the ${name} throttle spares a replica that has caught up and waits for the controller`, async t => {
+    const cluster = await filled(t)
+    throttle(cluster, '1000000')
+    await reassign(cluster, [1, 2])
+    for (const node of cluster.nodes) node.isDeaf = true
+    await cluster.until(() => cluster.registered().isr.length === 2)
+    for (let round = 0; round < 4; round++) t.match(await cluster.node(1).produce(RECORD.repeat(600)), { errorCode: 0 })
+  })
+}
+
+test('a rate does not apply to replicas that are not listed', async t => {
+  const cluster = await filled(t)
+  for (const throttle of Object.values(THROTTLES)) throttle(cluster, '0')
+  configure(cluster, 'a', 'leader.replication.throttled.replicas', '0:2,1:1')
+  configure(cluster, 'a', 'follower.replication.throttled.replicas', '0:1,1:2')
+  configure(cluster, '', 'moldau.balance.partitions', 'a:1')
+  await reassign(cluster, [1, 2])
+  await cluster.until(() => cluster.registered().isr.length === 2)
+})
+
+test('during a reassignment, nothing is committed that an eligible leader replica would lack', async t => {
+  const cluster = await filled(t)
+  THROTTLES.follower?.(cluster, '0')
+  await reassign(cluster, [1, 2, 3])
+  await cluster.until(() => cluster.registered().isr.includes(3))
+  cluster.fence(3)
+  await cluster.settled()
+  t.same(cluster.registered().elr, [3])
+  t.match(await cluster.node(1).produce(RECORD), { errorCode: 19 })
+})

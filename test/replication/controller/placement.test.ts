@@ -1,0 +1,99 @@
+// The placement of new partitions over brokers, machines and racks.
+import assert from 'node:assert/strict'
+import fc from 'fast-check'
+import { test } from 'tap'
+import { machineOf, Placement, type UsableBroker } from '../../../replication/controller/placement.ts'
+import { decideCreateTopics } from '../../../replication/controller/topics.ts'
+import { chance, cluster, register, run } from './cluster.ts'
+
+function brokersOf(list: readonly Partial<UsableBroker>[]): UsableBroker[] {
+  return list.map((each, brokerId) => ({ brokerId, rack: null, machine: null, fenced: false, load: 0, ...each }))
+}
+
+function placed(placement: Placement, ...wanted: Parameters<Placement['place']>): number[][] {
+  const result = placement.place(...wanted)
+  return typeof result === 'string' ? assert.fail(result) : result
+}
+
+function spread(brokers: readonly UsableBroker[], ids: readonly (number | undefined)[]): number {
+  const counts = brokers.map(({ brokerId }) => ids.filter(id => id === brokerId).length)
+  return Math.max(...counts) - Math.min(...counts)
+}
+
+const machines = fc.array(
+  fc.record({
+    rack: fc.constantFrom(null, 'a', 'b', 'c'),
+    isNamed: fc.boolean(),
+    brokers: fc.array(fc.record({ fenced: fc.boolean(), load: fc.nat() }), { minLength: 1, maxLength: 32, size: 'max' })
+  }),
+  { minLength: 1, maxLength: 6 }
+)
+
+test('replicas use as many machines and racks as possible, and live brokers lead equally many partitions', async () => {
+  const upTo = (max: number) => fc.integer({ min: 1, max })
+  const property = fc.property(machines, upTo(70), upTo(5), fc.nat(), (list, count, factor, seed) => {
+    const all = brokersOf(
+      list.flatMap(({ rack, isNamed, brokers }, index) =>
+        brokers.map(each => ({ ...each, rack, machine: isNamed ? `m${index}` : null }))
+      )
+    )
+    const live = all.filter(each => !each.fenced)
+    const placement = new Placement(all, [], chance(seed))
+    if (live.length === 0 || factor > all.length) return assert.equal(typeof placement.place(count, factor), 'string')
+    const partitions = placed(placement, count, factor)
+    assert.equal(partitions.length, count)
+    for (const replicas of partitions) {
+      const used = replicas.map(id => all[id] as UsableBroker)
+      assert.deepEqual([used.length, new Set(used).size, used[0]?.fenced], [factor, factor, false])
+      for (const domainOf of [machineOf, (each: UsableBroker) => each.rack]) {
+        assert.equal(new Set(used.map(domainOf)).size, Math.min(factor, new Set(all.map(domainOf)).size))
+      }
+    }
+    const leaders = partitions.map(([leader]) => leader)
+    assert(spread(live, leaders) <= 1)
+  })
+  fc.assert(property, { numRuns: 300 })
+})
+
+test('many small topics are spread evenly over three machines with 32 brokers each', async t => {
+  const all = brokersOf(Array.from({ length: 96 }, (_, id) => ({ machine: `m${id % 3}` })))
+  const partitions: { replicas: number[] }[] = []
+  for (let topic = 0; topic < 150; topic++) {
+    for (const replicas of placed(new Placement(all, [{ partitions }], chance(topic)), 2, 3))
+      partitions.push({ replicas })
+  }
+  const leaders = partitions.map(({ replicas }) => replicas[0])
+  const replicas = partitions.flatMap(each => each.replicas)
+  t.equal(spread(all, leaders), 1)
+  t.ok(spread(all, replicas) <= 3)
+})
+
+test('a broker with much load gets no leaderships of small topics, and its share of a large topic', async t => {
+  const partitions = [0, 1, 1, 2, 2].map(id => ({ replicas: [id] }))
+  const placement = new Placement(brokersOf([{ load: 50_000_000 }, {}, {}]), [{ partitions }], chance())
+  t.same([1, 1, 2].flatMap(count => placed(placement, count, 1).flat()).sort(), [1, 1, 2, 2])
+  t.same(placed(placement, 3, 1).flat().sort(), [0, 1, 2])
+  t.same(placed(placement, 1, 1, [{ replicas: [1] }, { replicas: [2] }]), [[0]], 'also when the topic grows')
+})
+
+test('when a broker fails, the new leaders of its partitions are spread over many brokers', async t => {
+  const brokers = brokersOf([{}, {}, {}, {}])
+  const partitions = placed(new Placement(brokers, [], chance(5)), 400, 3)
+  for (const broker of brokers) {
+    const next = partitions.filter(([leader]) => leader === broker.brokerId).map(replicas => replicas[1])
+    const others = brokers.filter(each => each !== broker)
+    t.ok(spread(others, next) < 30)
+  }
+})
+
+test('CreateTopics uses the registered machines and the reported loads', async t => {
+  const on = cluster([1, 2, 3, 4], { loadOf: id => (id === 2 ? 0 : 10_000_000) })
+  for (const id of [1, 2, 3]) register(on, id, { machine: 'large' })
+  const create = (name: string, numPartitions: number) => {
+    const topics = [{ name, numPartitions, replicationFactor: 2, assignments: [], configs: [] }]
+    run(on, decideCreateTopics(on.image, { topics, validateOnly: false }, on.rules))
+    return on.image.topicsByName.get(name)?.partitions.map(each => each.replicas)
+  }
+  t.ok(create('a', 12)?.every(replicas => replicas.includes(4)))
+  for (const name of ['b', 'c', 'd']) t.same(create(name, 1), [[2, 4]])
+})
