@@ -237,7 +237,8 @@ export class CatalogFiles {
   #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
     const entries: OffsetEntry[] = []
     for (const [name, log] of logs) {
-      if (log.state.isUnmade) continue
+      // A log also counts as unmade while a move holds it. Its offsets must then stay in the files.
+      if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
       const { topic, partition } = log.topicPartition
       entries.push({ topic, partition, offset: offsetOf(log, name) })
     }

@@ -1,5 +1,8 @@
 // Options of the catalog: the log directory and its identity, settings, and callbacks for events.
 import type { MoldauError } from '../../protocol/failure.ts'
+import { shareDescriptors } from '../files/descriptors.ts'
+import { OpenFiles } from '../files/open-files.ts'
+import { TailCache } from '../log/tail-cache.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { CleanerEvent, CleanerSettings } from '../cleaner/cleaner.ts'
 import type { Files } from '../files/files.ts'
@@ -64,6 +67,10 @@ export interface CatalogOptions {
   readonly settings: CatalogSettings
   readonly tailCacheBytes: number
   readonly openFilesMax?: number
+  /** Set if several catalogs share the limits on open files and cached bytes. */
+  readonly caches?: Caches
+  /** True if the metadata log is in another directory. */
+  readonly isWithoutMetadata?: boolean
   readonly bootstrapCheckpoint: () => Uint8Array
   /** Directories outside of the log directory, preferably on other disks. After a failed sync, the marks of the
    *  affected logs are written to these directories too (suspects.ts). */
@@ -73,4 +80,14 @@ export interface CatalogOptions {
   /** Called once when the log directory has failed. If the cause is a failed sync, its mark is written before this
    *  call. */
   readonly onOffline: (error: MoldauError) => void
+}
+
+export interface Caches {
+  readonly openFiles: OpenFiles
+  readonly tailCache: TailCache
+}
+
+export function cachesOf({ files, openFilesMax, tailCacheBytes }: CatalogOptions): Caches {
+  const limit = openFilesMax ?? shareDescriptors(files.descriptorsMax ?? Number.POSITIVE_INFINITY).logFiles
+  return { openFiles: new OpenFiles(files, limit), tailCache: new TailCache(tailCacheBytes) }
 }

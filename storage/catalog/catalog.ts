@@ -1,8 +1,9 @@
 // All logs of one log directory. Opens, creates, renames and deletes them, and writes their offsets to checkpoint files
 // (catalog-files.ts). Invariants: in these files, the recovery point and the synced end of a log are never ahead of the
 // log; the offsets of a removed log are deleted before a new log gets the same name. The first failed write or sync
-// takes the whole directory offline, and the broker shuts down.
+// takes the whole directory offline.
 import path from 'node:path'
+import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Cleaner } from '../cleaner/cleaner.ts'
@@ -21,7 +22,7 @@ import { readTopicId } from './checkpoints.ts'
 import { Deletions } from './deletions.ts'
 import { asFailure, DirectoryFailure } from './directory-failure.ts'
 import { Housekeeping } from './housekeeping.ts'
-import { type LogDirectory, markCleanShutdown, openLogDirectory, takeCleanShutdown } from './log-directory.ts'
+import { holdsNoLog, type LogDirectory, markCleanShutdown, openLogDirectory, takeCleanShutdown } from './log-directory.ts'
 import { LogOpener } from './log-opener.ts'
 import { LogReports } from './log-reports.ts'
 import {
@@ -42,16 +43,14 @@ export type { CatalogEvent, CatalogOptions, CatalogSettings } from './catalog-op
 /** Number of logs that are opened or closed concurrently: enough to use the disk, without blocking the event loop. */
 const AT_ONCE = 16
 
+type Found = Pick<Catalog, 'cleanShutdown' | 'wasUnused'> & { home: LogDirectory; suspects: Suspects; names: string[] }
+
 export class Catalog {
   readonly #o: CatalogOptions
   readonly #home: LogDirectory
-  readonly #opener: LogOpener
-  readonly #files: CatalogFiles
-  readonly #suspects: Suspects
-  readonly #failure: DirectoryFailure
-  readonly #deletions: Deletions
-  readonly #housekeeping: Housekeeping
-  readonly #logs = new Map<string, Log>()
+  readonly parts: CatalogParts
+  /** The paths of the copies of logs that are being moved here, by partition (future-log.ts). */
+  readonly futures: Map<string, string>
   /** Partition directories found at startup whose logs are not open yet. */
   readonly #unclaimed: Set<string>
   /** Directories that an earlier run renamed to `*-delete`. They are removed once the broker knows its partitions. */
@@ -61,8 +60,6 @@ export class Catalog {
   /** Serializes operations on the same partition. */
   readonly #turns = new Turns()
   readonly #slots: Slots
-  readonly #reports: LogReports
-  readonly unreadable = new UnreadableLogs()
   #isClosing = false
   readonly snapshots: SnapshotCache
   readonly diskSpace: DiskSpace
@@ -71,6 +68,8 @@ export class Catalog {
   /** True if a sync failed in an earlier process, and the affected logs were not copied to new files before this
    *  start. */
   readonly hadSuspects: boolean
+  /** True if no earlier process has stored a log here. */
+  readonly wasUnused: boolean
 
   /** Locks the directory, creates it if missing, and loads the checkpoint files. Opens no logs. */
   static async open(o: CatalogOptions): Promise<Catalog> {
@@ -83,7 +82,8 @@ export class Catalog {
       )
       const names = await files.readdir(home.path)
       const cleanShutdown = await takeCleanShutdown(files, home.path)
-      const catalog = new Catalog(o, { home, suspects, names, cleanShutdown }, checkpoints)
+      const wasUnused = home.isNew || (cleanShutdown === null && (await holdsNoLog(files, home.path, names)))
+      const catalog = new Catalog(o, { home, suspects, names, cleanShutdown, wasUnused }, checkpoints)
       await catalog.diskSpace.check()
       return catalog
     } catch (error) {
@@ -92,68 +92,30 @@ export class Catalog {
     }
   }
 
-  private constructor(
-    o: CatalogOptions,
-    found: Pick<Catalog, 'cleanShutdown'> & { home: LogDirectory; suspects: Suspects; names: string[] },
-    checkpoints: CatalogFiles
-  ) {
-    const { files, clock, random, policy, settings } = o
+  private constructor(o: CatalogOptions, found: Found, checkpoints: CatalogFiles) {
     const { home, suspects } = found
     this.#o = o
-    this.#slots = new Slots(AT_ONCE, clock)
+    this.#slots = new Slots(AT_ONCE, o.clock)
     this.#home = home
-    this.#suspects = suspects
-    this.#files = checkpoints
-    this.#reports = new LogReports(o)
-    this.#failure = new DirectoryFailure({ ...o, directory: home.path, suspects })
+    this.wasUnused = found.wasUnused
     this.hadSuspects = suspects.all.length > 0
     this.cleanShutdown = this.hadSuspects ? null : found.cleanShutdown
     for (const suspect of suspects.all) o.onEvent('error', 'log-suspect', { ...suspect })
-    this.diskSpace = watchedDisk(o, home.path)
+    const wasStopped = this.cleanShutdown !== null
+    this.parts = catalogParts(o, { directory: home.path, checkpoints, suspects, wasStopped })
+    this.diskSpace = this.parts.diskSpace
     this.snapshots = new SnapshotCache(
       home.store,
-      fn => clock.endOfTurn(fn),
+      fn => o.clock.endOfTurn(fn),
       error => o.onEvent('warn', 'snapshot-cache-failed', { err: error })
     )
-    const openFiles = new OpenFiles(
-      files,
-      o.openFilesMax ?? shareDescriptors(files.descriptorsMax ?? Number.POSITIVE_INFINITY).logFiles
-    )
-    const tailCache = new TailCache(o.tailCacheBytes)
-    this.#opener = new LogOpener({
-      directory: home.path,
-      storage: { files, openFiles, tailCache, clock, random, policy, diskSpace: this.diskSpace },
-      checkpoints,
-      suspects,
-      wasStopped: this.cleanShutdown !== null,
-      producerIdExpirationMs: () => settings.producerIdExpirationMs,
-      onFailure: (topicPartition, failure) => this.#failure.ofLog(topicPartition, failure),
-      onReadFailure: (name, error) => {
-        this.unreadable.note(name, error)
-        this.#reports.readFailed(path.join(home.path, name), error)
-      },
-      onRecoveryPoint: () => this.#housekeeping.recordSoon(),
-      onTornTail: data => o.onEvent('warn', 'torn-tail-cut', data),
-      recordLogStart: () => this.#recordLogStart(),
-      beforeTruncation: (name, to) => checkpoints.lower(name, to, this.#logs)
-    })
-    this.#deletions = new Deletions(files, clock, (directory, error) => this.#reports.deleted(directory, error))
-    const { partitions, doomed } = takeStock(found.names)
+    const { partitions, doomed, futures } = takeStock(found.names)
     this.#unclaimed = partitions
     this.#leftovers = doomed.map(name => path.join(home.path, name))
-    this.#files.retain(partitions)
-    if (this.cleanShutdown === null && !home.isNew) {
-      o.onEvent('warn', 'unclean-start', { directory: home.path, logs: this.#unclaimed.size })
-    }
-    this.#housekeeping = new Housekeeping({
-      clock,
-      settings,
-      files: this.#files,
-      logs: () => this.#logs,
-      fail: error => void this.#failure.ofWork(error),
-      onEvent: (level, event, data) => o.onEvent(level, event, data)
-    })
-    this.#housekeeping.start()
+    this.futures = new Map([...futures].map(([partition, name]) => [partition, path.join(home.path, name)]))
+    checkpoints.retain(partitions)
+    if (!wasStopped && !this.wasUnused) o.onEvent('warn', 'unclean-start', { directory: home.path, logs: partitions.size })
+    this.parts.housekeeping.start()
   }
 
   get directory(): string {
@@ -180,25 +142,25 @@ export class Catalog {
   }
 
   get isOffline(): boolean {
-    return this.#failure.error !== null
+    return this.parts.failure.error !== null
   }
 
   get(topicPartition: TopicPartition): Log | undefined {
-    return this.#logs.get(partitionName(topicPartition))
+    return this.parts.logs.get(partitionName(topicPartition))
   }
 
   /** The log cleaner, which compacts the logs of this directory. */
   get cleaner(): Cleaner {
-    return this.#housekeeping.cleaner
+    return this.parts.housekeeping.cleaner
   }
 
   /** Applies retention immediately, in addition to the periodic checks (log.retention.check.interval.ms). */
   deleteOldSegments(): Promise<void> {
-    return this.#housekeeping.deleteOldSegments()
+    return this.parts.housekeeping.deleteOldSegments()
   }
 
   all(): Iterable<Log> {
-    return this.#logs.values()
+    return this.parts.logs.values()
   }
 
   /** The logs that could not be opened, with the error. */
@@ -213,11 +175,11 @@ export class Catalog {
 
   /** The last recorded high watermark of the partition, 0 if none is recorded. */
   highWatermarkOf(topicPartition: TopicPartition): Offset {
-    return this.#files.highWatermarkOf(partitionName(topicPartition))
+    return this.parts.checkpoints.highWatermarkOf(partitionName(topicPartition))
   }
 
   recordHighWatermark(topicPartition: TopicPartition, highWatermark: Offset): void {
-    this.#files.recordHighWatermark(topicPartition, highWatermark)
+    this.parts.checkpoints.recordHighWatermark(topicPartition, highWatermark)
   }
 
   /** Returns the log of a partition that the metadata assigns to this broker. A log of an older topic with the same
@@ -226,7 +188,7 @@ export class Catalog {
   getOrCreate(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig): Promise<Log> {
     const name = partitionName(topicPartition)
     return this.#turns.run(name, async () => {
-      const open = this.#logs.get(name)
+      const open = this.parts.logs.get(name)
       if (open && (topicId === null || open.state.options.topicId === topicId)) return open
       this.#checkOpen()
       if (this.#refused.has(name)) throw this.#refused.get(name)
@@ -237,15 +199,59 @@ export class Catalog {
   /** Whether anything exists under this name: an open log, a directory, or a recorded offset. */
   has(topicPartition: TopicPartition): boolean {
     const name = partitionName(topicPartition)
-    if (this.#logs.has(name) || this.#unclaimed.has(name) || this.#refused.has(name)) return true
-    return this.#turns.isBusy(name) || this.#suspects.has(name) || this.#files.knows(name)
+    if (this.parts.logs.has(name) || this.#unclaimed.has(name) || this.#refused.has(name)) return true
+    return this.#turns.isBusy(name) || this.parts.suspects.has(name) || this.parts.checkpoints.knows(name)
+  }
+
+  /** Whether the partition has a directory here whose log is not open. */
+  holdsUnopened(name: string): boolean {
+    return this.#unclaimed.has(name) || this.#refused.has(name)
+  }
+
+  owns(log: Log): boolean {
+    return log.state.options.diskSpace === this.diskSpace
+  }
+
+  /** Called when an open log has moved to another catalog. Its old files stay until `remove`. */
+  release(name: string): void {
+    this.parts.logs.delete(name)
+    this.#unclaimed.add(name)
+    this.parts.checkpoints.retain([name])
+  }
+
+  /** Takes all logs of the failed directory offline and closes their files. */
+  abandon(error: MoldauError): void {
+    void this.parts.housekeeping.stop()
+    for (const log of this.all()) {
+      if (!this.owns(log)) continue
+      log.state.writer.fail(error, 'write')
+      void discard(log.state)
+    }
+  }
+
+  /** Removes the copy of an unfinished move, if there is one. Never rejects: a failure takes the directory offline. */
+  async dropFuture(topicPartition: TopicPartition, fate: 'delete' | 'stray'): Promise<void> {
+    const name = partitionName(topicPartition)
+    const future = this.futures.get(name)
+    if (future === undefined || this.isOffline) return
+    this.futures.delete(name)
+    const renamed = this.pathFor(topicPartition, fate)
+    try {
+      if (await this.#o.files.stat(future)) this.#o.files.rename(future, renamed)
+      await this.parts.checkpoints.syncDirectory()
+      if (!this.holdsUnopened(name)) await this.parts.checkpoints.forget(name, this.parts.logs)
+      if (fate === 'delete') this.parts.deletions.schedule(renamed, 0)
+      else this.parts.reports.setAside(renamed)
+    } catch (error) {
+      await this.parts.failure.ofWork(error)
+    }
   }
 
   /** Like getOrCreate, but synchronous. Returns null if the partition already has data, or if no log can be opened. */
   begin(topicPartition: TopicPartition, topicId: Uuid, config: LogConfig): Log | null {
-    if (this.#failure.error !== null || this.#isClosing || this.has(topicPartition)) return null
-    const log = this.#opener.openUnmade(topicPartition, topicId, config)
-    this.#logs.set(partitionName(topicPartition), log)
+    if (this.parts.failure.error !== null || this.#isClosing || this.has(topicPartition)) return null
+    const log = this.parts.opener.openUnmade(topicPartition, topicId, config)
+    this.parts.logs.set(partitionName(topicPartition), log)
     return log
   }
 
@@ -255,46 +261,46 @@ export class Catalog {
     const name = partitionName(topicPartition)
     return this.#turns.run(name, async () => {
       this.#checkOpen()
-      const delayMs = this.#logs.get(name)?.config.fileDeleteDelayMs ?? this.#o.settings.fileDeleteDelayMs
+      const delayMs = this.parts.logs.get(name)?.config.fileDeleteDelayMs ?? this.#o.settings.fileDeleteDelayMs
       const renamed = await this.#retire(topicPartition, fate)
-      if (renamed !== null && fate === 'delete') this.#deletions.schedule(renamed, delayMs)
+      if (renamed !== null && fate === 'delete') this.parts.deletions.schedule(renamed, delayMs)
     })
   }
 
   /** Call this when all partitions of this broker are known from the metadata. The remaining directories belong to
    *  deleted topics; they are renamed to `-stray` and kept, as in Kafka (LogManager.loadLog). Directories already
    *  marked for deletion are deleted. */
-  async setAsideStrays(): Promise<void> {
-    for (const leftover of this.#leftovers.splice(0)) this.#deletions.schedule(leftover, 0)
+  async setAsideStrays(isNeeded: (name: string) => boolean = () => false): Promise<void> {
+    for (const leftover of this.#leftovers.splice(0)) this.parts.deletions.schedule(leftover, 0)
     for (const name of [...this.#unclaimed]) {
       const stray = parseDirectoryName(name) as TopicPartition
-      if (stray.topic === METADATA_TOPIC) continue
+      if (stray.topic === METADATA_TOPIC || isNeeded(name)) continue
       await this.#turns.run(name, async () => {
         if (this.#unclaimed.has(name)) await this.#retire(stray, 'stray')
       })
     }
-    this.#files.release(name => this.#logs.has(name) || this.#refused.has(name) || this.#unclaimed.has(name))
+    this.parts.checkpoints.release(name => this.parts.logs.has(name) || this.#refused.has(name) || this.#unclaimed.has(name))
   }
 
   /** Syncs and closes all logs, writes the checkpoint files, marks the shutdown as clean, and releases the lock. */
   async close(o: { brokerEpoch: number }): Promise<void> {
     if (this.#isClosing) return
     this.#isClosing = true
-    await this.#housekeeping.stop()
-    await this.#deletions.stop()
-    this.#reports.flush()
+    await this.parts.housekeeping.stop()
+    await this.parts.deletions.stop()
+    this.parts.reports.flush()
     await this.#turns.settled()
     try {
-      if (this.#failure.error === null) await this.#closeLogs()
-      if (this.#failure.error === null) await this.#files.writeAll(this.#logs)
-      if (this.#failure.error === null && this.#mayCallItClean()) {
+      if (this.parts.failure.error === null) await this.#closeLogs()
+      if (this.parts.failure.error === null) await this.parts.checkpoints.writeAll(this.parts.logs)
+      if (this.parts.failure.error === null && this.#mayCallItClean()) {
         // If this process has never registered with the controller, the previous broker epoch is still valid.
         const brokerEpoch = o.brokerEpoch >= 0 ? o.brokerEpoch : (this.cleanShutdown?.brokerEpoch ?? -1)
         await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
       }
     } finally {
       // The mark of a failed sync must be written before the process ends.
-      await this.#failure.settled()
+      await this.parts.failure.settled()
       await this.snapshots.close()
     }
   }
@@ -305,94 +311,91 @@ export class Catalog {
   #mayCallItClean(): boolean {
     const unseen = [...this.#unclaimed].filter(name => parseDirectoryName(name)?.topic !== METADATA_TOPIC)
     const allWereSeen = this.cleanShutdown !== null || unseen.length === 0
-    return this.#refused.size === 0 && this.#suspects.all.length === 0 && allWereSeen
+    return this.#refused.size === 0 && this.parts.suspects.all.length === 0 && allWereSeen
   }
 
   async #closeLogs(): Promise<void> {
     const close = async (log: Log) => await (isWrittenDown(log.state) ? discard(log.state) : log.close())
-    const closing = [...this.#logs.values()].map(log => this.#slots.run(() => close(log)))
+    const closing = [...this.parts.logs.values()].map(log => this.#slots.run(() => close(log)))
     for (const each of await Promise.allSettled(closing)) if (each.status === 'rejected') throw each.reason
   }
 
   async #openOrCreate(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig): Promise<Log> {
     const name = partitionName(topicPartition)
-    const directory = path.join(this.directory, name)
     try {
       const known =
-        this.#unclaimed.has(name) || this.#logs.has(name) ? await this.#topicIdIn(directory, name) : undefined
+        this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
       const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
       if (isNew) {
-        this.#files.checkNothingLost(name, topicId, known)
+        this.parts.checkpoints.checkNothingLost(name, topicId, known)
         if (known) await this.#retire(topicPartition, 'stray')
-        await this.#files.forget(name, this.#logs)
+        await this.parts.checkpoints.forget(name, this.parts.logs)
       }
       // The quorum state is stored in the directory of the metadata log, so that directory is created immediately.
       const isUnmade = isNew && topicId !== null && topicPartition.topic !== METADATA_TOPIC
-      if (!isUnmade && (isNew || !known)) await this.#opener.make(name, topicId)
+      if (!isUnmade && (isNew || !known)) await this.parts.opener.make(name, topicId)
       const log = isUnmade
-        ? this.#opener.openUnmade(topicPartition, topicId, config)
-        : await this.#opener.open(topicPartition, topicId ?? known ?? null, config, isNew)
-      this.#logs.set(name, log)
+        ? this.parts.opener.openUnmade(topicPartition, topicId, config)
+        : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, isNew)
+      this.parts.logs.set(name, log)
       this.#unclaimed.delete(name)
-      await this.#suspects.clear(name)
+      await this.parts.suspects.clear(name)
       return log
     } catch (error) {
-      if (isFailure(error, 'ERR_LOG_CORRUPT') || !isFailure(error)) this.#refuse(name, asFailure(error))
-      else if (isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_NO_SPACE')) await this.#failure.lose(error)
+      if (isFailure(error, 'ERR_LOG_CORRUPT') || !isFailure(error)) this.refuse(name, asFailure(error))
+      else if (isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_NO_SPACE')) await this.parts.failure.lose(error)
       throw error
     }
   }
 
-  #refuse(name: string, error: MoldauError): void {
+  /** Keeps the files of a log unchanged, and does not open them in this process. */
+  refuse(name: string, error: MoldauError): void {
     this.#refused.set(name, error)
     this.#unclaimed.delete(name)
     this.#o.onEvent('error', 'log-corrupt', { directory: path.join(this.directory, name), err: error })
   }
 
-  async #topicIdIn(directory: string, name: string): Promise<Uuid | null> {
-    const open = this.#logs.get(name)
-    return open ? open.state.options.topicId : await readTopicId(this.#o.files, directory)
+  /** Null if the directory of the partition names no topic. */
+  async topicIdOf(name: string): Promise<Uuid | null> {
+    const open = this.parts.logs.get(name)
+    return open ? open.state.options.topicId : await readTopicId(this.#o.files, path.join(this.directory, name))
+  }
+
+  /** A new path for a directory of the partition that is not in service. */
+  pathFor(topicPartition: TopicPartition, fate: DirectoryFate): string {
+    const uniqueHex = Buffer.from(this.#o.random.uuid(), 'base64url').toString('hex')
+    return path.join(this.directory, fateName(topicPartition, fate, uniqueHex))
   }
 
   /** Renames a partition's directory to take it out of service. Returns the new path, or null if there is no
    *  directory. */
   async #retire(topicPartition: TopicPartition, fate: DirectoryFate): Promise<string | null> {
     const name = partitionName(topicPartition)
-    const log = this.#logs.get(name)
+    const log = this.parts.logs.get(name)
     if (!log && !this.#unclaimed.has(name) && !this.#refused.has(name)) return null
-    const uniqueHex = Buffer.from(this.#o.random.uuid(), 'base64url').toString('hex')
     const directory = path.join(this.directory, name)
-    const renamed = path.join(this.directory, fateName(topicPartition, fate, uniqueHex))
-    this.#logs.delete(name)
+    const renamed = this.pathFor(topicPartition, fate)
+    this.parts.logs.delete(name)
     this.#unclaimed.delete(name)
     this.#refused.delete(name)
-    this.unreadable.forget(name)
+    this.parts.unreadable.forget(name)
     try {
       if (log) await remove(log.state, renamed)
       if (log?.state.isUnmade) return null
       else if (await this.#o.files.stat(directory)) this.#o.files.rename(directory, renamed)
-      await this.#files.syncDirectory()
-      await this.#files.forget(name, this.#logs)
-      await this.#suspects.clear(name)
+      await this.parts.checkpoints.syncDirectory()
+      await this.parts.checkpoints.forget(name, this.parts.logs)
+      await this.parts.suspects.clear(name)
     } catch (error) {
-      await this.#failure.lose(asFailure(error))
+      await this.parts.failure.lose(asFailure(error))
       throw error
     }
-    if (fate === 'stray') this.#reports.setAside(renamed)
+    if (fate === 'stray') this.parts.reports.setAside(renamed)
     return renamed
   }
 
-  async #recordLogStart(): Promise<void> {
-    try {
-      await this.#files.writeLogStartOffsets(this.#logs)
-    } catch (error) {
-      await this.#failure.ofWork(error)
-      throw error
-    }
-  }
-
   #checkOpen(): void {
-    const { error } = this.#failure
+    const { error } = this.parts.failure
     if (error !== null) throw new MoldauError('ERR_LOG_OFFLINE', error.message, { cause: error })
     if (this.#isClosing) throw new MoldauError('ERR_CLOSED', 'the log directory is closing')
   }

@@ -14,7 +14,7 @@ import {
   parseCleanShutdown,
   parseMetaProperties
 } from './checkpoints.ts'
-import { METADATA_TOPIC, parseDirectoryName } from './partition-names.ts'
+import { LOCK_DIRECTORY, METADATA_TOPIC, parseDirectoryName, takeStock } from './partition-names.ts'
 import type { KeyStore, OpenKeyStore } from './snapshot-cache.ts'
 
 /** The first records of a new cluster: a snapshot of the metadata up to offset 0 (KIP-1170). */
@@ -37,6 +37,8 @@ export interface LogDirectoryOptions {
   /** True if the cluster has several nodes. In that case a new directory is formatted only when the cluster id is
    *  known. */
   readonly isOneOfSeveral?: boolean
+  /** True if the metadata log is in another directory. */
+  readonly isWithoutMetadata?: boolean
   readonly random: { uuid(): Uuid }
   readonly clock: { nowMs(): number }
   /** Opens the snapshot cache. This also locks the directory. */
@@ -157,14 +159,14 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
     const stat = await o.files.stat(directory)
     if (stat !== null && !stat.isDirectory)
       throw new MoldauError('ERR_STORAGE', `log directory ${directory}: it is a file, not a directory`)
-    const state = path.join(directory, STATE_DIRECTORY)
+    const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
     await o.files.mkdir(state)
     // The store contains only a cache, so it can be opened before the directory is durable.
     const named = stat === null ? o.files.syncDirectory(path.dirname(directory)) : null
     const synced = Promise.all([named, o.files.syncDirectory(directory)])
     const [store, durable] = await Promise.allSettled([o.openKeyStore(state, path.join(directory, LOCK_FILE)), synced])
     if (store.status === 'rejected') throw store.reason
-    if (durable.status === 'fulfilled') return store.value
+    if (durable.status === 'fulfilled') return o.isWithoutMetadata ? removedAtClose(store.value, o.files, state) : store.value
     await store.value.close()
     throw durable.reason
   } catch (error) {
@@ -172,7 +174,24 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
   }
 }
 
-async function readMeta(files: Files, directory: string): Promise<MetaProperties | null> {
+function removedAtClose(store: KeyStore, files: Files, directory: string): KeyStore {
+  const close = async (): Promise<void> => {
+    // On a failed disk the directory stays, which does no harm.
+    await files.removeDirectory(directory).catch(() => {})
+    await store.close()
+  }
+  return { ...store, close }
+}
+
+/** True if the directory is only formatted. `names` are its entries. */
+export async function holdsNoLog(files: Files, directory: string, names: readonly string[]): Promise<boolean> {
+  const [first, second] = takeStock(names).partitions
+  if (first === undefined) return true
+  if (second !== undefined || parseDirectoryName(first)?.topic !== METADATA_TOPIC) return false
+  return !(await files.readdir(path.join(directory, first))).some(name => name.endsWith('.log'))
+}
+
+export async function readMeta(files: Files, directory: string): Promise<MetaProperties | null> {
   const file = path.join(directory, META_PROPERTIES)
   const bytes = await files.readFile(file)
   return bytes === null ? null : parseMetaProperties(bytes.toString('utf8'), file)
@@ -182,7 +201,7 @@ async function readMeta(files: Files, directory: string): Promise<MetaProperties
 async function refuseForeignContent(files: Files, directory: string, mayHoldMetadata: boolean): Promise<void> {
   for (const name of await files.readdir(directory)) {
     const partition = parseDirectoryName(name)
-    if (partition === null) continue
+    if (partition === null || name === LOCK_DIRECTORY) continue
     const isMetadata = partition.topic === METADATA_TOPIC
     if (isMetadata && mayHoldMetadata) continue
     const inside = await files.readdir(path.join(directory, name))
@@ -197,9 +216,9 @@ async function refuseForeignContent(files: Files, directory: string, mayHoldMeta
   }
 }
 
-type Owner = Pick<LogDirectoryOptions, 'nodeId' | 'clusterId'>
+export type Owner = Pick<LogDirectoryOptions, 'nodeId' | 'clusterId'>
 
-function refuseForeignOwner(o: Owner, directory: string, found: MetaProperties): void {
+export function refuseForeignOwner(o: Owner, directory: string, found: MetaProperties): void {
   if (found.nodeId !== o.nodeId) {
     throw new MoldauError(
       'ERR_WRONG_DIRECTORY',
@@ -227,7 +246,7 @@ async function format(
   const meta: MetaProperties = found
     ? { ...found, directoryId }
     : { version: 1, nodeId: o.nodeId, clusterId: o.clusterId ?? o.random.uuid(), directoryId, others: new Map() }
-  if (found === null) {
+  if (found === null && !o.isWithoutMetadata) {
     const snapshot = path.join(directory, BOOTSTRAP_SNAPSHOT)
     await o.files.mkdir(path.dirname(snapshot))
     await o.files.writeFileAtomically(snapshot, o.bootstrapCheckpoint())

@@ -52,7 +52,7 @@ export class LogOpener {
 
   /** Opens a log whose directory exists. */
   async open(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig, isNew: boolean): Promise<Log> {
-    const log = await Log.open(this.#options(topicPartition, topicId, config, isNew))
+    const log = await Log.open(this.optionsOf(topicPartition, topicId, config, isNew))
     const { directory, logEndOffset, truncatedBytes } = log.state
     if (truncatedBytes > 0) this.#o.onTornTail({ directory, logEndOffset, truncatedBytes })
     if (log.state.writer.isRecoveredUnsynced) void this.#syncs.run(() => log.state.writer.syncRecovered())
@@ -63,7 +63,7 @@ export class LogOpener {
   openUnmade(topicPartition: TopicPartition, topicId: Uuid, config: LogConfig): Log {
     const name = partitionName(topicPartition)
     const make = () => this.#slots.run(() => this.make(name, topicId, fileName(0, 'log')))
-    return Log.openUnmade({ ...this.#options(topicPartition, topicId, config, true), make })
+    return Log.openUnmade({ ...this.optionsOf(topicPartition, topicId, config, true), make })
   }
 
   /** Durably creates the directory and its partition.metadata. If `first` is given, this file is created before
@@ -79,7 +79,7 @@ export class LogOpener {
     await Promise.all([named, checkpoints.syncDirectory()])
   }
 
-  #options(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig, isNew: boolean): LogOptions {
+  optionsOf(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig, isNew: boolean): LogOptions {
     const o = this.#o
     const { storage, checkpoints, suspects, wasStopped } = o
     const name = partitionName(topicPartition)

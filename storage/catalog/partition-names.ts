@@ -3,11 +3,17 @@
 // partition that is not in the metadata, and with `-future` a replica that is being moved here. The names are unique,
 // so they also serve as keys of partitions.
 import type { TopicPartition } from '../../protocol/types.ts'
+import { partitionName } from '../log/partition-name.ts'
 
 export { METADATA_TOPIC, partitionName } from '../log/partition-name.ts'
 
 /** NAME_MAX of all common file systems. Longer topic names are shortened in the names of directories to delete. */
 const NAME_MAX = 255
+const NO_HEX = '0'.repeat(32)
+
+/** Contains the empty store that locks a log directory without a metadata log. It is removed at an orderly stop. Kafka
+ *  accepts only names of partitions, and deletes a directory with this suffix. */
+export const LOCK_DIRECTORY: string = `moldau-lock-0.${NO_HEX}-delete`
 
 export type DirectoryFate = 'delete' | 'stray' | 'future'
 
@@ -32,14 +38,28 @@ export function parseDirectoryName(name: string): PartitionDirectory | null {
   return { topic: topic as string, partition, fate: (fate as DirectoryFate | undefined) ?? null }
 }
 
-/** Sorts the names in a log directory into partitions in service and directories to delete. */
-export function takeStock(names: readonly string[]): { partitions: Set<string>; doomed: string[] } {
-  const partitions = new Set<string>()
-  const doomed: string[] = []
+/** Whether the name of a `-future` directory has room for the whole name of the topic. */
+export function fitsFutureName(topicPartition: TopicPartition): boolean {
+  return parseDirectoryName(fateName(topicPartition, 'future', NO_HEX))?.topic === topicPartition.topic
+}
+
+export interface Stock {
+  /** Partitions in service. */
+  readonly partitions: Set<string>
+  /** Directories to delete. */
+  readonly doomed: string[]
+  /** The `-future` directories, by partition. */
+  readonly futures: Map<string, string>
+}
+
+/** Sorts the names in a log directory. */
+export function takeStock(names: readonly string[]): Stock {
+  const stock: Stock = { partitions: new Set(), doomed: [], futures: new Map() }
   for (const name of names) {
-    const parsed = parseDirectoryName(name)
-    if (parsed?.fate === 'delete') doomed.push(name)
-    else if (parsed?.fate === null) partitions.add(name)
+    const parsed = name === LOCK_DIRECTORY ? null : parseDirectoryName(name)
+    if (parsed?.fate === 'delete') stock.doomed.push(name)
+    else if (parsed?.fate === 'future') stock.futures.set(partitionName(parsed), name)
+    else if (parsed?.fate === null) stock.partitions.add(name)
   }
-  return { partitions, doomed }
+  return stock
 }

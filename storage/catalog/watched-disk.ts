@@ -11,7 +11,7 @@ export function watchedDisk(
     directory,
     clock,
     reserveBytes: () => (settings.diskReserveBytes < 0 ? null : settings.diskReserveBytes),
-    onFilling: usage => onEvent('warn', 'disk-filling', usage),
-    onChange: (isLow, usage) => onEvent(isLow ? 'error' : 'info', isLow ? 'disk-low' : 'disk-recovered', usage)
+    onFilling: usage => onEvent('warn', 'disk-filling', { directory, ...usage }),
+    onChange: (isLow, usage) => onEvent(isLow ? 'error' : 'info', isLow ? 'disk-low' : 'disk-recovered', { directory, ...usage })
   })
 }

@@ -71,7 +71,9 @@ export class Cleaner {
   readonly #periodic: Periodic
   readonly #troubles = new WeakMap<Log, Trouble>()
   readonly #lastCleaned = new WeakMap<Log, TimestampMs>()
+  readonly #paused = new Set<Log>()
   #current: Log | null = null
+  #cleaning: Promise<void> = Promise.resolve()
   #isStopping = false
 
   constructor(o: CleanerOptions) {
@@ -93,12 +95,24 @@ export class Cleaner {
     await this.#periodic.stop()
   }
 
+  /** Does not compact the log until `resume`. Resolves when a running compaction of the log has stopped. */
+  async pause(log: Log): Promise<void> {
+    this.#paused.add(log)
+    if (this.#current === log) await this.#cleaning
+  }
+
+  resume(log: Log): void {
+    this.#paused.delete(log)
+  }
+
   /** Compacts logs until none needs it. Never rejects. */
   async cleanAll(): Promise<void> {
     while (!this.#isStopping && this.#o.settings.isEnabled) {
       const chosen = await this.#dirtiest()
       if (chosen === null) return
-      await this.#clean(chosen.log, chosen.range)
+      if (this.#paused.has(chosen.log)) continue
+      this.#cleaning = this.#clean(chosen.log, chosen.range)
+      await this.#cleaning
     }
   }
 
@@ -130,7 +144,7 @@ export class Cleaner {
     for (const log of [...this.#o.logs().values()]) {
       if (++count % SLICE === 0) await this.#turn()
       if (this.#isStopping) return null
-      if (!mayClean(log) || this.#isResting(log)) continue
+      if (!mayClean(log) || this.#isResting(log) || this.#paused.has(log)) continue
       try {
         const range = this.#cleanableOf(log)
         if (range.isDue && range.dirtyRatio > (best?.range.dirtyRatio ?? -1)) best = { log, range }
@@ -158,7 +172,7 @@ export class Cleaner {
         ioBufferBytes: settings.ioBufferBytes,
         nowMs: clock.nowMs(),
         pace: bytes => this.#pace(bytes),
-        isStopped: () => this.#isStopping
+        isStopped: () => this.#isStopping || this.#paused.has(log)
       })
       await recorded.record(log, result.endOffset)
       this.#troubles.delete(log)

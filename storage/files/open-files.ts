@@ -29,6 +29,8 @@ export class OpenFiles {
   readonly #idle = new Set<OpenFile>()
   /** Files to close when their last pin is released. */
   readonly #closing = new Set<OpenFile>()
+  /** Descriptors of replaced files. They are closed when the last pin is released. */
+  readonly #detached = new Map<OpenFile, number[]>()
   /** Syncs that wait until fewer files are pinned. */
   readonly #waiting: (() => void)[] = []
   readonly checkpoints: Lane
@@ -94,7 +96,8 @@ export class OpenFiles {
     assert(file.pins > 0)
     file.pins--
     if (file.pins > 0) return
-    this.#idle.add(file)
+    if (this.#detached.size > 0) this.#closeDetached(file)
+    if (file.fd !== CLOSED) this.#idle.add(file)
     if (this.#closing.delete(file)) this.close(file)
     else this.#makeRoom(this.#limit)
     this.#waiting.shift()?.()
@@ -111,6 +114,20 @@ export class OpenFiles {
     this.#files.close(file.fd)
     file.fd = CLOSED
     this.#count--
+  }
+
+  /** Called when `file.path` names another file. The next use opens that file. Running reads keep their descriptor. */
+  detach(file: OpenFile): void {
+    if (file.pins === 0) this.close(file)
+    if (file.fd === CLOSED) return
+    this.#detached.set(file, [...(this.#detached.get(file) ?? []), file.fd])
+    file.fd = CLOSED
+    this.#count--
+  }
+
+  #closeDetached(file: OpenFile): void {
+    for (const fd of this.#detached.get(file) ?? []) this.#files.close(fd)
+    this.#detached.delete(file)
   }
 
   /** Closes half of the idle files, to free descriptors for other parts of the process. */

@@ -1,0 +1,48 @@
+// The directories of a node: log.dirs, metadata.log.dir and cordoned.log.dirs.
+import path from 'node:path'
+import { MoldauError } from '../../protocol/failure.ts'
+import type { Settings } from './consistency.ts'
+
+const ALL = '*'
+
+export interface Directories {
+  /** The directory of the metadata log. */
+  readonly metadata: string
+  readonly logs: readonly string[]
+}
+
+/** Throws ERR_CONFIG. A node that is only a controller uses only its metadata directory. */
+export function directoriesOf(settings: Settings): Directories {
+  const logs = logDirectoriesOf(settings)
+  const [first] = logs
+  if (first === undefined) throw new MoldauError('ERR_CONFIG', 'log.dirs: a directory is needed')
+  const metadata = settings.get('metadata.log.dir') || first
+  const fault = repetitionFault(logs) ?? cordonFault(settings)
+  if (fault !== null) throw new MoldauError('ERR_CONFIG', fault)
+  return { metadata, logs: settings.get('process.roles').includes('broker') ? logs : [metadata] }
+}
+
+/** Whether a directory, given by its absolute path, takes no new replicas (KIP-1066). */
+export function isCordonedDirectory(settings: Settings, directory: string): boolean {
+  return settings.get('cordoned.log.dirs').some(each => each === ALL || path.resolve(each) === directory)
+}
+
+/** The error in cordoned.log.dirs as one line, or null. */
+export function cordonFault(settings: Settings): string | null {
+  const cordoned = settings.get('cordoned.log.dirs')
+  if (cordoned.length === 1 && cordoned[0] === ALL) return null
+  const logs = logDirectoriesOf(settings).map(each => path.resolve(each))
+  const unknown = cordoned.find(each => !logs.includes(path.resolve(each)))
+  if (unknown === undefined) return null
+  return `cordoned.log.dirs: ${unknown} is not in log.dirs; expected some of ${logs.join(',')}, or only ${ALL}`
+}
+
+function logDirectoriesOf(settings: Settings): string[] {
+  return (settings.get('log.dirs') ?? settings.get('log.dir')).filter(each => each !== '')
+}
+
+function repetitionFault(logs: readonly string[]): string | null {
+  const absolute = logs.map(each => path.resolve(each))
+  const repeated = absolute.find((each, index) => absolute.indexOf(each) < index)
+  return repeated === undefined ? null : `log.dirs=${logs.join(',')}: ${repeated} is named twice`
+}

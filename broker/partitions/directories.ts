@@ -1,0 +1,244 @@
+// The log directory of each replica of this broker. Collects the facts for replication/metadata/replica-directory.ts
+// and performs its plans: chooses directories for new replicas, and corrects the metadata through the controller.
+import { MoldauError } from '../../protocol/failure.ts'
+import type { Uuid } from '../../protocol/types.ts'
+import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
+import { type DirectoryPlan, isMissing, isUnassigned, planDirectory } from '../../replication/metadata/replica-directory.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
+import { partitionName } from '../../storage/catalog/partition-names.ts'
+import { TopicCounts } from '../../storage/catalog/topic-counts.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { isCordonedDirectory } from '../config/directories.ts'
+import { DirectoryReports, type DirectoryReportsOptions, replicaKey } from './directory-reports.ts'
+import type { Partition } from './partition.ts'
+
+export interface ReplicaDirectoriesOptions extends DirectoryReportsOptions {
+  readonly catalog: Catalogs
+  readonly metadata: MetadataCache
+  readonly config: BrokerConfig
+  readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
+}
+
+type Replica = readonly [topic: Topic, index: number, assigned: Uuid]
+
+export class ReplicaDirectories {
+  readonly reports: DirectoryReports
+  /** For each move that has caught up, the new directory. The metadata must name it during the switch. */
+  readonly switching = new Map<Partition, Catalog>()
+  readonly #o: ReplicaDirectoriesOptions
+  readonly #known: readonly Uuid[]
+  /** Set if log.dirs names one directory. */
+  readonly #only: Catalog | undefined
+  /** Directories that the metadata named at the start, and that this process has not opened. */
+  readonly #missing = new Set<Uuid>()
+  /** Reported directories that the metadata does not show yet. */
+  readonly #awaited = new Map<string, Uuid>()
+  readonly #onAgreed = new Set<() => void>()
+  /** Directories that AlterReplicaLogDirs has named for replicas that do not exist yet. */
+  readonly #preferred = new Map<string, Catalog>()
+  readonly #lost: TopicCounts
+  #counts = new Map<Uuid, number>()
+  #isCaughtUp = false
+  /** True if the node has one directory, which the cluster does not know. The registration then assigns all replicas to
+   *  it as empty ones (decideReturn in replication/controller/brokers.ts). */
+  #isReplaced = false
+
+  constructor(o: ReplicaDirectoriesOptions) {
+    const { members, unopened } = o.catalog
+    this.#o = o
+    this.reports = new DirectoryReports(o)
+    this.#known = members.map(each => each.directoryId)
+    this.#only = members.length + unopened.size === 1 ? members[0] : undefined
+    this.#lost = new TopicCounts(o.clock, data => o.logger.error(data, 'replicas-lost'))
+  }
+
+  /** The directories for the registration. They include the missing ones, which the first heartbeat reports as offline.
+   *  Otherwise the controller would take their replicas for empty ones, although the disk may return. */
+  get registered(): Uuid[] {
+    return [...this.#known, ...this.#missing]
+  }
+
+  get offline(): Uuid[] {
+    const { members, isOffline } = this.#o.catalog
+    return [...members.filter(each => isOffline || each.isOffline).map(each => each.directoryId), ...this.#missing]
+  }
+
+  get cordoned(): Uuid[] {
+    const { catalog, config } = this.#o
+    return catalog.online.filter(each => isCordonedDirectory(config, each.directory)).map(each => each.directoryId)
+  }
+
+  /** Called when the metadata is current. Returns false if all replicas are in the only directory. */
+  async caughtUp(): Promise<boolean> {
+    const { catalog, metadata, nodeId } = this.#o
+    const only = this.#only
+    if (only === undefined && metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES) {
+      throw new MoldauError('ERR_CONFIG', 'log.dirs: several directories need metadata.version 3.7-IV2 or later')
+    }
+    const before = metadata.image.brokers.get(nodeId)?.logDirs ?? []
+    this.#isReplaced = only === catalog.ofMetadata && !before.includes(only.directoryId)
+    let isAnyElsewhere = false
+    for (const [topic, index, assigned] of this.#replicas()) {
+      if (assigned === only?.directoryId && only.futures.size === 0) continue
+      isAnyElsewhere = true
+      if (!this.#isReplaced && isMissing(assigned, this.#known)) this.#missing.add(assigned)
+      await this.#setAsideOlderTopics([topic, index, assigned])
+    }
+    this.#isCaughtUp = true
+    return isAnyElsewhere
+  }
+
+  /** Files of a deleted topic with the same name must not count as files of the replica. */
+  async #setAsideOlderTopics([topic, partition, assigned]: Replica): Promise<void> {
+    const topicPartition = { topic: topic.name, partition }
+    const name = partitionName(topicPartition)
+    for (const member of this.#o.catalog.online) {
+      if (member.directoryId === assigned || !member.holdsUnopened(name)) continue
+      // The catalog reports an unreadable file when it opens the log, and a failed removal as its own failure.
+      const topicId = await member.topicIdOf(name).catch(() => null)
+      if (topicId !== null && topicId !== topic.topicId) await member.remove(topicPartition, 'stray').catch(() => {})
+    }
+  }
+
+  /** The catalog of a replica. Undefined if this broker has no such replica, or if its directory is not determined. */
+  homeOf(topic: Topic, index: number): Catalog | undefined {
+    const plan = this.#plan(topic, index)
+    return plan?.kind === 'use' ? this.#o.catalog.members[this.#known.indexOf(plan.directory)] : undefined
+  }
+
+  isOffline(topic: Topic, index: number): boolean {
+    return this.#plan(topic, index)?.kind === 'offline'
+  }
+
+  /** Called for each changed partition. Reports the directory of the replica if the metadata names another one. */
+  review(topic: Topic, index: number): void {
+    if (!this.#isCaughtUp) return
+    const assigned = this.#assigned(topic, index)
+    const wanted = this.#wanted(topic, index)
+    // With one directory the assignment is implied, and a controller of an earlier release would not accept it.
+    const isImplied = wanted === this.#only?.directoryId && assigned !== LOST_DIRECTORY
+    if (wanted === null || wanted === assigned || isImplied) {
+      this.#agree(topic.topicId, index)
+      return
+    }
+    const key = replicaKey(topic.topicId, index)
+    if (wanted === LOST_DIRECTORY && this.#awaited.get(key) !== wanted) this.#lost.add(topic.name, { directoryId: assigned })
+    this.#awaited.set(key, wanted)
+    void this.reports.report(topic.topicId, index, wanted)
+  }
+
+  prefer(topicId: Uuid, index: number, member: Catalog): void {
+    if (this.#only === undefined) this.#preferred.set(replicaKey(topicId, index), member)
+  }
+
+  forgetTopic({ topicId, partitions }: Topic): void {
+    for (const index of partitions.keys()) {
+      this.#preferred.delete(replicaKey(topicId, index))
+      this.#agree(topicId, index)
+    }
+  }
+
+  get isAgreed(): boolean {
+    return this.#awaited.size === 0
+  }
+
+  /** Resolves when the metadata shows all reported directories, or after `limitMs`. */
+  agreed(limitMs: number): Promise<void> {
+    return new Promise(resolve => {
+      const done = (): void => {
+        limit.cancel()
+        this.#onAgreed.delete(done)
+        resolve()
+      }
+      const limit = this.#o.clock.after(limitMs, done)
+      this.#onAgreed.add(done)
+    })
+  }
+
+  stop(): void {
+    this.reports.stop()
+    this.#lost.flush()
+    this.#awaited.clear()
+    for (const done of this.#onAgreed) done()
+  }
+
+  #agree(topicId: Uuid, index: number): void {
+    if (this.#awaited.size === 0) return
+    this.#awaited.delete(replicaKey(topicId, index))
+    if (this.isAgreed) for (const done of this.#onAgreed) done()
+  }
+
+  #wanted(topic: Topic, index: number): Uuid | null {
+    const plan = this.#plan(topic, index)
+    if (plan === null) return null
+    if (plan.kind === 'choose') return this.#choose(replicaKey(topic.topicId, index))
+    return plan.kind === 'use' ? plan.directory : plan.report
+  }
+
+  /** Null if this broker has no such replica, or if the metadata is too old to decide. */
+  #plan(topic: Topic, index: number): DirectoryPlan | null {
+    const { catalog, nodeId, openPartition } = this.#o
+    const assigned = this.#assigned(topic, index)
+    if (assigned === null) return null
+    const only = this.#only
+    const isRehomed = this.#isReplaced && assigned !== LOST_DIRECTORY
+    if (only && (isRehomed || isUnassigned(assigned) || (assigned === only.directoryId && only.futures.size === 0))) {
+      return { kind: 'use', directory: only.directoryId }
+    }
+    const name = partitionName({ topic: topic.name, partition: index })
+    const partition = openPartition(topic.topicId, index)
+    const leader = topic.partitions[index]?.leader
+    const { online } = catalog
+    const holders = online.filter(each => each.holdsUnopened(name)).map(each => each.directoryId)
+    const isCertain = holders.length === 1 && holders[0] === assigned && catalog.offlineCount === 0
+    if (!this.#isCaughtUp && !isCertain) return null
+    return planDirectory({
+      assigned,
+      known: this.#known,
+      online: online.map(each => each.directoryId),
+      hasUnopened: catalog.unopened.size > 0,
+      open: partition ? (this.switching.get(partition) ?? catalog.memberOf(partition.log)).directoryId : null,
+      holders,
+      hasFuture: online.some(each => each.directoryId === assigned && each.futures.has(name)),
+      hasOtherLeader: leader !== NO_LEADER && leader !== nodeId
+    })
+  }
+
+  /** Chooses the directory with the fewest replicas. A cordoned or full one is chosen only if there is no other. */
+  #choose(key: string): Uuid | null {
+    const { catalog, config } = this.#o
+    const { online } = catalog
+    const earlier = online.find(each => each.directoryId === this.#awaited.get(key))
+    if (earlier) return earlier.directoryId
+    if (this.isAgreed || this.#counts.size === 0) this.#count()
+    const countOf = (member: Catalog): number => this.#counts.get(member.directoryId) ?? 0
+    const isAvoided = (member: Catalog): boolean => member.diskSpace.wasLow || isCordonedDirectory(config, member.directory)
+    online.sort((a, b) => Number(isAvoided(a)) - Number(isAvoided(b)) || countOf(a) - countOf(b))
+    const chosen = online.find(each => each === this.#preferred.get(key)) ?? online[0]
+    this.#preferred.delete(key)
+    if (chosen) this.#counts.set(chosen.directoryId, countOf(chosen) + 1)
+    return chosen?.directoryId ?? null
+  }
+
+  #count(): void {
+    this.#counts = new Map()
+    for (const [, , assigned] of this.#replicas()) this.#counts.set(assigned, (this.#counts.get(assigned) ?? 0) + 1)
+  }
+
+  #assigned(topic: Topic, index: number): Uuid | null {
+    const registered = topic.partitions[index]
+    return registered?.replicas.includes(this.#o.nodeId) ? directoryOf(registered, this.#o.nodeId) : null
+  }
+
+  *#replicas(): Generator<Replica> {
+    for (const topic of this.#o.metadata.image.topicsById.values()) {
+      for (const index of topic.partitions.keys()) {
+        const assigned = this.#assigned(topic, index)
+        if (assigned !== null) yield [topic, index, assigned]
+      }
+    }
+  }
+}

@@ -1,0 +1,202 @@
+// Runs the moves of replicas between the log directories of this broker (KIP-113); storage/catalog/future-log.ts moves
+// the files. The controller records the new directory before the switch. As long as the metadata may name the new
+// directory of an unfinished move, the `-future` directory stays: it shows a later start that the replica is not empty.
+import { MoldauError } from '../../protocol/failure.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
+import { FutureLog } from '../../storage/catalog/future-log.ts'
+import { parseDirectoryName } from '../../storage/catalog/partition-names.ts'
+import { Lane } from '../../storage/files/lane.ts'
+import { Turns } from '../../storage/files/slots.ts'
+import type { ReplicaDirectories, ReplicaDirectoriesOptions } from './directories.ts'
+import type { Partition } from './partition.ts'
+
+const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
+/** A throttled move notices a new rate within this time. */
+const PAUSE_MAX_MS = 100
+
+/** cancelled: the replica stays or moves elsewhere. removed: the replica is deleted. stopped: the broker stops. */
+type Ending = 'cancelled' | 'removed' | 'stopped'
+
+interface Move {
+  readonly partition: Partition
+  readonly target: Catalog
+  /** Null while an earlier move of the partition is ending. */
+  future: FutureLog | null
+  ending: Ending | null
+  /** Ends the current wait of the move. */
+  wake: () => void
+}
+
+export interface FutureReplica extends TopicPartition {
+  readonly member: Catalog
+  readonly sizeInBytes: number
+  readonly offsetLag: number
+}
+
+export class DirectoryMoves {
+  readonly #o: ReplicaDirectoriesOptions
+  readonly #directories: ReplicaDirectories
+  /** The unfinished moves of each partition. All but the last one are ending. */
+  readonly #moves = new Map<Partition, Move[]>()
+  readonly #turns = new Turns()
+  readonly #copies: Lane
+  /** The moves wait one after another, so that the rate limits their sum. */
+  readonly #throttle = new Lane(1)
+  #isStopped = false
+
+  constructor(o: ReplicaDirectoriesOptions, directories: ReplicaDirectories) {
+    this.#o = o
+    this.#directories = directories
+    this.#copies = new Lane(Math.max(1, o.config.get('num.replica.alter.log.dirs.threads') ?? o.catalog.members.length))
+  }
+
+  /** Begins a move, and cancels a move to another directory. If the replica is in `target`, it stays there. */
+  request(partition: Partition, target: Catalog): void {
+    const earlier = this.#moves.get(partition) ?? []
+    if (this.#isStopped || earlier.some(each => each.target === target && each.ending === null)) return
+    this.#end(partition, 'cancelled')
+    const move: Move = { partition, target, future: null, ending: null, wake: () => {} }
+    this.#moves.set(partition, [...earlier, move])
+    void this.#turns.run(`${partition}`, async () => {
+      await this.#run(move)
+      const moves = this.#moves.get(partition)
+      moves?.shift()
+      if (moves?.length === 0) this.#moves.delete(partition)
+    })
+  }
+
+  /** Begins the unfinished moves of the previous process again. Called when the metadata names the right directories. */
+  async resume(): Promise<void> {
+    const { catalog, metadata, openPartition } = this.#o
+    for (const member of catalog.online) {
+      for (const name of [...member.futures.keys()]) {
+        const found = parseDirectoryName(name) as TopicPartition
+        const topic = metadata.image.topicsByName.get(found.topic)
+        const partition = topic && openPartition(topic.topicId, found.partition)
+        if (partition && !member.owns(partition.log) && !this.#moves.has(partition)) this.request(partition, member)
+        // If the original is lost, the copy may be all that is left of its records.
+        else await member.dropFuture(found, topic && !partition ? 'stray' : 'delete')
+      }
+    }
+  }
+
+  *futures(): Generator<FutureReplica> {
+    for (const { partition, target, future, ending } of [...this.#moves.values()].flat()) {
+      if (ending !== null || target.owns(partition.log)) continue
+      const { sizeInBytes, endOffset } = future?.copy ?? { sizeInBytes: 0, endOffset: partition.logStartOffset }
+      yield { ...partition.topicPartition, member: target, sizeInBytes, offsetLag: partition.logEndOffset - endOffset }
+    }
+  }
+
+  /** Called before the log of a partition is removed. Resolves when no move uses the log. */
+  async forget(partition: Partition): Promise<void> {
+    if (!this.#moves.has(partition)) return
+    this.#end(partition, 'removed')
+    await this.#turns.run(`${partition}`, () => Promise.resolve())
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    for (const partition of this.#moves.keys()) this.#end(partition, 'stopped')
+    await this.#turns.settled()
+  }
+
+  #end(partition: Partition, ending: Ending): void {
+    for (const move of this.#moves.get(partition) ?? []) {
+      move.ending = ending
+      move.wake()
+    }
+  }
+
+  async #run(move: Move): Promise<void> {
+    const { catalog, logger } = this.#o
+    const { partition, target } = move
+    const source = catalog.memberOf(partition.log)
+    if (source === target || move.ending !== null) return
+    const facts = { ...partition.topicPartition, from: source.directory, to: target.directory }
+    const future = new FutureLog(partition.log, source, target)
+    move.future = future
+    logger.info(facts, 'replica-move-started')
+    try {
+      await future.create()
+      await this.#inLane(move, this.#copies, () =>
+        future.move(
+          bytes => this.#inLane(move, this.#throttle, () => this.#pace(move, bytes)),
+          () => this.#announce(move)
+        )
+      )
+      this.#directories.switching.delete(partition)
+      logger.info(facts, 'replica-moved')
+    } catch (error) {
+      if (move.ending === null) logger.error({ ...facts, err: error }, 'replica-move-failed')
+      else logger.info({ ...facts, why: move.ending }, 'replica-move-ended')
+      move.ending ??= 'cancelled'
+      await this.#undo(move, source, future)
+    }
+  }
+
+  async #announce(move: Move): Promise<void> {
+    checkRunning(move)
+    this.#directories.switching.set(move.partition, move.target)
+    await unlessWoken(move, this.#report(move, move.target))
+    checkRunning(move)
+  }
+
+  async #undo(move: Move, source: Catalog, future: FutureLog): Promise<void> {
+    if (this.#directories.switching.delete(move.partition)) {
+      const answered = this.#report(move, source)
+      while (move.ending === 'cancelled' && !(await unlessWoken(move, answered)));
+    }
+    // The next start copies everything again. Apache Kafka would trust a segment that ends within a batch.
+    if (move.ending === 'stopped') await future.copy.clear().catch(() => {})
+    else await move.target.dropFuture(move.partition.topicPartition, 'delete')
+  }
+
+  #report({ partition }: Move, { directoryId }: Catalog): Promise<void> {
+    return this.#directories.reports.report(partition.topicId, partition.topicPartition.partition, directoryId)
+  }
+
+  /** Like `lane.run`, but rejects at once if the move ends while it waits. */
+  #inLane(move: Move, lane: Lane, work: () => Promise<void>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      checkRunning(move)
+      move.wake = () => reject(ended())
+      const begin = async (): Promise<void> => {
+        checkRunning(move)
+        move.wake = () => {}
+        await work()
+      }
+      lane.run(begin).then(resolve, reject)
+    })
+  }
+
+  async #pace(move: Move, bytes: number): Promise<void> {
+    const { clock, config } = this.#o
+    let left = bytes
+    while (left >= 1) {
+      const bytesPerMs = Number(config.throttles.get(RATE) ?? Number.POSITIVE_INFINITY) / 1000
+      const pauseMs = Math.min(PAUSE_MAX_MS, left / bytesPerMs)
+      if (pauseMs < 1) return
+      await unlessWoken(move, new Promise<void>(resolve => clock.after(pauseMs, resolve)))
+      checkRunning(move)
+      left -= pauseMs * bytesPerMs
+    }
+  }
+}
+
+/** Returns false if the move was woken before `awaited` resolved. */
+function unlessWoken(move: Move, awaited: Promise<void>): Promise<boolean> {
+  return new Promise(resolve => {
+    move.wake = () => resolve(false)
+    void awaited.then(() => resolve(true))
+  })
+}
+
+function checkRunning(move: Move): void {
+  if (move.ending !== null) throw ended()
+}
+
+function ended(): MoldauError {
+  return new MoldauError('ERR_CLOSED', 'the move has ended')
+}

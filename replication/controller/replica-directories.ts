@@ -1,0 +1,67 @@
+// AssignReplicasToDirs (KIP-858): records in which log directories a broker has its replicas. A replica in an offline
+// or lost directory leaves the in-sync set and does not lead.
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { assignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
+import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
+import type { Uuid } from '../../protocol/types.ts'
+import type { Broker, MetadataImage } from '../metadata/image.ts'
+import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Partition } from '../metadata/partition.ts'
+import type { MetadataRecord } from '../metadata/records.ts'
+import { isUnassigned } from '../metadata/replica-directory.ts'
+import { brokerEpochFault, type Decision, RECORDS_MAX, type Rules } from './decision.ts'
+import type { Wish } from './election.ts'
+import { LEVEL_WITH_DIRECTORIES, partitionChange } from './partition-change.ts'
+
+type Request = RequestOf<typeof assignReplicasToDirs>
+type Response = Pick<ResponseOf<typeof assignReplicasToDirs>, 'errorCode' | 'directories'>
+
+export function decideAssignReplicasToDirs(image: MetadataImage, request: Request, rules: Rules): Decision<Response> {
+  const errorCode = requestFault(image, request)
+  const broker = image.brokers.get(request.brokerId)
+  if (errorCode !== ErrorCode.NONE || !broker) return { records: [], response: { errorCode, directories: [] } }
+  const records: MetadataRecord[] = []
+  const seen = new Set<Partition>()
+  const assign = (directory: Uuid, topicId: Uuid, index: number): number => {
+    const topic = image.topicsById.get(topicId)
+    if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID
+    const partition = topic.partitions[index]
+    if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (!partition.replicas.includes(broker.brokerId)) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (seen.has(partition)) return ErrorCode.INVALID_REQUEST
+    seen.add(partition)
+    const wish = wishFor(partition, broker, directory)
+    if (wish === null) return ErrorCode.INVALID_REQUEST
+    const record = partitionChange(image, topic, index, wish, rules)
+    if (record) records.push(record)
+    return ErrorCode.NONE
+  }
+  const directories = request.directories.map(({ id, topics }) => ({
+    id,
+    topics: topics.map(({ topicId, partitions }) => ({
+      topicId,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: assign(id, topicId, partitionIndex) }))
+    }))
+  }))
+  return { records, response: { errorCode, directories } }
+}
+
+function requestFault(image: MetadataImage, { brokerId, brokerEpoch, directories }: Request): number {
+  if (image.metadataVersion < LEVEL_WITH_DIRECTORIES) return ErrorCode.UNSUPPORTED_VERSION
+  const count = directories.flatMap(each => each.topics).reduce((sum, each) => sum + each.partitions.length, 0)
+  if (count > RECORDS_MAX) return ErrorCode.INVALID_REQUEST
+  return brokerEpochFault(image, brokerId, brokerEpoch)?.errorCode ?? ErrorCode.NONE
+}
+
+/** Returns null if the assignment is not allowed. */
+function wishFor(partition: Partition, { brokerId, logDirs }: Broker, directory: Uuid): Wish | null {
+  const directories = new Map([[brokerId, directory]])
+  const outOfSync = { directories, isr: partition.isr.filter(id => id !== brokerId) }
+  const wasLost = directoryOf(partition, brokerId) === LOST_DIRECTORY
+  if (isUnassigned(directory)) {
+    // The broker asks to begin a lost replica with an empty log. This needs a leader from which it can fetch.
+    return wasLost && partition.leader !== NO_LEADER ? { ...outOfSync, uncleanReplicas: [brokerId] } : null
+  }
+  if (!logDirs.includes(directory)) return outOfSync
+  // The broker has found files of a lost replica. They may be an old copy.
+  return wasLost ? { directories, uncleanReplicas: [brokerId] } : { directories }
+}

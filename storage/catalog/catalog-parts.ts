@@ -1,0 +1,75 @@
+// Creates and connects the components of one log directory. catalog.ts and future-log.ts work with them.
+import path from 'node:path'
+import type { DiskSpace } from '../files/disk-space.ts'
+import type { Log } from '../log/log.ts'
+import type { CatalogFiles } from './catalog-files.ts'
+import { type CatalogOptions, cachesOf } from './catalog-options.ts'
+import { Deletions } from './deletions.ts'
+import { DirectoryFailure } from './directory-failure.ts'
+import { Housekeeping } from './housekeeping.ts'
+import { LogOpener } from './log-opener.ts'
+import { LogReports } from './log-reports.ts'
+import type { Suspects } from './suspects.ts'
+import { UnreadableLogs } from './unreadable-logs.ts'
+import { watchedDisk } from './watched-disk.ts'
+
+export interface LoadedDirectory {
+  readonly directory: string
+  readonly checkpoints: CatalogFiles
+  readonly suspects: Suspects
+  /** True if the previous process was shut down cleanly. */
+  readonly wasStopped: boolean
+}
+
+export interface CatalogParts extends LoadedDirectory {
+  /** The open logs, by the names of their directories. */
+  readonly logs: Map<string, Log>
+  readonly opener: LogOpener
+  readonly failure: DirectoryFailure
+  readonly deletions: Deletions
+  readonly housekeeping: Housekeeping
+  readonly reports: LogReports
+  readonly unreadable: UnreadableLogs
+  readonly diskSpace: DiskSpace
+}
+
+export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): CatalogParts {
+  const { files, clock, random, policy, settings } = o
+  const { directory, checkpoints, suspects } = loaded
+  const logs = new Map<string, Log>()
+  const reports = new LogReports(o)
+  const unreadable = new UnreadableLogs()
+  const failure = new DirectoryFailure({ ...o, directory, suspects })
+  const diskSpace = watchedDisk(o, directory)
+  const housekeeping = new Housekeeping({
+    clock,
+    settings,
+    files: checkpoints,
+    logs: () => logs,
+    fail: error => void failure.ofWork(error),
+    onEvent: (level, event, data) => o.onEvent(level, event, data)
+  })
+  const opener = new LogOpener({
+    ...loaded,
+    storage: { files, ...(o.caches ?? cachesOf(o)), clock, random, policy, diskSpace },
+    producerIdExpirationMs: () => settings.producerIdExpirationMs,
+    onFailure: (topicPartition, cause) => failure.ofLog(topicPartition, cause),
+    onReadFailure: (name, error) => {
+      unreadable.note(name, error)
+      reports.readFailed(path.join(directory, name), error)
+    },
+    onRecoveryPoint: () => housekeeping.recordSoon(),
+    onTornTail: data => o.onEvent('warn', 'torn-tail-cut', data),
+    recordLogStart: async () => {
+      try {
+        await checkpoints.writeLogStartOffsets(logs)
+      } catch (error) {
+        await failure.ofWork(error)
+        throw error
+      }
+    },
+    beforeTruncation: (name, to) => checkpoints.lower(name, to, logs)
+  })
+  const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
+  return { ...loaded, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace }
+}

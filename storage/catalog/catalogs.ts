@@ -1,0 +1,184 @@
+// All directories of a node, each with its own catalog (KIP-858). A directory that fails takes only its own logs
+// offline. The node cannot continue without the directory of the metadata log, or without any directory for partitions.
+import path from 'node:path'
+import { isFailure, type MoldauError } from '../../protocol/failure.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { Log } from '../log/log.ts'
+import { Catalog } from './catalog.ts'
+import { type CatalogOptions, cachesOf } from './catalog-options.ts'
+import { checkDirectories, type DirectorySet, otherDirectories } from './directory-set.ts'
+import type { DirectoryFate } from './partition-names.ts'
+import type { SnapshotCache } from './snapshot-cache.ts'
+
+/** `onOffline` is called only when the node cannot continue. */
+export type CatalogsOptions = CatalogOptions & DirectorySet
+
+export class Catalogs {
+  /** The catalog that contains the metadata log. */
+  readonly ofMetadata: Catalog
+  /** The catalogs for partitions, including those that have failed since the start. */
+  readonly members: Catalog[] = []
+  /** The directories that could not be opened at the start, with the error. Their ids are unknown. */
+  readonly unopened = new Map<string, MoldauError>()
+  readonly #o: CatalogsOptions
+  readonly #all: Catalog[]
+  readonly #failureListeners: ((failed: Catalog) => void)[] = []
+  #hasReportedOffline = false
+
+  static async open(given: CatalogsOptions): Promise<Catalogs> {
+    const others = otherDirectories(given)
+    const clusterId = others.length > 0 ? await checkDirectories(given) : given.clusterId
+    const o = { ...given, clusterId, caches: cachesOf(given) }
+    const first = await Catalog.open({ ...o, onOffline: error => catalogs.#reportOffline(error) })
+    const catalogs: Catalogs = new Catalogs(o, first)
+    try {
+      for (const directory of others) await catalogs.#openOther(directory)
+      if (catalogs.members.length === 0) throw [...catalogs.unopened.values()][0]
+      if (first.clusterId !== null) await catalogs.adoptClusterId(first.clusterId)
+      return catalogs
+    } catch (error) {
+      await catalogs.close({ brokerEpoch: -1 })
+      throw error
+    }
+  }
+
+  private constructor(o: CatalogsOptions, ofMetadata: Catalog) {
+    this.#o = o
+    this.ofMetadata = ofMetadata
+    this.#all = [ofMetadata]
+    const holdsPartitions = o.logDirectories?.some(each => path.resolve(each) === ofMetadata.directory) ?? true
+    if (holdsPartitions) this.members.push(ofMetadata)
+  }
+
+  async #openOther(directory: string): Promise<void> {
+    const o = this.#o
+    try {
+      const member: Catalog = await Catalog.open({
+        ...o,
+        directory,
+        isWithoutMetadata: true,
+        clusterId: this.clusterId ?? o.clusterId,
+        markPlaces: [this.directory, ...(o.markPlaces ?? [])],
+        onOffline: error => this.#failed(member, error)
+      })
+      this.#all.push(member)
+      this.members.push(member)
+    } catch (error) {
+      if (!isFailure(error) || (error.code !== 'ERR_STORAGE' && error.code !== 'ERR_NO_SPACE')) throw error
+      this.unopened.set(directory, error)
+      o.onEvent('error', 'log-directory-offline', { directory, err: error })
+    }
+  }
+
+  #failed(member: Catalog, error: MoldauError): void {
+    if (this.isOffline) {
+      this.#reportOffline(error)
+      return
+    }
+    member.abandon(error)
+    for (const listener of this.#failureListeners) listener(member)
+  }
+
+  #reportOffline(error: MoldauError): void {
+    if (this.#hasReportedOffline) return
+    this.#hasReportedOffline = true
+    this.#o.onOffline(error)
+  }
+
+  /** Calls the listener when a directory has failed and the node continues without it. */
+  onFailure(listener: (failed: Catalog) => void): void {
+    this.#failureListeners.push(listener)
+  }
+
+  /** The metadata directory. */
+  get directory(): string {
+    return this.ofMetadata.directory
+  }
+
+  /** Null until the cluster id is known. */
+  get clusterId(): Uuid | null {
+    return this.ofMetadata.clusterId
+  }
+
+  get snapshots(): SnapshotCache {
+    return this.ofMetadata.snapshots
+  }
+
+  /** Durably records the cluster id. Rejects with ERR_WRONG_DIRECTORY if a directory belongs to another cluster. */
+  async adoptClusterId(clusterId: Uuid): Promise<void> {
+    for (const each of this.#all) await each.adoptClusterId(clusterId)
+  }
+
+  /** True if the node cannot continue. */
+  get isOffline(): boolean {
+    return this.ofMetadata.isOffline || this.members.every(hasFailed)
+  }
+
+  /** The members that have not failed. */
+  get online(): Catalog[] {
+    return this.members.filter(each => !each.isOffline)
+  }
+
+  get offlineCount(): number {
+    return this.unopened.size + this.#all.filter(hasFailed).length
+  }
+
+  /** Like that of a catalog, but null unless every directory with logs was closed cleanly. */
+  get cleanShutdown(): Catalog['cleanShutdown'] {
+    const isClean = this.members.every(each => each.cleanShutdown !== null || each.wasUnused)
+    return isClean ? this.ofMetadata.cleanShutdown : null
+  }
+
+  get hadSuspects(): boolean {
+    return this.#all.some(each => each.hadSuspects)
+  }
+
+  /** The catalog that contains the open log of a partition. */
+  memberOf(log: Log): Catalog {
+    return this.members.find(each => each.owns(log)) as Catalog
+  }
+
+  get(topicPartition: TopicPartition): Log | undefined {
+    return this.#all.map(each => each.get(topicPartition)).find(log => log !== undefined)
+  }
+
+  *all(): Generator<Log> {
+    for (const each of this.#all) yield* each.all()
+  }
+
+  has(topicPartition: TopicPartition): boolean {
+    return this.members.some(each => each.has(topicPartition))
+  }
+
+  /** The logs that could not be opened, with the error. */
+  refusals(): ReadonlyMap<string, unknown> {
+    if (this.#all.length === 1) return this.ofMetadata.refusals()
+    return new Map(this.online.flatMap(each => [...each.refusals()]))
+  }
+
+  async remove(topicPartition: TopicPartition, fate: DirectoryFate = 'delete'): Promise<void> {
+    await Promise.all(this.online.map(each => each.remove(topicPartition, fate)))
+  }
+
+  async deleteOldSegments(): Promise<void> {
+    for (const each of this.online) await each.deleteOldSegments()
+  }
+
+  async setAsideStrays(isNeeded: (name: string) => boolean): Promise<void> {
+    for (const each of this.online) {
+      await each.setAsideStrays(isNeeded).catch(error => {
+        if (this.isOffline || !each.isOffline) throw error
+      })
+    }
+  }
+
+  /** Closes all directories, even if one of them fails. */
+  async close(o: { brokerEpoch: number }): Promise<void> {
+    const results = await Promise.allSettled(this.#all.map(each => each.close(o)))
+    for (const each of results) if (each.status === 'rejected') throw each.reason
+  }
+}
+
+function hasFailed(catalog: Catalog): boolean {
+  return catalog.isOffline
+}

@@ -1,0 +1,106 @@
+// Checks that the directories of a node belong together, without writing to them, and formats them.
+import path from 'node:path'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import type { Files } from '../files/files.ts'
+import type { MetaProperties } from './checkpoints.ts'
+import { formatAhead, type Owner, readMeta, refuseForeignOwner } from './log-directory.ts'
+import { METADATA_TOPIC, takeStock } from './partition-names.ts'
+
+export interface DirectorySet extends Owner {
+  readonly files: Files
+  /** The directory of the metadata log. */
+  readonly directory: string
+  /** The directories for partitions. They may include `directory`, which is also the default. */
+  readonly logDirectories?: readonly string[]
+}
+
+export interface SurveyedDirectory {
+  readonly directory: string
+  /** Null if the directory is not formatted, or cannot be read. */
+  readonly meta: MetaProperties | null
+  readonly names: readonly string[]
+}
+
+export interface Survey {
+  /** The metadata directory is the first. */
+  readonly directories: readonly SurveyedDirectory[]
+  readonly clusterId: string | null
+  /** One line for each reason why the node cannot start. */
+  readonly faults: readonly string[]
+}
+
+const METADATA_LOG = `${METADATA_TOPIC}-0`
+
+/** The absolute paths of all directories except the metadata directory. */
+export function otherDirectories({ directory, logDirectories = [] }: DirectorySet): string[] {
+  return logDirectories.map(each => path.resolve(each)).filter(each => each !== path.resolve(directory))
+}
+
+/** An unreadable directory is not a fault, because the node can start without it. */
+export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
+  const directories: SurveyedDirectory[] = []
+  const faults: string[] = []
+  let { clusterId } = o
+  for (const directory of [path.resolve(o.directory), ...otherDirectories(o)]) {
+    const names = await o.files.readdir(directory).catch((): string[] => [])
+    let meta: MetaProperties | null = null
+    try {
+      meta = await readMeta(o.files, directory)
+      if (meta !== null) refuseForeignOwner({ nodeId: o.nodeId, clusterId }, directory, meta)
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      if (error.code === 'ERR_WRONG_DIRECTORY') faults.push(error.message)
+    }
+    clusterId ??= meta?.clusterId ?? null
+    const original = directories.find(each => meta?.directoryId && each.meta?.directoryId === meta.directoryId)
+    if (original) faults.push(`log directory ${directory}: it has the same directory.id as ${original.directory}`)
+    if (directories.length > 0 && names.includes(METADATA_LOG)) {
+      faults.push(
+        `log directory ${directory}: it holds ${METADATA_LOG}, so it must be metadata.log.dir or the first of log.dirs`
+      )
+    }
+    directories.push({ directory, meta, names })
+  }
+  return { directories, clusterId, faults }
+}
+
+/** Throws ERR_WRONG_DIRECTORY if the directories do not belong together. Returns their cluster id, if it is known. */
+export async function checkDirectories(o: DirectorySet & { readonly isOneOfSeveral?: boolean }): Promise<string | null> {
+  const { directories, clusterId, faults } = await surveyDirectories(o)
+  if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
+  const [first, ...others] = directories
+  const used = others.find(each => takeStock(each.names).partitions.size > 0)
+  if (first?.meta === null && used && !o.isOneOfSeveral) {
+    throw new MoldauError(
+      'ERR_WRONG_DIRECTORY',
+      `log directory ${first.directory}: it has no readable metadata, but ${used.directory} holds partitions, ` +
+        'and no other node has their metadata'
+    )
+  }
+  return clusterId
+}
+
+/** Formats the directories that are not formatted yet. Returns one line for each directory. */
+export async function formatDirectories(
+  o: Parameters<typeof formatAhead>[0] & DirectorySet & { readonly ignoreFormatted: boolean }
+): Promise<string[]> {
+  const { directories, faults } = await surveyDirectories(o)
+  if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
+  const formatted = directories.find(each => each.meta?.directoryId)
+  if (formatted && !o.ignoreFormatted) {
+    throw new MoldauError(
+      'ERR_WRONG_DIRECTORY',
+      `log directory ${formatted.directory}: it is formatted already; --ignore-formatted accepts that`
+    )
+  }
+  const lines: string[] = []
+  for (const [index, { directory }] of directories.entries()) {
+    const isNew = await formatAhead({ ...o, directory, isWithoutMetadata: index > 0 })
+    lines.push(
+      isNew
+        ? `formatted log directory ${directory} for node ${o.nodeId} of cluster ${o.clusterId}`
+        : `log directory ${directory} is formatted already`
+    )
+  }
+  return lines
+}

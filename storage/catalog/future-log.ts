@@ -1,0 +1,158 @@
+// Moves a running log to another log directory (KIP-113). Its files are copied to a directory with the suffix
+// `-future`. For the last bytes the log is held: it accepts batches, but does not write them. The copy then gets the
+// name of the partition, the original is renamed for deletion, and the log writes the waiting batches to the copy. So
+// after a crash, every directory with the name of the partition contains all acknowledged records.
+import path from 'node:path'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
+import type { Log } from '../log/log.ts'
+import type { Catalog } from './catalog.ts'
+import { asFailure } from './directory-failure.ts'
+import { LogCopy, type Pace } from './log-copy.ts'
+import { partitionName } from './partition-names.ts'
+
+/** The copy has caught up when a round copies at most this many bytes. */
+const CAUGHT_UP_BYTES = 4 * 1024 * 1024
+
+export class FutureLog {
+  readonly copy: LogCopy
+  readonly #log: Log
+  readonly #name: string
+  readonly #source: Catalog
+  readonly #target: Catalog
+  readonly #directory: string
+
+  constructor(log: Log, source: Catalog, target: Catalog) {
+    this.#log = log
+    this.#name = partitionName(log.topicPartition)
+    this.#source = source
+    this.#target = target
+    this.#directory = target.futures.get(this.#name) ?? target.pathFor(log.topicPartition, 'future')
+    this.copy = new LogCopy(log.state, this.#directory)
+  }
+
+  /** Durably creates the empty directory of the copy. From now on, a restart finds the move and begins it again. */
+  create(): Promise<void> {
+    return this.#onTarget(async () => {
+      this.#target.futures.set(this.#name, this.#directory)
+      await this.#target.parts.opener.make(path.basename(this.#directory), this.#log.state.options.topicId)
+      await this.copy.clear()
+    })
+  }
+
+  /** Copies the log, and then replaces it by the copy. `beforeSwitch` is called when the copy has caught up. If the
+   *  promise rejects, the log is still in its old directory. */
+  async move(pace: Pace, beforeSwitch: () => Promise<void>): Promise<void> {
+    // Compaction would replace segments that are already copied.
+    const cleaners = [this.#source.cleaner, this.#target.cleaner]
+    try {
+      for (const cleaner of cleaners) await cleaner.pause(this.#log)
+      await this.#log.state.writer.made()
+      await this.#catchUp(pace)
+      await beforeSwitch()
+      while (!(await this.#trySwitch(pace)));
+    } finally {
+      for (const cleaner of cleaners) cleaner.resume(this.#log)
+    }
+  }
+
+  async #catchUp(pace: Pace): Promise<void> {
+    const { diskSpace, directory } = this.#target
+    const checked: Pace = async bytes => {
+      await pace(bytes)
+      this.#checkOnline()
+      diskSpace.note(bytes)
+      if (diskSpace.isLow) throw new MoldauError('ERR_NO_SPACE', `log directory ${directory} has too little free space`)
+    }
+    while ((await this.#onTarget(() => this.copy.round(checked))) > CAUGHT_UP_BYTES);
+    await checked(0)
+  }
+
+  /** Returns false if other work on the files of the log has come in between. */
+  async #trySwitch(pace: Pace): Promise<boolean> {
+    const log = this.#log.state
+    const { first } = log.segments
+    // This also waits for the last sync of segments that retention has removed.
+    await checkpoint(log)
+    await this.#catchUp(pace)
+    await checkpointsIdle(log)
+    this.#checkOnline()
+    if (log.checkpoint.running !== null || this.copy.isOutdated || log.segments.first !== first) return false
+    const { options } = log
+    let switched = Promise.resolve()
+    log.writer.write()
+    const held = log.writer.hold(() => {
+      switched = this.#switch()
+      return switched.catch(() => {
+        log.options = options
+      })
+    })
+    // A new log start offset must be stored in the directory that has the log after the switch.
+    log.options = { ...options, recordLogStart: () => held.then(() => log.options.recordLogStart?.()) }
+    await held
+    // Starts the syncs that were due while the log was held. The writer reports their failure.
+    log.writer.flush().catch(() => {})
+    await switched
+    return this.#target.owns(this.#log)
+  }
+
+  async #switch(): Promise<void> {
+    const log = this.#log
+    const { checkpoints, logs, failure } = this.#target.parts
+    try {
+      await this.#onTarget(async () => {
+        await this.copy.finish()
+        logs.set(this.#name, log)
+        this.#target.recordHighWatermark(log.topicPartition, this.#source.highWatermarkOf(log.topicPartition))
+        await checkpoints.writeAll(logs)
+        this.#checkOnline()
+        log.state.options.files.rename(this.#directory, path.join(this.#target.directory, this.#name))
+      })
+    } catch (error) {
+      logs.delete(this.#name)
+      throw error
+    }
+    this.#redirect()
+    try {
+      await checkpoints.syncDirectory()
+    } catch (error) {
+      // The next start may or may not find the new name. So both directories stay, and neither gets more records.
+      this.#source.refuse(this.#name, asFailure(error))
+      log.state.writer.fail(error, 'sync')
+      return await failure.lose(asFailure(error))
+    }
+    // A failure takes the old log directory offline, which the log does not need any more.
+    await this.#source.remove(log.topicPartition).catch(() => {})
+  }
+
+  /** Makes the log use the files of the copy. */
+  #redirect(): void {
+    const { state, topicPartition, config } = this.#log
+    state.options = this.#target.parts.opener.optionsOf(topicPartition, state.options.topicId, config, true)
+    state.directory = state.options.directory
+    state.snapshots.moveTo(state.directory)
+    for (const segment of state.segments) {
+      segment.moveTo(state.directory)
+      state.options.openFiles.detach(segment.file)
+    }
+    this.#target.futures.delete(this.#name)
+    this.#target.recordHighWatermark(topicPartition, this.#source.highWatermarkOf(topicPartition))
+    this.#source.release(this.#name)
+  }
+
+  #checkOnline(): void {
+    if (this.#log.isOffline || this.#source.isOffline || this.#target.isOffline) {
+      throw new MoldauError('ERR_LOG_OFFLINE', 'the log or one of the two log directories is offline')
+    }
+  }
+
+  /** Takes the new log directory offline if its disk reports an error during `work`. */
+  async #onTarget<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (error) {
+      if (isFailure(error, 'ERR_STORAGE')) await this.#target.parts.failure.lose(error)
+      throw error
+    }
+  }
+}
