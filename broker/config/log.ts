@@ -3,10 +3,9 @@ import { boolean, double, int, LATER, list, long, NEVER, word } from './setting.
 
 export const logSettings = {
   'log.dir': list('/tmp/kafka-logs', 'The data directory; log.dirs takes precedence.'),
-  'log.dirs': list(null, 'The data directory (only one so far).'),
-  'cordoned.log.dirs': list('', 'Directories that receive no new replicas.', {
-    update: 'per-broker',
-    ignored: 'there is one log directory'
+  'log.dirs': list(null, 'The directories for partitions, usually one for each disk.'),
+  'cordoned.log.dirs': list('', 'Directories that receive no new replicas; * means all.', {
+    update: 'per-broker'
   }),
   'log.segment.bytes': int(1073741824, 'The maximum size of a segment, in bytes.', {
     update: 'cluster-wide',
@@ -164,8 +163,7 @@ export const logSettings = {
     30000,
     'The broker stops if it cannot report a failed directory to the controller within this time.',
     {
-      min: 1,
-      ignored: 'there is one log directory, and losing it ends the process'
+      min: 1
     }
   ),
   'max.decompressed.message.bytes': int(
@@ -201,9 +199,7 @@ export const logSettings = {
     min: 1,
     ignored: LATER.threads
   }),
-  'num.replica.alter.log.dirs.threads': int(null, 'Threads that move replicas between directories.', {
-    ignored: LATER.threads
-  }),
+  'num.replica.alter.log.dirs.threads': int(null, 'How many replicas are copied between directories at the same time; default: the number of directories.'),
   'producer.id.expiration.ms': int(
     86400000,
     'The broker forgets a producer id if its producer appends nothing for this long.',

@@ -2,6 +2,7 @@
 // resource names, and settings that cannot change while the broker runs are refused. Changes of log levels are made
 // here and are not stored (KIP-412).
 import { ErrorCode } from '../../protocol/errors.ts'
+import { cordonFault } from '../config/directories.ts'
 import { ConfigOperation } from '../../replication/controller/configs.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'
 import { dynamicFault, keyOfListener } from '../config/sources.ts'
@@ -58,6 +59,7 @@ export function settledHere(
     case ResourceType.BROKER:
       return (
         brokerFault(resource, listener === 'broker' ? services.nodeId : null) ??
+        directoriesFault(resource, services) ??
         securityFault(resource, { validateOnly, isLegacy }, services)
       )
     case ResourceType.CLIENT_METRICS:
@@ -99,6 +101,15 @@ function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number 
     if (fault !== null) return invalid(fault)
   }
   return null
+}
+
+/** Only this broker knows its log.dirs. */
+function directoriesFault({ resourceName, configs }: ChangedResource, { nodeId, config }: Needs): Outcome | null {
+  const change = configs.find(each => each.name === 'cordoned.log.dirs')
+  const adds = change?.configOperation === ConfigOperation.SET || change?.configOperation === ConfigOperation.APPEND
+  if (!adds || resourceName !== String(nodeId)) return null
+  const fault = cordonFault(config.withOverrides(new Map([[change.name, change.value ?? '']])))
+  return fault === null ? null : invalid(fault)
 }
 
 /** Loads the certificates and SASL settings that a change would give this broker. Only this broker has the files. */

@@ -1,38 +1,42 @@
 // DescribeLogDirs, versions 1-5: returns the sizes of the replicas in each log directory. Version 4 adds the size and
-// the free space of the volume (KIP-827).
+// the free space of the volume (KIP-827), version 5 whether the directory is cordoned (KIP-1066).
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
+import { isCordonedDirectory } from '../config/directories.ts'
 import { describeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import { oldestSegment } from '../../storage/log/retention.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'partitions' | 'catalog' | 'metadata'>
+type Needs = Pick<Services, 'partitions' | 'catalog' | 'metadata' | 'config'>
 
 export const onDescribeLogDirs = handler(describeLogDirs, async (request, _context, services: Needs) => {
   const wanted = request.topics && new Map<string, Set<number>>()
   for (const { topic, partitions } of request.topics ?? []) {
     wanted?.set(topic, new Set([...(wanted.get(topic) ?? []), ...partitions]))
   }
-  const { totalBytes, usableBytes } = await services.catalog.volume()
-  const { directory, isOffline } = services.catalog
-  return {
-    results: [
-      {
-        errorCode: isOffline ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE,
-        logDir: directory,
-        topics: isOffline ? [] : replicas(wanted, request.includeOldestSegments, services),
-        totalBytes,
-        usableBytes
-      }
-    ]
-  }
+  const { catalog, config } = services
+  const volumes = await Promise.all(catalog.members.map(each => (each.isOffline ? null : each.volume())))
+  const found = replicas(wanted, request.includeOldestSegments, services)
+  const results = catalog.members.map((member, index) => {
+    const logDir = member.directory
+    if (member.isOffline) return offline(logDir)
+    const topics = [...(found.get(member) ?? [])].map(([name, partitions]) => ({ name, partitions }))
+    return { logDir, topics, ...volumes[index], isCordoned: isCordonedDirectory(config, logDir) }
+  })
+  return { results: [...results, ...[...catalog.unopened.keys()].map(offline)] }
 })
+
+function offline(logDir: string) {
+  return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [], totalBytes: -1, usableBytes: -1 }
+}
 
 interface Replica {
   readonly partitionIndex: number
   readonly partitionSize: number
   readonly offsetLag: number
+  readonly isFutureKey?: boolean
   readonly oldestSegmentBytes?: number
   readonly oldestSegmentTimestamp?: number
 }
@@ -43,20 +47,28 @@ function replicas(
   includeOldestSegments: boolean,
   { partitions, metadata }: Needs
 ) {
-  const byTopic = new Map<string, Replica[]>()
-  for (const { topic, partition, sizeInBytes } of partitions.sizes()) {
-    if (wanted && !wanted.get(topic)?.has(partition)) continue
+  const found = new Map<Catalog, Map<string, Replica[]>>()
+  const listOf = (member: Catalog, topic: string): Replica[] => {
+    const byTopic = found.get(member) ?? new Map<string, Replica[]>()
     const list = byTopic.get(topic) ?? []
+    found.set(member, byTopic.set(topic, list))
+    return list
+  }
+  for (const { member, topic, partition, sizeInBytes } of partitions.sizes()) {
+    if (wanted && !wanted.get(topic)?.has(partition)) continue
     const size = { partitionIndex: partition, partitionSize: sizeInBytes, offsetLag: 0 }
     const topicId = includeOldestSegments ? metadata.image.topicsByName.get(topic)?.topicId : undefined
     const log = topicId === undefined ? undefined : partitions.get(topicId, partition)?.log
     const oldest = log === undefined ? null : oldestSegment(log.state)
-    list.push(
+    listOf(member, topic).push(
       oldest === null
         ? size
         : { ...size, oldestSegmentBytes: oldest.bytes, oldestSegmentTimestamp: oldest.largestTimestamp }
     )
-    byTopic.set(topic, list)
   }
-  return [...byTopic].map(([name, each]) => ({ name, partitions: each }))
+  for (const { member, topic, partition, sizeInBytes, offsetLag } of partitions.moves.futures()) {
+    if (wanted && !wanted.get(topic)?.has(partition)) continue
+    listOf(member, topic).push({ partitionIndex: partition, partitionSize: sizeInBytes, offsetLag, isFutureKey: true })
+  }
+  return found
 }

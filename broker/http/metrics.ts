@@ -166,7 +166,7 @@ function replicaLines({ catalog, controller }: Figured, found: Replicas): string
       'moldau_offline_log_directory_count',
       'kafka_log_logmanager_offlinelogdirectorycount',
       'Log directories of this broker that have failed.',
-      catalog.isOffline ? 1 : 0
+      catalog.offlineCount
     ),
     ...both(
       'moldau_active_controller_count',
@@ -212,10 +212,11 @@ function topicSizePieces({ metadata }: Figured): Generator<string> {
 }
 
 function diskLines({ catalog }: Figured): string[] {
-  const { usage } = catalog.diskSpace
-  if (usage === null) return []
+  const usages = catalog.online.flatMap(each => each.diskSpace.usage ?? [])
+  const [usage] = usages.sort((a, b) => a.freeBytes - a.reserveBytes - (b.freeBytes - b.reserveBytes))
+  if (usage === undefined) return []
   return [
-    ...gauge('moldau_disk_free_bytes', 'Free space on the disk of the log directory.', usage.freeBytes),
+    ...gauge('moldau_disk_free_bytes', 'Free space on the fullest disk of the log directories.', usage.freeBytes),
     ...gauge('moldau_disk_reserve_bytes', 'Free space below which writes of clients are refused.', usage.reserveBytes)
   ]
 }

@@ -6,8 +6,8 @@ import type { Services } from '../handlers/services.ts'
 import type { Partition } from '../partitions/partition.ts'
 
 export type Figured = Pick<Services, 'nodeId' | 'metadata'> & {
-  readonly partitions: Pick<Services['partitions'], 'get'>
-  readonly catalog: Pick<Services['catalog'], 'isOffline' | 'refusals' | 'diskSpace'>
+  readonly partitions: Pick<Services['partitions'], 'get' | 'isOffline'>
+  readonly catalog: Pick<Services['catalog'], 'offlineCount' | 'online'>
   readonly controller: Pick<Services['controller'], 'isActive'>
 }
 
@@ -56,28 +56,26 @@ export class Replicas {
   /** Examines all partitions. Each step takes a fraction of a millisecond, and the caller can pause between two
    *  steps. */
   *read(): Generator<void> {
-    const { metadata, catalog } = this.#broker
-    const refusals = catalog.refusals()
+    const { metadata } = this.#broker
     let count = 0
     for (const topic of metadata.image.topicsById.values()) {
       this.topics++
       for (let index = 0; index < topic.partitions.length; index++) {
-        this.#look(topic, index, refusals)
+        this.#look(topic, index)
         if (++count % AT_ONCE === 0) yield
       }
     }
   }
 
-  #look(topic: Topic, index: number, refusals: ReadonlyMap<string, unknown>): void {
-    const { nodeId, partitions, catalog } = this.#broker
+  #look(topic: Topic, index: number): void {
+    const { nodeId, partitions } = this.#broker
     const registered = topic.partitions[index] as Topic['partitions'][number]
     const { leader, isr, replicas, addingReplicas } = registered
     this.partitions++
     if (leader === NO_LEADER) this.leaderless++
     if (!replicas.includes(nodeId)) return
     const open = partitions.get(topic.topicId, index)
-    const isRefused = refusals.size > 0 && refusals.has(partitionName({ topic: topic.name, partition: index }))
-    if (isRefused || open?.log.isOffline === true || catalog.isOffline) this.offline++
+    if (partitions.isOffline(topic, index, open)) this.offline++
     const isLed = leader === nodeId
     // Replicas that are being added need not be in sync yet.
     const meant = addingReplicas.length === 0 ? replicas.length : replicas.length - addingReplicas.length

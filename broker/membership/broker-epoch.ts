@@ -2,6 +2,7 @@
 // again after a crash. The epoch tells the controller that the broker has lost no acknowledged record, so the broker
 // stays an eligible leader. If such a record may be lost, the broker sends -1.
 import path from 'node:path'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Files } from '../../storage/files/files.ts'
 
@@ -22,7 +23,7 @@ export async function storeBrokerEpoch(
 
 /** Replaces the stored epoch by -1 if a sync failed in an earlier run. Called before any log is opened, because opening
  *  a log deletes the file that marks its failed sync. */
-export async function forgetIfSuspect(files: Files, catalog: Catalog): Promise<void> {
+export async function forgetIfSuspect(files: Files, catalog: Catalogs): Promise<void> {
   if (catalog.hadSuspects) await storeBrokerEpoch(files, catalog.directory, UNKNOWN, false)
 }
 
@@ -30,7 +31,7 @@ export async function forgetIfSuspect(files: Files, catalog: Catalog): Promise<v
  *  then all damaged logs are known. After a clean stop, the epoch is in the file that the stop wrote. After a crash, or
  *  if the stopped process was never registered, the epoch is read from BROKER_EPOCH_FILE. That epoch is valid only with
  *  group commit, which syncs records before they are acknowledged, and only if no sync has failed. */
-export async function previousBrokerEpoch(files: Files, catalog: Catalog, isSyncedBeforeAck: boolean): Promise<number> {
+export async function previousBrokerEpoch(files: Files, catalog: Catalogs, isSyncedBeforeAck: boolean): Promise<number> {
   if (catalog.refusals().size > 0) return UNKNOWN
   const stopped = catalog.cleanShutdown?.brokerEpoch ?? UNKNOWN
   if (stopped !== UNKNOWN) return stopped

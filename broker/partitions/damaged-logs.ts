@@ -2,6 +2,7 @@
 // another replica has taken over. If other replicas have all records, the damaged files are kept under another name,
 // and the log is fetched again from its leader.
 import type { Uuid } from '../../protocol/types.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
@@ -18,7 +19,7 @@ export interface Sickness {
 
 export interface DamagedLogsOptions {
   readonly nodeId: number
-  readonly catalog: Pick<Catalog, 'refusals' | 'unreadable' | 'remove'>
+  readonly catalog: Catalogs
   readonly logger: Logger
 }
 
@@ -40,8 +41,9 @@ export class DamagedLogs {
   isReplaceable(topic: Topic, index: number): boolean {
     const { nodeId, catalog } = this.#o
     const registered = topic.partitions[index]
-    const { names } = catalog.unreadable
-    const isUnreadable = names.size > 0 && names.has(partitionName({ topic: topic.name, partition: index }))
+    const isUnreadable = catalog.online.some(({ parts }) => {
+const { names } = parts.unreadable
+return names.size > 0 && names.has(partitionName({ topic: topic.name, partition: index }))})
     if (registered === undefined || !(isUnreadable || this.isRefused(topic.name, index))) return false
     const { leader, isr, elr } = registered
     return leader !== NO_LEADER && leader !== nodeId && !isr.includes(nodeId) && !elr.includes(nodeId)
@@ -57,17 +59,17 @@ export class DamagedLogs {
 }
 
 export function sicknessOf(
-  catalog: Pick<Catalog, 'directoryId' | 'diskSpace' | 'unreadable'>,
+  catalog: Catalogs,
   { image }: Pick<MetadataCache, 'image'>
 ): Sickness {
   const byTopic = new Map<Uuid, number[]>()
-  for (const name of catalog.unreadable.names) {
+  for (const name of catalog.online.flatMap(each => [...each.parts.unreadable.names])) {
     const found = parseDirectoryName(name)
     const topicId = found && image.topicsByName.get(found.topic)?.topicId
     if (found && topicId) byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), found.partition])
   }
   return {
-    fullLogDirs: catalog.diskSpace.wasLow ? [catalog.directoryId] : [],
+    fullLogDirs: catalog.online.filter(each => each.diskSpace.wasLow).map(each => each.directoryId),
     unreadableReplicas: [...byTopic].map(([topicId, partitions]) => ({ topicId, partitions }))
   }
 }

@@ -1,14 +1,14 @@
 // The log directory of each replica of this broker. Collects the facts for replication/metadata/replica-directory.ts
 // and performs its plans: chooses directories for new replicas, and corrects the metadata through the controller.
 import { MoldauError } from '../../protocol/failure.ts'
-import type { Uuid } from '../../protocol/types.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import { type DirectoryPlan, isMissing, isUnassigned, planDirectory } from '../../replication/metadata/replica-directory.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
-import { partitionName } from '../../storage/catalog/partition-names.ts'
+import { parseDirectoryName, partitionName } from '../../storage/catalog/partition-names.ts'
 import { TopicCounts } from '../../storage/catalog/topic-counts.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { isCordonedDirectory } from '../config/directories.ts'
@@ -103,6 +103,16 @@ export class ReplicaDirectories {
     }
   }
 
+  /** Renames the partition directories that no replica uses. Those of offline replicas may still be needed. */
+  setAsideStrays(): Promise<void> {
+    const { catalog, metadata } = this.#o
+    return catalog.setAsideStrays(name => {
+      const found = parseDirectoryName(name) as TopicPartition
+      const topic = metadata.image.topicsByName.get(found.topic)
+      return topic !== undefined && this.isOffline(topic, found.partition)
+    })
+  }
+
   /** The catalog of a replica. Undefined if this broker has no such replica, or if its directory is not determined. */
   homeOf(topic: Topic, index: number): Catalog | undefined {
     const plan = this.#plan(topic, index)
@@ -118,8 +128,7 @@ export class ReplicaDirectories {
     if (!this.#isCaughtUp) return
     const assigned = this.#assigned(topic, index)
     const wanted = this.#wanted(topic, index)
-    // With one directory the assignment is implied, and a controller of an earlier release would not accept it.
-    const isImplied = wanted === this.#only?.directoryId && assigned !== LOST_DIRECTORY
+    const isImplied = this.#impliesDirectory && wanted === this.#only?.directoryId && assigned !== LOST_DIRECTORY
     if (wanted === null || wanted === assigned || isImplied) {
       this.#agree(topic.topicId, index)
       return
@@ -134,8 +143,8 @@ export class ReplicaDirectories {
     if (this.#only === undefined) this.#preferred.set(replicaKey(topicId, index), member)
   }
 
-  forgetTopic({ topicId, partitions }: Topic): void {
-    for (const index of partitions.keys()) {
+  forgetTopic(topicId: Uuid, partitionCount: number): void {
+    for (let index = 0; index < partitionCount; index++) {
       this.#preferred.delete(replicaKey(topicId, index))
       this.#agree(topicId, index)
     }
@@ -165,6 +174,13 @@ export class ReplicaDirectories {
     for (const done of this.#onAgreed) done()
   }
 
+  /** True if the metadata need not name the directory of a replica: the only directory cannot be lost without the
+   *  metadata log, or the records of this metadata.version have no directories. */
+  get #impliesDirectory(): boolean {
+    const { catalog, metadata } = this.#o
+    return this.#only === catalog.ofMetadata || metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES
+  }
+
   #agree(topicId: Uuid, index: number): void {
     if (this.#awaited.size === 0) return
     this.#awaited.delete(replicaKey(topicId, index))
@@ -184,8 +200,8 @@ export class ReplicaDirectories {
     const assigned = this.#assigned(topic, index)
     if (assigned === null) return null
     const only = this.#only
-    const isRehomed = this.#isReplaced && assigned !== LOST_DIRECTORY
-    if (only && (isRehomed || isUnassigned(assigned) || (assigned === only.directoryId && only.futures.size === 0))) {
+    const isImplied = isUnassigned(assigned) ? this.#impliesDirectory : this.#isReplaced && assigned !== LOST_DIRECTORY
+    if (only && (isImplied || (assigned === only.directoryId && only.futures.size === 0))) {
       return { kind: 'use', directory: only.directoryId }
     }
     const name = partitionName({ topic: topic.name, partition: index })

@@ -1,6 +1,7 @@
 // Opens partitions, and contains all open partitions of this broker. A partition without data on the disk and without
 // replicas on other brokers is opened when it is first used. Until then it only exists in the metadata.
 import { isFailure } from '../../protocol/failure.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -16,7 +17,9 @@ import { Partition, type PartitionOptions } from './partition.ts'
 
 export interface OpenPartitionsOptions {
   readonly nodeId: number
-  readonly catalog: Catalog
+  readonly catalog: Catalogs
+  /** The catalog of a replica; undefined if the replica cannot be opened now. */
+  readonly homeOf: (topic: Topic, index: number) => Catalog | undefined
   readonly metadata: MetadataCache
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -27,6 +30,7 @@ export interface OpenPartitionsOptions {
 }
 
 export interface PartitionSize extends TopicPartition {
+  readonly member: Catalog
   readonly sizeInBytes: number
 }
 
@@ -46,7 +50,7 @@ export class OpenPartitions {
       clock,
       lagMs,
       logger,
-      onHighWatermark: each => catalog.recordHighWatermark(each.topicPartition, each.highWatermark),
+      onHighWatermark: each => catalog.memberOf(each.log).recordHighWatermark(each.topicPartition, each.highWatermark),
       ...(isrUpdates
         ? {
             proposeIsr: (each, proposal, answered) =>
@@ -72,10 +76,11 @@ export class OpenPartitions {
    *  closed. */
   *sizes(): Generator<PartitionSize> {
     for (const topic of this.#o.metadata.image.topicsById.values()) {
-      for (const [partition, { replicas }] of topic.partitions.entries()) {
+      for (const partition of topic.partitions.keys()) {
         const open = this.get(topic.topicId, partition)
-        const isHere = open !== undefined || (this.mayWait(topic, partition) && replicas[0] === this.#o.nodeId)
-        if (isHere) yield { topic: topic.name, partition, sizeInBytes: open?.log.state.segments.sizeInBytes ?? 0 }
+        if (open === undefined && !this.mayWait(topic, partition)) continue
+        const member = open ? this.#o.catalog.memberOf(open.log) : this.#o.homeOf(topic, partition)
+        if (member) yield { member, topic: topic.name, partition, sizeInBytes: open?.log.state.segments.sizeInBytes ?? 0 }
       }
     }
   }
@@ -99,17 +104,19 @@ export class OpenPartitions {
    *  those that are opened at their first use (`mayWait`). */
   begin(topic: Topic, index: number): Partition | null {
     if (!this.mayWait(topic, index)) return null
-    const log = this.#o.catalog.begin(
+    const log = this.#o.homeOf(topic, index)?.begin(
       { topic: topic.name, partition: index },
       topic.topicId,
       this.#configOf(topic.name)
     )
-    return log && this.#add(topic, index, log)
+    return log ? this.#add(topic, index, log) : null
   }
 
   /** Opens a partition. Returns null if its log cannot be opened. Then only this partition is offline. */
   async open(topic: Topic, index: number): Promise<Partition | null> {
-    const { catalog, logger } = this.#o
+    const { homeOf, logger } = this.#o
+    const catalog = homeOf(topic, index)
+    if (catalog === undefined) return null
     const topicPartition: TopicPartition = { topic: topic.name, partition: index }
     try {
       const opened = await catalog.getOrCreate(topicPartition, topic.topicId, this.#configOf(topic.name))
@@ -125,7 +132,7 @@ export class OpenPartitions {
 
   #add(topic: Topic, index: number, log: Log): Partition {
     const { topicId } = topic
-    const highWatermark = this.#o.catalog.highWatermarkOf(log.topicPartition)
+    const highWatermark = this.#o.catalog.memberOf(log).highWatermarkOf(log.topicPartition)
     const partition = new Partition({ ...this.#shared, topicId, log, highWatermark })
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()
     this.#byTopicId.set(topicId, partitions.set(index, partition))

@@ -1,6 +1,11 @@
 // All partitions of this broker. Follows the committed metadata: creates logs, begins and ends leaderships, deletes
 // topics. Changes are applied in order. A topic is ready once its logs on this broker are open.
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
+import type { Located } from './located.ts'
+import { ReplicaDirectories } from './directories.ts'
+import { DirectoryMoves } from './directory-moves.ts'
+import type { DirectoryChannel } from './directory-reports.ts'
 import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
 import { type MetadataDelta, ResourceType } from '../../replication/metadata/delta.ts'
@@ -25,29 +30,17 @@ export function isInternalTopic(topic: string): boolean {
   return INTERNAL_TOPICS.has(topic)
 }
 
-/** The result of looking up a partition. If this broker leads the partition, errorCode is NONE. Otherwise errorCode is
- *  the error for the client. */
-export type Located =
-  | {
-      readonly errorCode: 0
-      readonly topic: string
-      readonly partition: Partition
-      readonly leaderId: number
-      readonly leaderEpoch: LeaderEpoch
-    }
-  | {
-      readonly errorCode: number
-      readonly partition: null
-      readonly topic: string
-      readonly leaderId: number
-      readonly leaderEpoch: LeaderEpoch
-    }
+export type { Located }
+
+/** How long a response about a new topic waits until the controller has recorded the directories of its replicas. */
+const ASSIGNED_MS = 1000
 
 export interface PartitionsOptions {
   readonly nodeId: number
   /** If omitted, this broker fetches from no other broker and sends no AlterPartition requests. */
   readonly replication?: ReplicationOptions
-  readonly catalog: Catalog
+  readonly catalog: Catalogs
+  readonly directoryChannel?: DirectoryChannel
   readonly metadata: MetadataCache
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -56,6 +49,8 @@ export interface PartitionsOptions {
 
 export class Partitions {
   readonly deadlines: Deadlines
+  readonly directories: ReplicaDirectories
+  readonly moves: DirectoryMoves
   readonly #options: PartitionsOptions
   readonly #open: OpenPartitions
   readonly #damaged: DamagedLogs
@@ -82,7 +77,11 @@ export class Partitions {
       this.#tick()
     }
     const lagMs = replication?.lagMs ?? (() => clock.monotonicMs())
-    this.#open = new OpenPartitions({ ...options, lagMs, isrUpdates: this.#isrUpdates })
+    const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
+    this.directories = new ReplicaDirectories(withOpen)
+    this.moves = new DirectoryMoves(withOpen, this.directories)
+    const homeOf = (topic: Topic, index: number) => this.directories.homeOf(topic, index)
+    this.#open = new OpenPartitions({ ...options, homeOf, lagMs, isrUpdates: this.#isrUpdates })
     this.#roles = new RoleChanges({
       metadata: options.metadata,
       config,
@@ -97,6 +96,7 @@ export class Partitions {
       this.#enqueue(() => this.#follow(image, delta))
     })
     options.config.onChange(() => this.#open.configureAll())
+    options.catalog.onFailure(() => this.#directoryFailed())
   }
 
   /** Tells the listener which partitions of a coordinator's topic this broker leads or follows: now, and after each
@@ -120,6 +120,36 @@ export class Partitions {
     return this.#open.sizes()
   }
 
+  /** Called when the metadata is current, before the registration. Resolves when all logs are open. */
+  async openLogs(): Promise<void> {
+    await this.#applied()
+    if (await this.directories.caughtUp()) this.#placeAgain()
+    await this.#applied()
+    await this.directories.setAsideStrays()
+  }
+
+  /** Called after the registration. Resolves when the metadata names the right directory for every replica. Until then
+   *  the broker must stay fenced, because the controller could elect a replica whose records are lost. */
+  async reportDirectories(): Promise<void> {
+    this.directories.reports.start()
+    while (!this.directories.isAgreed) await this.settled()
+    await this.moves.resume()
+  }
+
+  #placeAgain(): void {
+    this.#enqueue(() => this.#placeAll(allPartitions(this.#options.metadata.image)))
+  }
+
+  #directoryFailed(): void {
+    for (const partition of this.all()) {
+      if (!partition.log.isOffline) continue
+      partition.storageFailed()
+      this.#roles.resign(partition, partition.leaderEpoch, NO_LEADER)
+      this.#roles.dropped(partition.topicPartition.topic, partition.topicPartition.partition)
+    }
+    this.#placeAgain()
+  }
+
   /** Called when this process is registered. If later metadata names this broker as a leader, this process is meant,
    *  and not an earlier one. */
   allowLeading(): void {
@@ -136,20 +166,14 @@ export class Partitions {
     const brokerEpoch = replication?.brokerEpoch() ?? 0
     if (replication && (brokerEpoch < 0 || metadata.endOffset <= brokerEpoch)) return
     this.#hasEntered = true
-    if (!replication) return
-    await this.#placeAll(
-      (function* () {
-        for (const topic of metadata.image.topicsById.values()) {
-          for (const index of topic.partitions.keys()) yield [topic, index]
-        }
-      })()
-    )
+    if (replication) await this.#placeAll(allPartitions(metadata.image))
   }
 
   /** Works in slices, so that other work continues while ten thousand partitions are updated. */
   async #placeAll(targets: Iterable<[Topic, number]>): Promise<void> {
     const placing: Promise<void>[] = []
     await inSlices(this.#options.clock, targets, ([topic, index]) => {
+      this.directories.review(topic, index)
       if (this.#open.mayWait(topic, index)) return
       const placed = this.#place(topic, index)
       // `Promise.all` waits for this promise only after the last slice. Without this line, an earlier failure would end
@@ -171,6 +195,13 @@ export class Partitions {
 
   /** Resolves when all metadata received so far is applied. */
   async settled(): Promise<void> {
+    await this.#applied()
+    if (this.directories.isAgreed) return
+    await this.directories.agreed(ASSIGNED_MS)
+    await this.#applied()
+  }
+
+  async #applied(): Promise<void> {
     await this.#work
     await this.#removals
   }
@@ -195,16 +226,19 @@ export class Partitions {
     }
     const { leader: leaderId, leaderEpoch } = registered
     const partition = this.get(topic.topicId, index) ?? this.#begin(topic, index)
-    // If the log directory has failed, this broker serves no partition. Other brokers may already lead partitions that
-    // this broker still considers its own.
-    const { catalog } = this.#options
-    const isOffline =
-      catalog.isOffline || (partition ? partition.log.isOffline : this.#damaged.isRefused(topic.name, index))
+    const isOffline = this.isOffline(topic, index, partition)
     if (partition?.isLeader && !isOffline) {
       return { errorCode: ErrorCode.NONE, topic: topic.name, partition, leaderId, leaderEpoch: partition.leaderEpoch }
     }
     const errorCode = isOffline ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER
     return { errorCode, partition: null, topic: topic.name, leaderId, leaderEpoch }
+  }
+
+  /** Whether the replica has no usable log. Without its metadata directory, this broker serves no partition, because
+   *  other brokers may already lead partitions that this broker still considers its own. */
+  isOffline(topic: Topic, index: number, open: Partition | undefined): boolean {
+    if (this.#options.catalog.isOffline) return true
+    return open ? open.log.isOffline : this.#damaged.isRefused(topic.name, index) || this.directories.isOffline(topic, index)
   }
 
   /** Opens a partition that this broker leads according to the metadata, on its first use. */
@@ -223,7 +257,7 @@ export class Partitions {
     return topicId === ZERO_UUID && name !== null ? this.locate(name, null, index) : this.locate(null, topicId, index)
   }
 
-  /** Called when the log directory has failed. All waiting requests are answered. */
+  /** Called when the node has lost its metadata directory or its last log directory. All waiting requests are answered. */
   storageFailed(): void {
     for (const partition of this.all()) partition.storageFailed()
   }
@@ -232,7 +266,9 @@ export class Partitions {
   async stop(): Promise<void> {
     this.#stopped = true
     this.#ticking?.cancel()
-    await this.settled()
+    await this.moves.stop()
+    await this.#applied()
+    this.directories.stop()
     this.#fetchers?.stop()
     this.#isrUpdates?.stop()
     for (const partition of this.all()) this.#roles.resign(partition, partition.leaderEpoch, -1)
@@ -293,8 +329,14 @@ export class Partitions {
     this.#roles.resign(partition, registered.leaderEpoch, registered.leader)
     this.#open.drop(topic.topicId, index)
     this.#roles.dropped(topic.name, index)
-    await partition.settled
+    await this.#released(partition)
     this.#discard([partition.topicPartition])
+  }
+
+  /** Resolves when no truncation and no move uses the log of a dropped partition. */
+  async #released(partition: Partition): Promise<void> {
+    await partition.settled
+    await this.moves.forget(partition)
   }
 
   /** Deletes files without waiting for the deletion, so that it does not delay leaderships. A new topic of the same
@@ -314,7 +356,7 @@ export class Partitions {
     if (open) {
       this.#roles.resign(open, open.leaderEpoch, open.leaderId)
       this.#open.drop(topic.topicId, index)
-      await open.settled
+      await this.#released(open)
     }
     await this.#damaged.setAside(topic, index)
     return await this.#open.open(topic, index)
@@ -323,11 +365,12 @@ export class Partitions {
   async #deleteTopic({ topicId, name, partitions: { length } }: Topic): Promise<void> {
     const partitions = this.#open.of(topicId) ?? new Map<number, Partition>()
     this.#open.dropTopic(topicId)
+    this.directories.forgetTopic(topicId, length)
     for (const [index, partition] of partitions) {
       this.#roles.resign(partition, partition.leaderEpoch, -1)
       this.#roles.dropped(name, index)
     }
-    for (const partition of partitions.values()) await partition.settled
+    for (const partition of partitions.values()) await this.#released(partition)
     // The names of directories contain the topic's name, but not its id. After a restart, such a directory may already
     // belong to a newer topic with the same name. So only the files of open partitions are deleted, because their topic
     // id was checked. Damaged logs are deleted too, because they would block the newer topic.
@@ -350,5 +393,11 @@ export class Partitions {
   #configureTopic(name: string): void {
     const topic = this.#options.metadata.image.topicsByName.get(name)
     if (topic !== undefined) this.#open.configureTopic(topic.topicId, name)
+  }
+}
+
+function* allPartitions(image: MetadataImage): Generator<[Topic, number]> {
+  for (const topic of image.topicsById.values()) {
+    for (const index of topic.partitions.keys()) yield [topic, index]
   }
 }

@@ -1,5 +1,6 @@
-// Opens the catalog of the data directory with the broker's settings, and logs the events that storage reports.
+// Opens the catalogs of the node's directories with the broker's settings, and logs the events that storage reports.
 import { tmpdir } from 'node:os'
+import { Catalogs } from '../../storage/catalog/catalogs.ts'
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
 import { Catalog, type CatalogSettings } from '../../storage/catalog/catalog.ts'
@@ -28,10 +29,11 @@ export function openCatalog({
   logger,
   openKeyStore,
   onOffline
-}: StorageParts): Promise<Catalog> {
-  return Catalog.open({
+}: StorageParts): Promise<Catalogs> {
+  return Catalogs.open({
     files,
     directory: path.resolve(config.dataDirectory),
+    logDirectories: config.logDirectories,
     nodeId: config.nodeId,
     clusterId: config.get('moldau.cluster.id'),
     isOneOfSeveral: config.voters.length > 1,

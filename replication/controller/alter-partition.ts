@@ -8,7 +8,7 @@ import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { changed, type Partition, RECOVERED, RECOVERING, type Topic } from '../metadata/partition.ts'
+import { changed, isDirectoryOnline, type Partition, RECOVERED, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { brokerEpochFault, type Decision, isActive, type Rules } from './decision.ts'
 import { partitionChange } from './partition-change.ts'
@@ -105,12 +105,13 @@ function faultOf(
   if (leaderRecoveryState === RECOVERING && (ids.size > 1 || partition.leaderRecoveryState === RECOVERED)) {
     return ErrorCode.INVALID_REQUEST
   }
-  const isFull = (id: BrokerId): boolean => !INTERNAL_TOPICS.has(topic.name) && !rules.hasRoom(id)
+  const isFull = (id: BrokerId): boolean => !INTERNAL_TOPICS.has(topic.name) && !rules.hasRoom(id, partition)
   const isEligible = (member: { readonly brokerId: BrokerId; readonly brokerEpoch: number }): boolean => {
     const broker = image.brokers.get(member.brokerId)
     // A follower with a full disk must not join the in-sync set. Leaders of earlier releases do not know this rule, and
     // propose such a follower as soon as it has caught up.
     if (!partition.isr.includes(member.brokerId) && isFull(member.brokerId)) return false
+    if (!isDirectoryOnline(partition, member.brokerId, broker?.logDirs ?? [])) return false
     return isActive(broker) && (member.brokerEpoch === -1 || member.brokerEpoch === broker?.brokerEpoch)
   }
   return members.every(isEligible) ? ErrorCode.NONE : ErrorCode.INELIGIBLE_REPLICA

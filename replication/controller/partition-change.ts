@@ -4,7 +4,7 @@
 import type { BrokerId } from '../../protocol/types.ts'
 import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
+import { directoryOf, isDirectoryOnline, LOST_DIRECTORY, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from './decision.ts'
 import { changePartition, type Wish } from './election.ts'
@@ -13,7 +13,7 @@ export type PartitionChangeRecord = Extract<MetadataRecord, { type: 'PartitionCh
 
 const MIN_ISR = 'min.insync.replicas'
 /** Records contain directories since 3.7-IV2 (KIP-858). */
-const LEVEL_WITH_DIRECTORIES = 17
+export const LEVEL_WITH_DIRECTORIES = 17
 
 /** Returns the record for the desired change, or null if nothing changes. If `wish.election` is missing, the topic's
  *  settings decide whether the election may be unclean. `isLive` decides which brokers count as live. */
@@ -29,11 +29,13 @@ export function partitionChange(
   if (!partition) return null
   const configs = image.configs(ResourceType.TOPIC, topic.name)
   const election = wish.election ?? (rules.mayElectUnclean(configs) ? 'unclean' : 'online')
+  const whole = election === 'unclean' ? withEmptyLeader(image, partition, wish, isLive) : wish
+  const assigned = withDirectories(partition, whole)
   const change = changePartition(
     partition,
-    { ...wish, election },
+    { ...whole, election },
     {
-      mayLead: id => isLive(id) && isDirectoryOnline(partition, id, image.brokers.get(id)?.logDirs ?? []),
+      mayLead: id => isLive(id) && isOnline(image, assigned, id),
       minIsr: minIsrOf(image, configs, rules),
       elrEnabled: isElrEnabled(image),
       directoryOf: image.metadataVersion >= LEVEL_WITH_DIRECTORIES ? id => defaultDirectory(image, id) : null
@@ -42,6 +44,24 @@ export function partitionChange(
   if (!change) return null
   const record = recordFor(image)('PartitionChangeRecord', { topicId: topic.topicId, partitionId, ...change })
   return record as PartitionChangeRecord
+}
+
+function isOnline(image: MetadataImage, partition: Partition, brokerId: BrokerId): boolean {
+  return isDirectoryOnline(partition, brokerId, image.brokers.get(brokerId)?.logDirs ?? [])
+}
+
+function withDirectories(partition: Partition, { directories }: Wish): Partition {
+  if (directories === undefined) return partition
+  return { ...partition, directories: partition.replicas.map(id => directories.get(id) ?? directoryOf(partition, id)) }
+}
+
+/** If no live broker has a log of the partition, an unclean election lets a lost replica lead with an empty log. */
+function withEmptyLeader(image: MetadataImage, partition: Partition, wish: Wish, isLive: (id: BrokerId) => boolean): Wish {
+  const live = partition.replicas.filter(isLive)
+  const lost = live.find(id => directoryOf(partition, id) === LOST_DIRECTORY)
+  if (lost === undefined || wish.directories || live.some(id => isOnline(image, partition, id))) return wish
+  const uncleanReplicas = [...(wish.uncleanReplicas ?? []), lost]
+  return { ...wish, uncleanReplicas, directories: new Map([[lost, defaultDirectory(image, lost)]]) }
 }
 
 /** Clears the eligible leader replicas after a change of min.insync.replicas (KIP-966): those of one topic, or of all

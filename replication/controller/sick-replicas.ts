@@ -6,7 +6,7 @@ import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.t
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
-import type { Partition, Topic } from '../metadata/partition.ts'
+import { directoryOf, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isActive, type Rules } from './decision.ts'
 import type { Wish } from './election.ts'
@@ -15,8 +15,9 @@ import { INTERNAL_TOPICS } from './topic-names.ts'
 
 type Report = Pick<RequestOf<typeof brokerHeartbeat>, 'fullLogDirs' | 'unreadableReplicas'>
 
-/** Whether all directories of the broker are full, so that it refuses writes of clients. */
-export function isFull(broker: Broker | undefined, fullLogDirs: readonly Uuid[]): boolean {
+/** Whether all directories of the broker are full, or the directory of its replica of `partition`. */
+export function isFull(broker: Broker | undefined, fullLogDirs: readonly Uuid[], partition?: Partition): boolean {
+  if (broker && partition && fullLogDirs.includes(directoryOf(partition, broker.brokerId))) return true
   const logDirs = broker?.logDirs ?? []
   return logDirs.length > 0 && logDirs.every(directory => fullLogDirs.includes(directory))
 }
@@ -29,7 +30,7 @@ export function decideSickReplicas(
 ): MetadataRecord[] {
   const records: MetadataRecord[] = []
   const relieve = (topic: Topic, id: number, partition: Partition, isUnreadable: boolean): void => {
-    const isHealthy = healthyFor(image, topic, broker.brokerId, rules)
+    const isHealthy = healthyFor(image, topic, partition, broker.brokerId, rules)
     const minIsr = () => effectiveMinIsr(image, topic, partition, rules)
     const wish = reliefOf(partition, { brokerId: broker.brokerId, isUnreadable, isHealthy, minIsr })
     const record = wish && partitionChange(image, topic, id, wish, rules, isHealthy)
@@ -45,13 +46,13 @@ export function decideSickReplicas(
       relieve(topic, id, partition, true)
     }
   }
-  if (!isFull(broker, fullLogDirs)) return records
+  if (fullLogDirs.length === 0) return records
   for (const topic of image.topicsById.values()) {
     // Internal topics are skipped, because their records may be written to a full disk: they may use its reserved
     // space.
     if (INTERNAL_TOPICS.has(topic.name)) continue
     for (const [id, partition] of topic.partitions.entries()) {
-      if (!unreadable.has(partition)) relieve(topic, id, partition, false)
+      if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) relieve(topic, id, partition, false)
     }
   }
   return records
@@ -80,7 +81,7 @@ function reliefOf({ isr, leader }: Partition, { brokerId, isUnreadable, isHealth
   return isUnreadable && leader === brokerId ? {} : null
 }
 
-function healthyFor(image: MetadataImage, { name }: Topic, sick: BrokerId, rules: Rules) {
+function healthyFor(image: MetadataImage, { name }: Topic, partition: Partition, sick: BrokerId, rules: Rules) {
   const isInternal = INTERNAL_TOPICS.has(name)
-  return (id: BrokerId): boolean => id !== sick && isActive(image.brokers.get(id)) && (isInternal || rules.hasRoom(id))
+  return (id: BrokerId): boolean => id !== sick && isActive(image.brokers.get(id)) && (isInternal || rules.hasRoom(id, partition))
 }

@@ -43,10 +43,14 @@ export interface Topic {
 export const UNASSIGNED_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const LOST_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'
 
+export function directoryOf(partition: Partition, brokerId: BrokerId): Uuid {
+  return partition.directories[partition.replicas.indexOf(brokerId)] ?? UNASSIGNED_DIRECTORY
+}
+
 /** Whether the broker's replica can be online if the broker has the directories `logDirs`. False if the replica is
  *  known to be in another directory (DirectoryId.isOnline). */
 export function isDirectoryOnline(partition: Partition, brokerId: BrokerId, logDirs: readonly Uuid[]): boolean {
-  const directory = partition.directories[partition.replicas.indexOf(brokerId)] ?? UNASSIGNED_DIRECTORY
+  const directory = directoryOf(partition, brokerId)
   if (directory === LOST_DIRECTORY) return false
   const isUnknown = directory === UNASSIGNED_DIRECTORY || directory === ZERO_UUID || logDirs.length === 0
   return isUnknown || logDirs.includes(directory)

@@ -95,6 +95,10 @@ export class Catalogs {
     return this.ofMetadata.directory
   }
 
+  get directoryId(): Uuid {
+    return this.ofMetadata.directoryId
+  }
+
   /** Null until the cluster id is known. */
   get clusterId(): Uuid | null {
     return this.ofMetadata.clusterId
@@ -131,6 +135,11 @@ export class Catalogs {
 
   get hadSuspects(): boolean {
     return this.#all.some(each => each.hadSuspects)
+  }
+
+  /** Opens a log in the metadata directory. */
+  getOrCreate(...log: Parameters<Catalog['getOrCreate']>): Promise<Log> {
+    return this.ofMetadata.getOrCreate(...log)
   }
 
   /** The catalog that contains the open log of a partition. */

@@ -76,11 +76,11 @@ export class FutureLog {
     await checkpoint(log)
     await this.#catchUp(pace)
     await checkpointsIdle(log)
+    log.writer.write()
     this.#checkOnline()
     if (log.checkpoint.running !== null || this.copy.isOutdated || log.segments.first !== first) return false
     const { options } = log
     let switched = Promise.resolve()
-    log.writer.write()
     const held = log.writer.hold(() => {
       switched = this.#switch()
       return switched.catch(() => {

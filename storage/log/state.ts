@@ -39,7 +39,8 @@ export interface TruncationState {
 export type LogEvents = Pick<WriterOptions, 'onPublished' | 'onAccepted' | 'onFailed'>
 
 export class LogState {
-  readonly options: LogOptions
+  /** Replaced when the log moves to another log directory. */
+  options: LogOptions
   /** True if recovery had to check batches, because the log was not closed cleanly. */
   readonly wasWalked: boolean
   /** Number of bytes that recovery removed from the end of the log. */
@@ -121,7 +122,7 @@ export class LogState {
   }
 
   /** True while the directory does not exist. Either nothing was appended, or the first batches are waiting until the
-   *  directory is created. */
+   *  directory is created. Also true while a move to another log directory holds the writer. */
   get isUnmade(): boolean {
     return this.writer.isUnmade
   }

@@ -4,6 +4,7 @@
 // after a new segment has begun, nothing is published before the old one is durable. A failed write or sync is final:
 // it is never repeated, it is reported once, and nothing is published afterwards.
 import assert from 'node:assert/strict'
+import type { FailedOperation, FlushPolicy, WriterOptions } from './writer-options.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -13,27 +14,7 @@ import type { StorageClock } from '../files/storage-clock.ts'
 import type { Segment } from './segment.ts'
 import { SyncRound } from './sync-round.ts'
 
-/** group-commit: appends are published when they are synced. page-cache: when they are written (Kafka's default). */
-export type FlushPolicy = 'group-commit' | 'page-cache'
-
-export type FailedOperation = 'write' | 'sync' | 'checkpoint'
-
-export interface WriterOptions {
-  readonly files: Files
-  readonly openFiles: OpenFiles
-  readonly clock: StorageClock
-  readonly policy: FlushPolicy
-  /** True if syncs of this log run before those of other logs (metadata log). */
-  readonly isUrgent: boolean
-  readonly directory: () => string
-  /** Current values of flush.messages and flush.ms. */
-  readonly flushMessages: () => number
-  readonly flushMs: () => number
-  readonly onPublished: (end: Offset) => void
-  /** Called when more appends can be acknowledged with acks=1. */
-  readonly onAccepted: (end: Offset) => void
-  readonly onFailed: (error: MoldauError, operation: FailedOperation) => void
-}
+export type { FailedOperation, FlushPolicy, WriterOptions }
 
 /** Queued buffers that follow each other in one segment. */
 interface Run {
@@ -185,7 +166,7 @@ export class LogWriter {
     this.#dirty.add(segment)
   }
 
-  /** True until the log's directory is created. Queued batches are written only after that. */
+  /** True until the log's directory is created, and during `hold`. Queued batches are written only after that. */
   get isUnmade(): boolean {
     return this.#make !== null
   }
@@ -205,6 +186,13 @@ export class LogWriter {
       }
     )
     return this.#making
+  }
+
+  /** Runs `work` when no sync is running. Until its end the log counts as unmade, so its files do not change. */
+  hold(work: () => Promise<void>): Promise<void> {
+    assert(this.#make === null)
+    this.#make = () => this.idle().then(work)
+    return this.made()
   }
 
   /** Writes the queue now. */

@@ -1,7 +1,7 @@
 // A registration contains the previous broker epoch only if no acknowledged record can be missing.
 import { test } from 'tap'
 import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../../../broker/membership/broker-epoch.ts'
-import { Catalog } from '../../../storage/catalog/catalog.ts'
+import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { chance } from '../../replication/controller/cluster.ts'
@@ -13,14 +13,14 @@ type Policy = 'group-commit' | 'page-cache'
  *  before the broker has registered. */
 class Lives {
   files = new MemoryFiles()
-  catalog!: Catalog
+  catalog!: Catalogs
   #stores = new MemoryKeyStores()
 
   /** Starts a run. Returns the previous broker epoch that the broker sends when it registers. `registered` is the new
    *  broker epoch. It is null if the run ends before the broker registers. */
   async begin(policy: Policy, registered: number | null = null): Promise<number | null> {
     const { files } = this
-    this.catalog = await Catalog.open({
+    this.catalog = await Catalogs.open({
       files,
       directory: '/data',
       nodeId: 1,

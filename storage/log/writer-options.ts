@@ -1,0 +1,29 @@
+// What the writer of a log (writer.ts) is given, and what it reports.
+import type { MoldauError } from '../../protocol/failure.ts'
+import type { Offset } from '../../protocol/types.ts'
+import type { Files } from '../files/files.ts'
+import type { OpenFiles } from '../files/open-files.ts'
+import type { StorageClock } from '../files/storage-clock.ts'
+
+/** group-commit: appends are published when they are synced. page-cache: when they are written (Kafka's default). */
+export type FlushPolicy = 'group-commit' | 'page-cache'
+
+export type FailedOperation = 'write' | 'sync' | 'checkpoint'
+
+export interface WriterOptions {
+  readonly files: Files
+  readonly openFiles: OpenFiles
+  readonly clock: StorageClock
+  readonly policy: FlushPolicy
+  /** True if syncs of this log run before those of other logs (metadata log). */
+  readonly isUrgent: boolean
+  readonly directory: () => string
+  /** Current values of flush.messages and flush.ms. */
+  readonly flushMessages: () => number
+  readonly flushMs: () => number
+  readonly onPublished: (end: Offset) => void
+  /** Called when more appends can be acknowledged with acks=1. */
+  readonly onAccepted: (end: Offset) => void
+  readonly onFailed: (error: MoldauError, operation: FailedOperation) => void
+}
+
