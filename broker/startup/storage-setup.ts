@@ -1,10 +1,12 @@
 // Opens the catalogs of the node's directories with the broker's settings, and logs the events that storage reports.
 import { tmpdir } from 'node:os'
+import { META_PROPERTIES } from '../../storage/catalog/checkpoints.ts'
+import { LOCK_FILE, STATE_DIRECTORY } from '../../storage/catalog/log-directory.ts'
 import { Catalogs } from '../../storage/catalog/catalogs.ts'
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
 import { Catalog, type CatalogSettings } from '../../storage/catalog/catalog.ts'
-import type { OpenKeyStore } from '../../storage/catalog/snapshot-cache.ts'
+import { type OpenKeyStore, openLevelStore } from '../../storage/catalog/snapshot-cache.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { bootstrapCheckpoint } from '../controller/open.ts'
@@ -21,7 +23,7 @@ export interface StorageParts {
   readonly onOffline: (error: MoldauError) => void
 }
 
-export function openCatalog({
+export async function openCatalog({
   config,
   files,
   clock,
@@ -30,7 +32,12 @@ export function openCatalog({
   openKeyStore,
   onOffline
 }: StorageParts): Promise<Catalogs> {
-  return Catalogs.open({
+  // Only the store on disk leaves the lock file by which a directory of moldau is recognised.
+  if (openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))) {
+    const { checkData } = await import('./moving-in.ts')
+    for (const note of (await checkData(config, files)).notes) logger.warn({ note }, 'data-check')
+  }
+  return await Catalogs.open({
     files,
     directory: path.resolve(config.dataDirectory),
     logDirectories: config.logDirectories,
@@ -50,6 +57,14 @@ export function openCatalog({
     onEvent: (level, event, data) => logger[level](data, event),
     onOffline
   })
+}
+
+/** True if the directory is formatted, and moldau was not the last to use it. Kafka deletes the lock file when it
+ *  stops in order; moldau does not. */
+async function isFromKafka(files: Files, directory: string): Promise<boolean> {
+  const stat = (name: string) => files.stat(path.resolve(directory, name)).catch(() => null)
+  const [meta, lock, state] = await Promise.all([META_PROPERTIES, LOCK_FILE, STATE_DIRECTORY].map(stat))
+  return meta !== null && (lock === null || state === null)
 }
 
 /** Each setting is read again at every use, because most of them can be changed while the broker runs. */

@@ -29,7 +29,7 @@ export interface Survey {
   readonly faults: readonly string[]
 }
 
-const METADATA_LOG = `${METADATA_TOPIC}-0`
+export const METADATA_LOG: string = `${METADATA_TOPIC}-0`
 
 /** The absolute paths of all directories except the metadata directory. */
 export function otherDirectories({ directory, logDirectories = [] }: DirectorySet): string[] {

@@ -1,6 +1,7 @@
-// Checks the free space of each broker. Also estimates when each disk will be full if its logs continue to grow at
+// Checks the state and the free space of each log directory. Also estimates when each disk will be full if its logs continue to grow at
 // their average rate.
 import { isFailure } from '../../../protocol/failure.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
@@ -33,6 +34,9 @@ const SETTINGS = ['cleanup.policy', 'retention.bytes', 'retention.ms']
 
 export interface DiskForecast {
   readonly broker: BrokerId
+  /** Set if the broker has several log directories. */
+  readonly directory?: string
+  readonly isOffline?: boolean
   readonly freeBytes: number
   readonly totalBytes: number
   /** Null if the disk will not be full within HORIZON_DAYS. */
@@ -50,23 +54,21 @@ export async function checkDisks(remote: Remote): Promise<readonly Finding[]> {
 /** Brokers that do not respond are left out, because checkAddresses reports them. */
 export async function diskForecasts(remote: Remote): Promise<readonly DiskForecast[]> {
   const { brokers } = await remote.metadata([])
-  const disks = (await Promise.all(brokers.map(each => diskOf(remote, each.nodeId)))).filter(each => each !== null)
+  const disks = (await Promise.all(brokers.map(each => disksOf(remote, each.nodeId)))).flat()
   const largest = new Map<string, ReplicaSize>()
   for (const each of disks.flatMap(disk => disk.replicas)) {
     if (each.bytes > (largest.get(keyOf(each))?.bytes ?? 0)) largest.set(keyOf(each), each)
   }
   const growing = [...largest.values()].sort((a, b) => b.bytes - a.bytes).slice(0, GROWING_MAX)
   const growth = await unlessDenied(growthOf(remote, growing), null)
-  return disks.map(({ broker, freeBytes, totalBytes, replicas }) => {
+  return disks.map(({ replicas, ...disk }) => {
     const logs = replicas.flatMap(each => {
       const known = growth?.get(keyOf(each))
       return known === undefined ? [] : [{ ...known, bytes: each.bytes }]
     })
     return {
-      broker,
-      freeBytes,
-      totalBytes,
-      daysUntilFull: daysUntilFull(freeBytes, logs),
+      ...disk,
+      daysUntilFull: disk.isOffline ? null : daysUntilFull(disk.freeBytes, logs),
       lacksRights: growth === null
     }
   })
@@ -80,33 +82,43 @@ interface Disk extends Omit<DiskForecast, 'daysUntilFull'> {
   readonly replicas: readonly ReplicaSize[]
 }
 
-async function diskOf(remote: Remote, broker: BrokerId): Promise<Disk | null> {
+async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
   const response = await remote.to(broker, describeLogDirs, { topics: null }).catch(error => {
     if (isFailure(error)) return null
     throw error
   })
-  const [directory] = response?.results ?? []
-  if (directory === undefined || directory.usableBytes < 0) return null
-  const replicas = directory.topics.flatMap(({ name, partitions }) =>
-    partitions.map(each => ({ topic: name, partition: each.partitionIndex, bytes: each.partitionSize }))
-  )
-  return { broker, freeBytes: directory.usableBytes, totalBytes: directory.totalBytes, replicas }
+  const results = response?.results ?? []
+  return results.flatMap(({ errorCode, logDir, topics, usableBytes: freeBytes, totalBytes }) => {
+    const isOffline = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+    if (freeBytes < 0 && !isOffline) return []
+    const replicas = topics.flatMap(({ name, partitions }) =>
+      partitions.map(each => ({ topic: name, partition: each.partitionIndex, bytes: each.partitionSize }))
+    )
+    return [{ broker, ...(results.length > 1 ? { directory: logDir } : {}), isOffline, freeBytes, totalBytes, replicas }]
+  })
 }
 
 export function diskFinding({
   broker: nodeId,
+  directory,
+  isOffline,
   freeBytes,
   totalBytes,
   daysUntilFull: days,
   lacksRights
 }: DiskForecast): Finding {
+  const disk = `${directory === undefined ? 'the disk' : `log directory ${directory}`} of broker ${nodeId}`
+  if (isOffline) {
+    const advice = 'repair or replace the disk, or remove it from log.dirs; then restart the broker'
+    return { level: 'problem', text: `${disk} has failed, and its replicas are offline`, advice }
+  }
   const free = `${bytesText(freeBytes)} of ${bytesText(totalBytes)} free`
   const advice = 'delete data, or reduce retention.ms or retention.bytes of large topics'
   if (freeBytes < totalBytes * NEARLY_FULL) {
-    return { level: 'problem', text: `the disk of broker ${nodeId} is nearly full: ${free}`, advice }
+    return { level: 'problem', text: `${disk} is nearly full: ${free}`, advice }
   }
   if (days !== null && days <= WARNED_DAYS) {
-    const text = `the disk of broker ${nodeId} will be full in about ${plural(Math.max(1, Math.round(days)), 'day')}: ${free}`
+    const text = `${disk} will be full in about ${plural(Math.max(1, Math.round(days)), 'day')}: ${free}`
     return { level: 'warning', text, advice }
   }
   if (lacksRights)
