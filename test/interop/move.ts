@@ -66,7 +66,7 @@ export const move: Suite = {
 }
 
 /** Checks that all earlier data is there, and that the broker accepts a hundred more records and commits. */
-async function prove(target: Target, before: number): Promise<void> {
+export async function prove(target: Target, before: number): Promise<void> {
   const client = kafkaOf(target)
   if (before === 0) await prepare(client)
   const values = (from: number, count: number) => Array.from({ length: count }, (_, i) => `value-${from + i}`)

@@ -1,0 +1,148 @@
+// Brokers with several log directories: the choice of a directory, and directories that fail, fill up or disappear.
+import { type Test, test } from 'tap'
+import { freePorts } from '../../../clients/free-ports.ts'
+import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
+import { until } from '../../storage/catalog/fixture.ts'
+import { DiskNode, nodeWithTopics } from './disk-node.ts'
+
+const STORAGE = 'KAFKA_STORAGE_ERROR'
+
+test('new replicas go to the directory with the fewest replicas, but not to a cordoned one', async t => {
+  const node = await nodeWithTopics(t)
+  await node.stop()
+  await node.start('log.dirs=/a,/b,/c')
+  t.notOk(node.events.includes('unclean-start'))
+  await node.create('three')
+  t.match(await node.set('cordoned.log.dirs', '/x'), '/x is not in log.dirs')
+  t.equal(await node.set('cordoned.log.dirs', '/a,/c'), null)
+  for (const topic of ['four', 'five']) await node.create(topic)
+  t.same(await node.layout(), { '/a': 'one', '/b': 'two,four,five', '/c': 'three' })
+  t.equal(await node.move('two', '/a'), 'INVALID_REPLICA_ASSIGNMENT')
+  await node.set('cordoned.log.dirs', '*')
+  await until(() => node.services.metadata.image.brokers.get(1)?.cordonedLogDirs?.length === 3)
+  await t.rejects(node.create('six'), /cordoned/)
+})
+
+test('a failed directory takes only its own partitions offline, also at a start, and they return with it', async t => {
+  const node = await nodeWithTopics(t)
+  node.breakDisk('/b')
+  t.equal(await node.write('two', 'refused'), STORAGE)
+  await until(() => node.stateOf('two').leader === -1)
+  await node.create('three')
+  for (const when of ['at run time', 'after a start']) {
+    t.same(await node.layout(), { '/a': 'one,three', '/b': STORAGE }, when)
+    t.same([await node.write('one', when), await node.write('two', when)], ['NONE', STORAGE])
+    const { topics } = await node.send(metadata, { topics: [{ name: 'two' }] })
+    t.same(topics[0]?.partitions[0]?.offlineReplicas, [1])
+    t.equal(await node.move('one', '/b'), STORAGE)
+    t.ok(node.events.includes('log-directory-offline'))
+    await node.stop()
+    if (when === 'after a start') node.files.heal()
+    await node.start()
+  }
+  t.equal(await node.write('two', 'new'), 'NONE')
+  t.same(await node.read('two'), ['old', 'new'])
+  t.equal(node.fatal, null)
+})
+
+test('the loss of the last directory, or of the metadata directory, ends the broker', async t => {
+  for (const broken of [['/a', '/b'], ['/m']]) {
+    const node = await nodeWithTopics(t)
+    for (const directory of broken) node.breakDisk(directory)
+    for (const topic of ['one', 'two']) await node.write(topic, 'new')
+    node.create('three').catch(() => {})
+    await until(() => node.fatal !== null)
+    t.match(node.fatal?.message, `${broken.at(-1)}/`)
+  }
+})
+
+test('the only replica does not lead on an empty disk, until its disk returns or an unclean election', async t => {
+  for (const without of ['log.dirs=/a,/empty', 'log.dirs=/a']) {
+    const node = await nodeWithTopics(t)
+    await node.stop()
+    for (const settings of [without, without, 'log.dirs=/b,/a', without]) {
+      await node.start(settings)
+      const isBack = settings !== without
+      t.same([await node.write('one', 'new'), await node.write('two', 'new')], ['NONE', isBack ? 'NONE' : STORAGE])
+      if (isBack) t.same(await node.read('two'), ['old', 'new'])
+      await node.stop()
+    }
+    await node.start(without)
+    await node.send(electLeaders, { electionType: 1, topicPartitions: [{ topic: 'two', partitions: [0] }] })
+    t.equal(await node.write('two', 'anew'), 'NONE')
+    await node.stop()
+    await node.start(`${without},/b`)
+    t.same(await node.read('two'), ['anew'], 'the old disk no longer counts')
+  }
+})
+
+test('a partition that was moved by hand while the broker was stopped is found', async t => {
+  const node = await nodeWithTopics(t)
+  await node.stop()
+  node.files.rename('/b/two-0', '/a/two-0')
+  await node.start()
+  t.same(await node.layout(), { '/a': 'one,two', '/b': '' })
+  t.same(node.stateOf('two').directories, node.stateOf('one').directories)
+  t.same(await node.read('two'), ['old'])
+})
+
+test('directories that do not belong together are refused', async t => {
+  const node = await nodeWithTopics(t)
+  await node.stop()
+  await t.rejects(node.start('log.dirs=/a,/a/'), /named twice/)
+  await t.rejects(node.start('metadata.log.dir=/a', 'log.dirs=/a,/m'), /\/m: it holds __cluster_metadata-0/)
+  await t.rejects(node.start('metadata.log.dir=/empty'), /no readable metadata, but \/a holds partitions/)
+  await node.files.writeFileAtomically('/b/meta.properties', node.files.readFileSync('/a/meta.properties')!)
+  await t.rejects(node.start(), /same directory.id/)
+})
+
+/** Node 2 leads the topics `one` in /a and `two` in /b. Node 1 is the controller and follows both. */
+async function pair(t: Test, ...settings: string[]): Promise<[DiskNode, DiskNode]> {
+  const [port] = await freePorts(1)
+  const quorum = [`controller.quorum.voters=1@127.0.0.1:${port}`, 'controller.listener.names=CONTROLLER', ...settings]
+  const listeners = `listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:${port}`
+  const first = await new DiskNode(t, ...quorum, listeners).start()
+  const second = await new DiskNode(t, ...quorum, 'node.id=2', 'process.roles=broker').start()
+  for (const topic of ['one', 'two']) {
+    await second.create(topic, [2, 1])
+    await until(() => second.services.partitions.locate(topic, null, 0).partition !== null)
+    t.equal(await second.write(topic, 'old'), 'NONE')
+  }
+  return [first, second]
+}
+
+test('the leaders of a failed directory move, and a new disk fetches its replicas again', async t => {
+  const [first, second] = await pair(t)
+  second.breakDisk('/b')
+  await second.write('two', 'refused')
+  await until(() => first.services.partitions.locate('two', null, 0).partition !== null)
+  t.same([first.stateOf('one').leader, first.stateOf('two').isr], [2, [1]])
+  t.equal(await first.write('two', 'new'), 'NONE')
+  await second.stop()
+  await second.start('log.dirs=/a,/empty')
+  await until(() => first.stateOf('two').isr.length === 2)
+  t.same(await second.layout(), { '/a': 'one', '/empty': 'two' })
+  t.same(await second.read('two'), ['old', 'new'])
+})
+
+test('a full directory refuses only its own appends, and only its leaders move', async t => {
+  const [first, second] = await pair(t)
+  second.files.diskUsage = async path => ({ totalBytes: 2 ** 30, freeBytes: path === '/b' ? 0 : 2 ** 30 })
+  await second.services.catalog.members[1]?.diskSpace.check()
+  t.same([await second.write('two', 'new'), await second.write('one', 'new')], [STORAGE, 'NONE'])
+  await until(() => first.stateOf('two').leader === 1)
+  t.equal(first.stateOf('one').leader, 2)
+  t.equal(await second.move('one', '/b'), STORAGE)
+  await second.move('two', '/a')
+  await until(() => first.stateOf('two').isr.length === 2)
+})
+
+test('a broker ends if no controller records its failed directory within log.dir.failure.timeout.ms', async t => {
+  const [first, second] = await pair(t, 'log.dir.failure.timeout.ms=1')
+  first.cutPower()
+  second.breakDisk('/b')
+  await second.write('two', 'refused')
+  await until(() => second.fatal !== null)
+  t.match(second.fatal?.message, 'log.dir.failure.timeout.ms')
+})

@@ -1,0 +1,170 @@
+// Moves of replicas between log directories: under load, cancelled, and with a power loss or a failed disk at each step.
+import assert from 'node:assert/strict'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { batchOf } from '../../storage/log/fixture.ts'
+import { type Test, test } from 'tap'
+import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import { until } from '../../storage/catalog/fixture.ts'
+import { type DiskNode, nodeWithTopics, RATE } from './disk-node.ts'
+
+const hasFuture = (node: DiskNode): boolean => node.files.filesUnder('/').some(file => file.includes('-future'))
+
+/** Writes to the topic `one` until a write fails or `isOver` returns true. */
+function load(node: DiskNode, isOver: () => boolean): { acked: string[]; ended: Promise<string> } {
+  const acked = ['old']
+  const run = async (): Promise<string> => {
+    while (!isOver()) {
+      const error = await node.write('one', `${acked.length}`)
+      if (error !== 'NONE' || node.isDead) return error
+      acked.push(`${acked.length}`)
+    }
+    return 'NONE'
+  }
+  return { acked, ended: run() }
+}
+
+test('a replica moves back and forth under load, without an error and without a new leader epoch', async t => {
+  const node = await nodeWithTopics(t, 'moldau.tail.cache.bytes=0')
+  const { leaderEpoch } = node.stateOf('one')
+  let isOver = false
+  const { acked, ended } = load(node, () => isOver)
+  const reading = (async () => {
+    while (!isOver) await node.read('one')
+  })()
+  for (const [index, path] of ['/b', '/a', '/b'].entries()) {
+    t.equal(await node.move('one', path), 'NONE')
+    await node.logged('replica-moved', index + 1)
+  }
+  isOver = true
+  await reading
+  t.equal(await ended, 'NONE')
+  t.match(node.stateOf('one'), { leaderEpoch, directories: node.stateOf('two').directories })
+  node.cutPower()
+  await node.start()
+  t.same(await node.layout(), { '/a': '', '/b': 'one,two' })
+  t.same(await node.read('one'), acked)
+})
+
+/** Moves `one` under load, and calls `fault` at the given disk operation of the move. Operations on the original log
+ *  are not counted. Returns null if the move has fewer steps. */
+async function interrupted(t: Test, step: number, fault: (node: DiskNode) => void) {
+  const node = await nodeWithTopics(t)
+  const { partitions, catalog } = node.services
+  let steps = 0
+  node.files.onOperation = (operation, path) => {
+    const isCounted = !path.startsWith('/a/one-0/') && !(path.includes('-future/0') && operation !== 'sync')
+    if (isCounted && steps++ === step) queueMicrotask(() => fault(node))
+  }
+  const isOver = () => node.isDead || node.events.some(each => /^replica-move(d|-failed)/.test(each))
+  const { acked } = load(node, isOver)
+  partitions.moves.request(partitions.locate('one', null, 0).partition!, catalog.members[1]!)
+  await until(isOver)
+  node.files.onOperation = null
+  return steps > step ? { node, acked } : null
+}
+
+async function assertHas(node: DiskNode, acked: readonly string[], step: number): Promise<void> {
+  assert.equal(await node.write('one', 'later'), 'NONE', `step ${step}`)
+  assert.deepEqual((await node.read('one')).slice(0, acked.length), acked, `step ${step}`)
+}
+
+test('a power loss at any step loses nothing; if a disk is lost too, the replica is complete or offline', async t => {
+  for (let step = 0; ; step++) {
+    const run = await interrupted(t, step, node => node.cutPower(step % 2 === 0 ? 'drop' : 'mixed', step))
+    if (run === null) return t.ok(step > 20, `${step} steps`)
+    const { node, acked } = run
+    const found = node.files
+    for (const directories of ['/a,/b', '/a,/empty', '/empty,/b']) {
+      node.files = found.crash({ below: () => 0 }, 'keep')
+      await node.start(`log.dirs=${directories}`)
+      if (directories === '/a,/b') await until(() => !hasFuture(node))
+      if (directories === '/a,/b' || node.stateOf('one').leader !== -1) await assertHas(node, acked, step)
+      node.cutPower()
+    }
+  }
+})
+
+for (const directory of ['/a', '/b']) {
+  test(`a failure of ${directory} at any step of a move from /a to /b loses nothing`, async t => {
+    for (let step = 0; ; step++) {
+      const run = await interrupted(t, step, node => node.breakDisk(directory))
+      if (run === null) return t.ok(step > 20, `${step} steps`)
+      const { node, acked } = run
+      const isAcked = (await node.write('one', 'after the failure')) === 'NONE'
+      node.cutPower()
+      node.files.heal()
+      await node.start()
+      await assertHas(node, acked, step)
+      assert(!isAcked || (await node.read('one')).includes('after the failure'), `step ${step}`)
+      node.cutPower()
+    }
+  })
+}
+
+test('a throttled move is shown, can be cancelled, continues after a restart, and ends with its topic', async t => {
+  const node = await nodeWithTopics(t)
+  await node.set(RATE, '0')
+  t.same([await node.move('one', '/x'), await node.move('one', '/m')], ['LOG_DIR_NOT_FOUND', 'LOG_DIR_NOT_FOUND'])
+  await node.move('one', '/b')
+  await until(() => hasFuture(node))
+  await node.move('one', '/a')
+  await until(() => !hasFuture(node))
+  await node.move('one', '/b')
+  await node.move('two', '/a')
+  await node.stop()
+  await node.start()
+  t.same(await node.layout(), { '/a': 'one,future two', '/b': 'two,future one' })
+  await node.send(deleteTopics, { topics: [{ name: 'two' }] })
+  await node.set(RATE, null)
+  await node.logged('replica-moved')
+  t.same(await node.layout(), { '/a': '', '/b': 'one' })
+  t.notOk(hasFuture(node))
+})
+
+test('the copy follows a truncation and the deletion of old records', async t => {
+  const node = await nodeWithTopics(t)
+  for (let index = 1; index < 40; index++) await node.write('one', 'first')
+  const partition = node.services.partitions.locate('one', null, 0).partition!
+  const { reports } = node.services.partitions.directories
+  // Without the answer of the controller, the move waits with a complete copy.
+  reports.stop()
+  await node.move('one', '/b')
+  await until(() => node.services.partitions.directories.switching.size > 0)
+  partition.deleteRecordsBefore(37)
+  await node.services.catalog.deleteOldSegments()
+  await partition.log.truncateTo(38)
+  const append = { leaderEpoch: partition.leaderEpoch, origin: 'client', nowMs: Date.now() } as const
+  for (let index = 0; index < 2; index++) partition.log.appendAsLeader(batchOf({ value: 'other' }), append)
+  partition.resign(partition.leaderEpoch, -1)
+  reports.start()
+  await node.logged('replica-moved')
+  node.cutPower()
+  await node.start()
+  t.same(await node.read('one'), ['first', 'other', 'other'])
+})
+
+test('a coordinator keeps working when its partition moves, and resigns when its directory fails', async t => {
+  const node = await nodeWithTopics(t, 'offsets.topic.num.partitions=1')
+  await node.send(findCoordinator, { coordinatorKeys: ['group'] })
+  const { topicId } = node.services.metadata.image.topicsByName.get('one')!
+  const commit = async (committedOffset: number) => {
+    const topics = [{ name: 'one', topicId, partitions: [{ committedOffset }] }]
+    return (await node.send(offsetCommit, { groupId: 'group', topics })).topics[0]?.partitions[0]?.errorCode
+  }
+  while ((await commit(0)) === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS);
+  await node.move('__consumer_offsets', '/b')
+  let offset = 0
+  do assert.equal(await commit(++offset), ErrorCode.NONE)
+  while (!node.events.includes('replica-moved'))
+  node.breakDisk('/b')
+  t.equal(await commit(offset + 1), ErrorCode.NOT_COORDINATOR)
+  await node.stop()
+  node.files.heal()
+  await node.start()
+  const fetched = async () => (await node.send(offsetFetch, { groups: [{ groupId: 'group', topics: null }] })).groups[0]
+  while ((await fetched())?.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS);
+  t.equal((await fetched())?.topics[0]?.partitions[0]?.committedOffset, offset)
+})

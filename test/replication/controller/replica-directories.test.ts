@@ -1,0 +1,40 @@
+// AssignReplicasToDirs: invalid requests, and what a lost replica may do.
+import { test } from 'tap'
+import { errorName } from '../../../protocol/errors.ts'
+import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
+import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../replication/metadata/partition.ts'
+import { type Cluster, directoryOf, heartbeat, idOf, partition, run, shows, withTopic } from './cluster.ts'
+
+function assign(on: Cluster, brokerId: number, id: string, o: { topicId?: string; indexes?: number[]; brokerEpoch?: number } = {}): string {
+  const { topicId = on.image.topicsByName.get('a')!.topicId, brokerEpoch = on.image.brokers.get(brokerId)!.brokerEpoch } = o
+  const partitions = (o.indexes ?? [0]).map(partitionIndex => ({ partitionIndex }))
+  const request = { brokerId, brokerEpoch, directories: [{ id, topics: [{ topicId, partitions }] }] }
+  const { errorCode, directories } = run(on, decideAssignReplicasToDirs(on.image, request, on.rules))
+  return errorName(directories[0]?.topics[0]?.partitions.at(-1)?.errorCode ?? errorCode)
+}
+
+test('an invalid assignment changes nothing', async t => {
+  const on = withTopic([1, 2], [1])
+  const before = partition(on)
+  t.equal(assign(on, 1, LOST_DIRECTORY, { brokerEpoch: 0 }), 'STALE_BROKER_EPOCH')
+  t.equal(assign(on, 1, LOST_DIRECTORY, { topicId: idOf('other') }), 'UNKNOWN_TOPIC_ID')
+  t.equal(assign(on, 1, LOST_DIRECTORY, { indexes: [-1] }), 'UNKNOWN_TOPIC_OR_PARTITION')
+  t.equal(assign(on, 2, LOST_DIRECTORY), 'NOT_LEADER_OR_FOLLOWER')
+  t.equal(assign(on, 1, directoryOf(1), { indexes: [0, 0] }), 'INVALID_REQUEST')
+  t.equal(assign(on, 1, LOST_DIRECTORY, { indexes: Array(10_001).fill(0) }), 'INVALID_REQUEST')
+  t.equal(assign(on, 1, UNASSIGNED_DIRECTORY), 'INVALID_REQUEST')
+  t.equal(partition(on), before)
+})
+
+test('a lost replica begins empty only while another broker leads, and is then not eligible to lead', async t => {
+  const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
+  assign(on, 1, LOST_DIRECTORY)
+  shows(t, partition(on), { leader: 2, isr: [2], elr: [1] })
+  heartbeat(on, 2, { wantFence: true })
+  t.equal(assign(on, 1, UNASSIGNED_DIRECTORY), 'INVALID_REQUEST')
+  shows(t, partition(on), { leader: -1 })
+  heartbeat(on, 2)
+  t.equal(assign(on, 1, UNASSIGNED_DIRECTORY), 'NONE')
+  heartbeat(on, 2, { wantFence: true })
+  shows(t, partition(on), { leader: -1, elr: [2] })
+})
