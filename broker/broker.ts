@@ -23,6 +23,7 @@ import type { Logger } from './runtime/logger.ts'
 import { type FirstUser, parseFirstUsers } from './security/first-users.ts'
 import { Security } from './security/security.ts'
 import { assemble, type Running } from './startup/assemble.ts'
+import { reportFailedDirectories } from './startup/failed-directories.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
 import { Gate, listenOn, memoryBudget, openListeners } from './startup/sockets.ts'
@@ -45,7 +46,7 @@ export interface BrokerOptions {
   /** Opens the cache of the coordinators' state. The cache is in the log directory, and opening it locks this directory
    *  against other processes. */
   readonly openKeyStore?: OpenKeyStore
-  /** Called when the broker cannot continue, for example after its only log directory failed. The function should end
+  /** Called when the broker cannot continue, for example after its last log directory failed. The function should end
    *  the process. */
   readonly onFatal: (reason: MoldauError) => void
   /** Called once, when the ports are open. The rest of the start may still wait for other nodes. */
@@ -170,6 +171,7 @@ async function startBehind(
   try {
     running = await assemble(parts, catalog, bound)
     progress.assembled = running
+    reportFailedDirectories(running.services, running.registration, onFatal)
     parts.onAssembled(running.services)
     const dispatch = new Dispatch(running.services, HANDLERS)
     controllers.open((frame, connection) => dispatch.handle(frame, connection))
@@ -200,11 +202,12 @@ async function enter(
   tellMinInsyncReplicas(config, logger)
   registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
   progress.stage = 'logs'
-  await partitions.settled()
-  await catalog.setAsideStrays()
+  await catalog.shareClusterId()
+  await partitions.openLogs()
   progress.stage = 'registration'
   await registration.register()
   partitions.allowLeading()
+  await partitions.reportDirectories()
   progress.stage = 'unfencing'
   await registration.unfence()
   await partitions.settled()

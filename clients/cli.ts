@@ -151,6 +151,17 @@ program
   })
 
 program
+  .command('check-data')
+  .description('Check whether moldau can start on the directories of an Apache Kafka node. Writes nothing.')
+  .argument('[FILE]', "the node's settings (server.properties)")
+  .option('--set <key=value>', 'a setting, as for start; may be repeated', assignment, [])
+  .action(async (file: string | undefined, { set }: Pick<StartOptions, 'set'>) => {
+    const { describeData } = await import('../broker/startup/moving-in.ts')
+    const sources = { file: file === undefined ? undefined : settingsFile(file), set, env: process.env }
+    process.stdout.write(`${await describeData(sources)}\n`)
+  })
+
+program
   .command('random-uuid')
   .description('Print a random id, for example for a cluster.')
   .action(async () => {

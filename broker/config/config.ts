@@ -5,6 +5,7 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogConfig } from '../../storage/log/config.ts'
 import { checkTogether } from './consistency.ts'
+import { directoriesOf } from './directories.ts'
 import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } from './endpoints.ts'
 import { groupComplaint } from './group-bounds.ts'
 import { logConfigOf, topicComplaint } from './log-settings.ts'
@@ -63,7 +64,9 @@ const NO_OVERRIDES: ReadonlyMap<string, string> = new Map()
 
 export class BrokerConfig {
   readonly nodeId: number
+  /** The directory of the metadata log. */
   readonly dataDirectory: string
+  readonly logDirectories: readonly string[]
   readonly listeners: readonly Listener[]
   readonly advertisedListeners: readonly AdvertisedListener[]
   readonly advertisedControllers: readonly AdvertisedListener[]
@@ -94,7 +97,10 @@ export class BrokerConfig {
     this.interBrokerListener = endpoints.interBrokerListener
     this.controllerListener = this.get('controller.listener.names')[0]?.toUpperCase() ?? ''
     this.nodeId = this.get('node.id')
-    this.dataDirectory = checkTogether(this)
+    checkTogether(this)
+    const directories = directoriesOf(this)
+    this.dataDirectory = directories.metadata
+    this.logDirectories = directories.logs
     this.voters = votersOf(this.get('controller.quorum.voters'))
     checkVoters(this.voters, this.get('controller.quorum.voters'), this)
     checkBootstrapServers(this.get('controller.quorum.bootstrap.servers'), this.voters, this)

@@ -9,13 +9,12 @@ export interface Settings {
   get<K extends BrokerKey>(key: K): ValueOf<K>
 }
 
-/** Throws ERR_CONFIG for the first conflict. Returns the data directory. */
-export function checkTogether(settings: Settings): string {
+/** Throws ERR_CONFIG for the first conflict. */
+export function checkTogether(settings: Settings): void {
   checkRoles(settings)
   checkLimits(settings)
   parseFirstTopics(settings.get('moldau.topics'), 'moldau.topics')
   checkAuthorizer(settings.get('authorizer.class.name'))
-  return dataDirectory(settings)
 }
 
 /** Another authorizer has other rules, so the standard one must not silently replace it. */
@@ -31,20 +30,6 @@ function checkRoles(settings: Settings): void {
   if (!roles.includes('broker') || !roles.includes('controller')) {
     fail(`process.roles=${roles.join(',')}: every node has both roles so far; expected broker,controller`)
   }
-}
-
-function dataDirectory(settings: Settings): string {
-  const directories = (settings.get('log.dirs') ?? settings.get('log.dir')).filter(each => each !== '')
-  const [only, ...others] = directories
-  if (only === undefined) return fail('log.dirs: a directory is needed')
-  if (others.length > 0) fail(`log.dirs=${directories.join(',')}: more than one directory is not supported yet`)
-  const metadata = settings.get('metadata.log.dir')
-  if (metadata !== null && metadata !== '' && metadata !== only) {
-    fail(
-      `metadata.log.dir=${metadata}: a separate directory for metadata is not supported yet; omit the setting, or use ${only}`
-    )
-  }
-  return only
 }
 
 function checkLimits(settings: Settings): void {

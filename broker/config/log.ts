@@ -199,7 +199,10 @@ export const logSettings = {
     min: 1,
     ignored: LATER.threads
   }),
-  'num.replica.alter.log.dirs.threads': int(null, 'How many replicas are copied between directories at the same time; default: the number of directories.'),
+  'num.replica.alter.log.dirs.threads': int(
+    null,
+    'How many replicas are copied between directories at the same time; default: the number of directories.'
+  ),
   'producer.id.expiration.ms': int(
     86400000,
     'The broker forgets a producer id if its producer appends nothing for this long.',

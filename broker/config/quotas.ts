@@ -9,17 +9,17 @@ const ofReplication = ignoredRows('throttles of replicas use no samples', {
       min: 1
     }
   ),
-  'alter.log.dirs.replication.quota.window.size.seconds': int(
-    1,
-    'The time span of one sample of the rate of moves between directories.',
-    { min: 1 }
-  ),
   'replication.quota.window.num': int(11, 'The number of samples from which the replication rate is computed.', {
     min: 1
   })
 })
 
 export const quotasSettings = {
+  'alter.log.dirs.replication.quota.window.size.seconds': int(
+    1,
+    'After a pause, throttled moves between directories may copy the bytes of this time at once.',
+    { min: 1 }
+  ),
   'controller.quota.window.num': int(
     11,
     'The number of samples from which the rate of controller mutations is computed.',

@@ -149,8 +149,7 @@ export const brokerQuotaSettings = {
     'The maximum number of bytes per second that are moved between directories.',
     {
       update: 'per-broker',
-      min: 0,
-      ignored: 'there is one log directory'
+      min: 0
     }
   )
 }

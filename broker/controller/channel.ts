@@ -4,10 +4,12 @@
 // arrive in order, and a slow topic creation must not delay a heartbeat. When a request times out, its connection is
 // closed, and the other requests on that connection are sent again.
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { ControllerChannel } from './controller-channel.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { completed, decodeResponse, encodeRequest, encodeResponse } from '../../protocol/frame.ts'
 import { allocateProducerIds } from '../../protocol/messages/allocate-producer-ids.ts'
 import { alterPartition } from '../../protocol/messages/alter-partition.ts'
+import { assignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
 import { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
@@ -16,6 +18,7 @@ import { envelope } from '../../protocol/messages/envelope.ts'
 import type { Api, RequestDraft, RequestOf, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { type AutoCreation, autoTopics } from '../../replication/controller/auto-create.ts'
+import { decideAssignReplicasToDirs } from '../../replication/controller/replica-directories.ts'
 import type { RegistrationChannel } from '../membership/registration.ts'
 import { answerIn, envelopeOf } from '../net/envelopes.ts'
 import type { Network } from '../net/network.ts'
@@ -24,35 +27,7 @@ import type { RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
 
-/** Requests to the active controller, which runs on this node or on another one. The promises reject with ERR_TIMEOUT
- *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */
-export interface ControllerChannel extends RegistrationChannel {
-  /** The caller must wait for the response before it sends the next request. `brokerEpoch` is the epoch of this
-   *  broker's registration. */
-  alterPartition(request: RequestDraft<typeof alterPartition>): Promise<ResponseOf<typeof alterPartition>>
-  allocateProducerIds(
-    request: RequestDraft<typeof allocateProducerIds>
-  ): Promise<ResponseOf<typeof allocateProducerIds>>
-  /** Creates topics for the broker itself. */
-  createTopics(request: RequestDraft<typeof createTopics>): Promise<ResponseOf<typeof createTopics>>
-  /** Creates missing topics, for a client or for the broker itself, and returns an error code for each name. NONE means
-   *  that the topic can be used on this broker. LEADER_NOT_AVAILABLE means that no controller has responded. The
-   *  promise never rejects. */
-  autoCreate(names: readonly string[]): Promise<ReadonlyMap<string, number>>
-  /** Forwards a client's request to the active controller in an envelope (KIP-590). `frame` consists of the header and
-   *  the body, without the size. If this node is the active controller, `local` is called instead. Returns the frame of
-   *  the response, with its size. */
-  forward(frame: Buffer, context: RequestContext, local: () => Promise<readonly Buffer[]>): Promise<readonly Buffer[]>
-  /** Like `forward`, but for a request that this broker has composed, for example from a part of a client's request. */
-  forwardRequest<A extends Api>(
-    api: A,
-    request: RequestDraft<A>,
-    context: RequestContext,
-    local: () => Promise<ResponseDraft<A>>
-  ): Promise<ResponseOf<A>>
-  /** Closes the connections and rejects the waiting requests. */
-  close(): void
-}
+export type { ControllerChannel }
 
 export interface ChannelOptions {
   readonly controller: Controller
@@ -144,6 +119,14 @@ export class Channel implements ControllerChannel {
       controller.allocateProducerIds(brokerId, brokerEpoch)
     const timeoutMs = requestTimeoutMs()
     return this.#call({ api: allocateProducerIds, version: 0, request, local, lane: 'partitions', timeoutMs })
+  }
+
+  assignReplicasToDirs(request: RequestDraft<typeof assignReplicasToDirs>) {
+    const { controller, requestTimeoutMs } = this.#o
+    const local = (whole: RequestOf<typeof assignReplicasToDirs>) =>
+      controller.decide((image, rules) => decideAssignReplicasToDirs(image, whole, rules))
+    const timeoutMs = requestTimeoutMs()
+    return this.#call({ api: assignReplicasToDirs, version: 0, request, local, lane: 'partitions', timeoutMs })
   }
 
   createTopics(request: RequestDraft<typeof createTopics>) {

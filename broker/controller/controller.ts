@@ -321,7 +321,7 @@ export class Controller implements MachineState<MetadataRecord> {
       if (errorCode === ErrorCode.NONE) {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
         this.#sessions.reportedLoad(brokerId, request.load)
-        this.#sessions.reportedDisk(brokerId, isFull(image.brokers.get(brokerId), request.fullLogDirs))
+        this.#sessions.reportedDisk(brokerId, of => isFull(this.#newest.brokers.get(brokerId), request.fullLogDirs, of))
       }
       // The last offset of the log, including the records of this decision. A broker in controlled shutdown may exit
       // once the other active brokers have read the metadata up to this offset.

@@ -18,7 +18,7 @@ const SCOPE_OF: Readonly<Record<number, Scope>> = {
 export function rulesOf(config: BrokerConfig, random: Random, reports: Pick<Rules, 'hasRoom' | 'loadOf'>): Rules {
   return {
     random,
-    hasRoom: brokerId => reports.hasRoom(brokerId),
+    hasRoom: (brokerId, partition) => reports.hasRoom(brokerId, partition),
     loadOf: brokerId => reports.loadOf(brokerId),
     numPartitions: config.get('num.partitions'),
     defaultReplicationFactor: config.get('default.replication.factor'),

@@ -2,9 +2,9 @@
 // resource names, and settings that cannot change while the broker runs are refused. Changes of log levels are made
 // here and are not stored (KIP-412).
 import { ErrorCode } from '../../protocol/errors.ts'
-import { cordonFault } from '../config/directories.ts'
 import { ConfigOperation } from '../../replication/controller/configs.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'
+import { cordonFault } from '../config/directories.ts'
 import { dynamicFault, keyOfListener } from '../config/sources.ts'
 import { complaintAbout, settingOf } from '../config/table.ts'
 import type { RequestContext } from '../net/request-context.ts'

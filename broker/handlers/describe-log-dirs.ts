@@ -1,10 +1,10 @@
 // DescribeLogDirs, versions 1-5: returns the sizes of the replicas in each log directory. Version 4 adds the size and
 // the free space of the volume (KIP-827), version 5 whether the directory is cordoned (KIP-1066).
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Catalog } from '../../storage/catalog/catalog.ts'
-import { isCordonedDirectory } from '../config/directories.ts'
 import { describeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { oldestSegment } from '../../storage/log/retention.ts'
+import { isCordonedDirectory } from '../config/directories.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 

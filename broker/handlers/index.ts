@@ -12,6 +12,7 @@ import { onAlterPartitionReassignments } from './alter-partition-reassignments.t
 import { onAlterReplicaLogDirs } from './alter-replica-log-dirs.ts'
 import { onAlterUserScramCredentials } from './alter-user-scram-credentials.ts'
 import { apiVersionsOf } from './api-versions.ts'
+import { onAssignReplicasToDirs } from './assign-replicas-to-dirs.ts'
 import { onBeginQuorumEpoch } from './begin-quorum-epoch.ts'
 import { onBrokerHeartbeat } from './broker-heartbeat.ts'
 import { onBrokerRegistration } from './broker-registration.ts'
@@ -146,6 +147,7 @@ const UNGUARDED = [
   onBrokerRegistration,
   onBrokerHeartbeat,
   onAllocateProducerIds,
+  onAssignReplicasToDirs,
   onControllerRegistration,
   onGetTelemetrySubscriptions,
   onPushTelemetry,

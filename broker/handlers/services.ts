@@ -1,7 +1,7 @@
 // The parts of a broker that its handlers use. broker.ts creates and connects them. This file contains only types.
 
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { ControllerChannel } from '../controller/channel.ts'
 import type { Controller } from '../controller/controller.ts'
@@ -38,7 +38,7 @@ export interface Services extends TransactionServices {
   readonly channel: ControllerChannel
   /** The partitions on this broker. */
   readonly partitions: Partitions
-  readonly catalog: Catalog
+  readonly catalog: Catalogs
   readonly fetchSessions: FetchSessions
   /** Examines the fetches that were woken in one iteration of the event loop. */
   readonly wokenFetches: WokenFetches

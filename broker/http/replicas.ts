@@ -1,7 +1,6 @@
 // Counts the partitions in each state. All partitions are examined whenever /metrics is read, because no counters are
 // kept. The states are defined as in Kafka (Partition.scala, isUnderReplicated, isUnderMinIsr, isAtMinIsr).
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
-import { partitionName } from '../../storage/catalog/partition-names.ts'
 import type { Services } from '../handlers/services.ts'
 import type { Partition } from '../partitions/partition.ts'
 

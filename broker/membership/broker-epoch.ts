@@ -3,7 +3,6 @@
 // stays an eligible leader. If such a record may be lost, the broker sends -1.
 import path from 'node:path'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
-import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Files } from '../../storage/files/files.ts'
 
 export const BROKER_EPOCH_FILE = 'moldau-broker-epoch'
@@ -31,7 +30,11 @@ export async function forgetIfSuspect(files: Files, catalog: Catalogs): Promise<
  *  then all damaged logs are known. After a clean stop, the epoch is in the file that the stop wrote. After a crash, or
  *  if the stopped process was never registered, the epoch is read from BROKER_EPOCH_FILE. That epoch is valid only with
  *  group commit, which syncs records before they are acknowledged, and only if no sync has failed. */
-export async function previousBrokerEpoch(files: Files, catalog: Catalogs, isSyncedBeforeAck: boolean): Promise<number> {
+export async function previousBrokerEpoch(
+  files: Files,
+  catalog: Catalogs,
+  isSyncedBeforeAck: boolean
+): Promise<number> {
   if (catalog.refusals().size > 0) return UNKNOWN
   const stopped = catalog.cleanShutdown?.brokerEpoch ?? UNKNOWN
   if (stopped !== UNKNOWN) return stopped

@@ -55,9 +55,8 @@ export interface RegistrationOptions {
   readonly machine: string | null
   /** The recent load of clients, by which the controller places new leaders. */
   readonly load: () => number
-  /** The directory.id of each log directory that was online at the start. */
-  readonly logDirs: readonly Uuid[]
-  readonly offlineLogDirs: () => readonly Uuid[]
+  /** The ids of this broker's log directories. They are read again for each request. */
+  readonly directories: Readonly<Record<'registered' | 'offline' | 'cordoned', Uuid[]>>
   /** Full disks and unreadable replicas of this broker. The controller moves the leaderships of the affected partitions
    *  to other brokers. */
   readonly sickness: () => Sickness
@@ -103,6 +102,10 @@ export class Registration {
   /** -1 before the registration is committed. */
   get brokerEpoch(): number {
     return this.#brokerEpoch
+  }
+
+  get isStopping(): boolean {
+    return this.#isStopping
   }
 
   /** Monotonic time of the last response to a heartbeat. */
@@ -212,9 +215,10 @@ export class Registration {
    *  the same metadata, so that it can name the new leader to producers that still wait for an acknowledgement. */
   #readEnd(): Promise<void> {
     const metadata = this.#metadata
-    // If the log directory has failed, this broker cannot read new metadata, because the metadata log is in the same
-    // directory. So waiting would be useless.
-    const isOver = this.#o.offlineLogDirs().length > 0
+    // Without its metadata directory, this broker reports all directories as offline. It cannot read new metadata, so
+    // waiting would be useless.
+    const { registered, offline } = this.#o.directories
+    const isOver = offline.length === registered.length
     if (metadata === null || isOver || !this.#leadsAny(metadata)) return Promise.resolve()
     return new Promise(resolve => {
       const done = (): void => {
@@ -237,8 +241,7 @@ export class Registration {
   }
 
   #self() {
-    const { nodeId, clusterId, incarnationId, endpoints, rack, machine, logDirs } = this.#o
-    const logDirsNow = logDirs.filter(id => !this.#o.offlineLogDirs().includes(id))
+    const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories } = this.#o
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',
@@ -248,19 +251,19 @@ export class Registration {
       isMigratingZkBroker: false,
       listeners: [...endpoints],
       features: OWN_FEATURES,
-      logDirs: logDirsNow
+      logDirs: directories.registered
     }
   }
 
   #heartbeat(wantShutDown: boolean, limitMs?: number) {
-    const { channel, nodeId, metadataEndOffset, offlineLogDirs, sickness } = this.#o
+    const { channel, nodeId, metadataEndOffset, directories, sickness } = this.#o
     const { fullLogDirs, unreadableReplicas } = sickness()
     const state = {
       load: this.#o.load(),
       wantFence: false,
       wantShutDown,
-      offlineLogDirs: [...offlineLogDirs()],
-      cordonedLogDirs: null,
+      offlineLogDirs: directories.offline,
+      cordonedLogDirs: directories.cordoned,
       fullLogDirs: [...fullLogDirs],
       unreadableReplicas: [...unreadableReplicas]
     }

@@ -6,6 +6,7 @@
 // state is not stored: a new controller gives every broker a full session, and checks each address once.
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
+import type { Partition } from '../../replication/metadata/partition.ts'
 import type { Address } from '../net/network.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -52,8 +53,8 @@ export class BrokerSessions {
   readonly #reachable = new Set<BrokerId>()
   /** Brokers whose registered process is dead, but which have to stay in their in-sync sets for now. */
   readonly #over = new Set<BrokerId>()
-  /** Brokers whose last heartbeat reported a full disk. */
-  readonly #full = new Set<BrokerId>()
+  /** What the last heartbeat of each broker said about full disks. */
+  readonly #full = new Map<BrokerId, (partition?: Partition) => boolean>()
   readonly #loads = new Map<BrokerId, number>()
   #signs = 0
   #timer: Timer | null = null
@@ -101,9 +102,8 @@ export class BrokerSessions {
     }
   }
 
-  reportedDisk(brokerId: BrokerId, isFull: boolean): void {
-    if (isFull) this.#full.add(brokerId)
-    else this.#full.delete(brokerId)
+  reportedDisk(brokerId: BrokerId, isFull: (partition?: Partition) => boolean): void {
+    this.#full.set(brokerId, isFull)
   }
 
   reportedLoad(brokerId: BrokerId, load: number): void {
@@ -114,8 +114,8 @@ export class BrokerSessions {
     return this.#loads.get(brokerId) ?? 0
   }
 
-  hasRoom(brokerId: BrokerId): boolean {
-    return !this.#full.has(brokerId)
+  hasRoom(brokerId: BrokerId, partition?: Partition): boolean {
+    return !this.#full.get(brokerId)?.(partition)
   }
 
   /** Called when the registered process of this broker is dead, or a new process has started. Returns true if the

@@ -2,10 +2,9 @@
 // another replica has taken over. If other replicas have all records, the damaged files are kept under another name,
 // and the log is fetched again from its leader.
 import type { Uuid } from '../../protocol/types.ts'
-import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
-import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { parseDirectoryName, partitionName } from '../../storage/catalog/partition-names.ts'
 import type { Logger } from '../runtime/logger.ts'
 
@@ -42,8 +41,9 @@ export class DamagedLogs {
     const { nodeId, catalog } = this.#o
     const registered = topic.partitions[index]
     const isUnreadable = catalog.online.some(({ parts }) => {
-const { names } = parts.unreadable
-return names.size > 0 && names.has(partitionName({ topic: topic.name, partition: index }))})
+      const { names } = parts.unreadable
+      return names.size > 0 && names.has(partitionName({ topic: topic.name, partition: index }))
+    })
     if (registered === undefined || !(isUnreadable || this.isRefused(topic.name, index))) return false
     const { leader, isr, elr } = registered
     return leader !== NO_LEADER && leader !== nodeId && !isr.includes(nodeId) && !elr.includes(nodeId)
@@ -58,10 +58,7 @@ return names.size > 0 && names.has(partitionName({ topic: topic.name, partition:
   }
 }
 
-export function sicknessOf(
-  catalog: Catalogs,
-  { image }: Pick<MetadataCache, 'image'>
-): Sickness {
+export function sicknessOf(catalog: Catalogs, { image }: Pick<MetadataCache, 'image'>): Sickness {
   const byTopic = new Map<Uuid, number[]>()
   for (const name of catalog.online.flatMap(each => [...each.parts.unreadable.names])) {
     const found = parseDirectoryName(name)

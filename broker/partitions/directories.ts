@@ -5,7 +5,12 @@ import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
-import { type DirectoryPlan, isMissing, isUnassigned, planDirectory } from '../../replication/metadata/replica-directory.ts'
+import {
+  type DirectoryPlan,
+  isMissing,
+  isUnassigned,
+  planDirectory
+} from '../../replication/metadata/replica-directory.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { parseDirectoryName, partitionName } from '../../storage/catalog/partition-names.ts'
@@ -134,7 +139,8 @@ export class ReplicaDirectories {
       return
     }
     const key = replicaKey(topic.topicId, index)
-    if (wanted === LOST_DIRECTORY && this.#awaited.get(key) !== wanted) this.#lost.add(topic.name, { directoryId: assigned })
+    if (wanted === LOST_DIRECTORY && this.#awaited.get(key) !== wanted)
+      this.#lost.add(topic.name, { directoryId: assigned })
     this.#awaited.set(key, wanted)
     void this.reports.report(topic.topicId, index, wanted)
   }
@@ -231,7 +237,8 @@ export class ReplicaDirectories {
     if (earlier) return earlier.directoryId
     if (this.isAgreed || this.#counts.size === 0) this.#count()
     const countOf = (member: Catalog): number => this.#counts.get(member.directoryId) ?? 0
-    const isAvoided = (member: Catalog): boolean => member.diskSpace.wasLow || isCordonedDirectory(config, member.directory)
+    const isAvoided = (member: Catalog): boolean =>
+      member.diskSpace.wasLow || isCordonedDirectory(config, member.directory)
     online.sort((a, b) => Number(isAvoided(a)) - Number(isAvoided(b)) || countOf(a) - countOf(b))
     const chosen = online.find(each => each === this.#preferred.get(key)) ?? online[0]
     this.#preferred.delete(key)

@@ -4,16 +4,15 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
-import { FutureLog } from '../../storage/catalog/future-log.ts'
+import { dropFuture, FutureLog } from '../../storage/catalog/future-log.ts'
 import { parseDirectoryName } from '../../storage/catalog/partition-names.ts'
 import { Lane } from '../../storage/files/lane.ts'
 import { Turns } from '../../storage/files/slots.ts'
+import { ByteLimit } from '../quotas/replication.ts'
 import type { ReplicaDirectories, ReplicaDirectoriesOptions } from './directories.ts'
 import type { Partition } from './partition.ts'
 
 const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
-/** A throttled move notices a new rate within this time. */
-const PAUSE_MAX_MS = 100
 
 /** cancelled: the replica stays or moves elsewhere. removed: the replica is deleted. stopped: the broker stops. */
 type Ending = 'cancelled' | 'removed' | 'stopped'
@@ -41,13 +40,14 @@ export class DirectoryMoves {
   readonly #moves = new Map<Partition, Move[]>()
   readonly #turns = new Turns()
   readonly #copies: Lane
-  /** The moves wait one after another, so that the rate limits their sum. */
-  readonly #throttle = new Lane(1)
+  /** Limits the sum of all moves. */
+  readonly #limit: ByteLimit
   #isStopped = false
 
   constructor(o: ReplicaDirectoriesOptions, directories: ReplicaDirectories) {
     this.#o = o
     this.#directories = directories
+    this.#limit = new ByteLimit(o.clock, o.config.get('alter.log.dirs.replication.quota.window.size.seconds') * 1000)
     this.#copies = new Lane(Math.max(1, o.config.get('num.replica.alter.log.dirs.threads') ?? o.catalog.members.length))
   }
 
@@ -76,7 +76,7 @@ export class DirectoryMoves {
         const partition = topic && openPartition(topic.topicId, found.partition)
         if (partition && !member.owns(partition.log) && !this.#moves.has(partition)) this.request(partition, member)
         // If the original is lost, the copy may be all that is left of its records.
-        else await member.dropFuture(found, topic && !partition ? 'stray' : 'delete')
+        else await dropFuture(member, found, topic && !partition ? 'stray' : 'delete')
       }
     }
   }
@@ -120,9 +120,9 @@ export class DirectoryMoves {
     logger.info(facts, 'replica-move-started')
     try {
       await future.create()
-      await this.#inLane(move, this.#copies, () =>
+      await this.#inLane(move, () =>
         future.move(
-          bytes => this.#inLane(move, this.#throttle, () => this.#pace(move, bytes)),
+          bytes => this.#pace(move, bytes),
           () => this.#announce(move)
         )
       )
@@ -150,15 +150,15 @@ export class DirectoryMoves {
     }
     // The next start copies everything again. Apache Kafka would trust a segment that ends within a batch.
     if (move.ending === 'stopped') await future.copy.clear().catch(() => {})
-    else await move.target.dropFuture(move.partition.topicPartition, 'delete')
+    else await dropFuture(move.target, move.partition.topicPartition, 'delete')
   }
 
   #report({ partition }: Move, { directoryId }: Catalog): Promise<void> {
     return this.#directories.reports.report(partition.topicId, partition.topicPartition.partition, directoryId)
   }
 
-  /** Like `lane.run`, but rejects at once if the move ends while it waits. */
-  #inLane(move: Move, lane: Lane, work: () => Promise<void>): Promise<void> {
+  /** Runs `work` when few enough other moves are copying. Rejects at once if the move ends while it waits. */
+  #inLane(move: Move, work: () => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       checkRunning(move)
       move.wake = () => reject(ended())
@@ -167,20 +167,21 @@ export class DirectoryMoves {
         move.wake = () => {}
         await work()
       }
-      lane.run(begin).then(resolve, reject)
+      this.#copies.run(begin).then(resolve, reject)
     })
   }
 
   async #pace(move: Move, bytes: number): Promise<void> {
     const { clock, config } = this.#o
+    const limit = this.#limit
     let left = bytes
-    while (left >= 1) {
-      const bytesPerMs = Number(config.throttles.get(RATE) ?? Number.POSITIVE_INFINITY) / 1000
-      const pauseMs = Math.min(PAUSE_MAX_MS, left / bytesPerMs)
-      if (pauseMs < 1) return
-      await unlessWoken(move, new Promise<void>(resolve => clock.after(pauseMs, resolve)))
+    for (;;) {
       checkRunning(move)
-      left -= pauseMs * bytesPerMs
+      limit.perSecond = Number(config.throttles.get(RATE) ?? Number.POSITIVE_INFINITY)
+      if (left === 0 || !Number.isFinite(limit.perSecond)) return
+      const reserved = limit.reserve(left)
+      left -= reserved
+      if (reserved === 0) await unlessWoken(move, new Promise<void>(resolve => clock.after(limit.waitMs, resolve)))
     }
   }
 }

@@ -14,7 +14,6 @@ const RETRY_MS = 200
 const FAILURES_PER_WARNING = 50
 
 export interface DirectoryChannel {
-  readonly brokerEpoch: () => number
   readonly assignReplicasToDirs: (
     request: RequestDraft<typeof assignReplicasToDirs>
   ) => Promise<ResponseOf<typeof assignReplicasToDirs>>
@@ -24,6 +23,7 @@ export interface DirectoryReportsOptions {
   readonly nodeId: number
   readonly clock: Clock
   readonly logger: Logger
+  readonly replication?: { readonly brokerEpoch: () => number }
   readonly directoryChannel?: DirectoryChannel
 }
 
@@ -78,10 +78,10 @@ export class DirectoryReports {
   }
 
   async #send(): Promise<void> {
-    const { nodeId, directoryChannel, clock, logger } = this.#o
-    if (directoryChannel === undefined) return
+    const { nodeId, replication, directoryChannel, clock, logger } = this.#o
+    if (replication === undefined || directoryChannel === undefined) return
     const sent = [...this.#reports.values()].slice(0, REPORTS_PER_REQUEST)
-    const request = { brokerId: nodeId, brokerEpoch: directoryChannel.brokerEpoch(), directories: byDirectory(sent) }
+    const request = { brokerId: nodeId, brokerEpoch: replication.brokerEpoch(), directories: byDirectory(sent) }
     const error = await directoryChannel.assignReplicasToDirs(request).then(
       ({ errorCode }) => (errorCode === ErrorCode.NONE ? null : errorName(errorCode)),
       (failure: Error) => failure.message

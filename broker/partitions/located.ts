@@ -19,4 +19,3 @@ export type Located =
       readonly leaderId: number
       readonly leaderEpoch: LeaderEpoch
     }
-

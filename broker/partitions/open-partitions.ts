@@ -1,12 +1,13 @@
 // Opens partitions, and contains all open partitions of this broker. A partition without data on the disk and without
 // replicas on other brokers is opened when it is first used. Until then it only exists in the metadata.
 import { isFailure } from '../../protocol/failure.ts'
-import type { Catalogs } from '../../storage/catalog/catalogs.ts'
+import { type MetadataDelta, ResourceType } from '../../replication/metadata/delta.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { LogConfig } from '../../storage/log/config.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -80,7 +81,8 @@ export class OpenPartitions {
         const open = this.get(topic.topicId, partition)
         if (open === undefined && !this.mayWait(topic, partition)) continue
         const member = open ? this.#o.catalog.memberOf(open.log) : this.#o.homeOf(topic, partition)
-        if (member) yield { member, topic: topic.name, partition, sizeInBytes: open?.log.state.segments.sizeInBytes ?? 0 }
+        if (member)
+          yield { member, topic: topic.name, partition, sizeInBytes: open?.log.state.segments.sizeInBytes ?? 0 }
       }
     }
   }
@@ -104,11 +106,9 @@ export class OpenPartitions {
    *  those that are opened at their first use (`mayWait`). */
   begin(topic: Topic, index: number): Partition | null {
     if (!this.mayWait(topic, index)) return null
-    const log = this.#o.homeOf(topic, index)?.begin(
-      { topic: topic.name, partition: index },
-      topic.topicId,
-      this.#configOf(topic.name)
-    )
+    const log = this.#o
+      .homeOf(topic, index)
+      ?.begin({ topic: topic.name, partition: index }, topic.topicId, this.#configOf(topic.name))
     return log ? this.#add(topic, index, log) : null
   }
 
@@ -141,9 +141,15 @@ export class OpenPartitions {
     return partition
   }
 
-  configureTopic(topicId: Uuid, name: string): void {
-    this.#parsed.delete(this.#o.metadata.topicConfigs(name))
-    for (const partition of this.of(topicId)?.values() ?? []) this.#configure(partition)
+  /** Updates the topics whose settings have changed. */
+  configureTopics({ configs }: MetadataDelta): void {
+    const { metadata } = this.#o
+    for (const { resourceType, resourceName } of configs) {
+      const topic = resourceType === ResourceType.TOPIC ? metadata.image.topicsByName.get(resourceName) : undefined
+      if (topic === undefined) continue
+      this.#parsed.delete(metadata.topicConfigs(topic.name))
+      for (const partition of this.of(topic.topicId)?.values() ?? []) this.#configure(partition)
+    }
   }
 
   /** Updates all topics, because a changed broker setting affects every topic without its own value. */

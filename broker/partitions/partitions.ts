@@ -1,25 +1,24 @@
 // All partitions of this broker. Follows the committed metadata: creates logs, begins and ends leaderships, deletes
 // topics. Changes are applied in order. A topic is ready once its logs on this broker are open.
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Catalogs } from '../../storage/catalog/catalogs.ts'
-import type { Located } from './located.ts'
-import { ReplicaDirectories } from './directories.ts'
-import { DirectoryMoves } from './directory-moves.ts'
-import type { DirectoryChannel } from './directory-reports.ts'
-import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
 import { type MetadataDelta, ResourceType } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
-import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { DamagedLogs } from './damaged-logs.ts'
+import { ReplicaDirectories } from './directories.ts'
+import { DirectoryMoves } from './directory-moves.ts'
+import type { DirectoryChannel } from './directory-reports.ts'
 import { IsrUpdates } from './isr-updates.ts'
+import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
 import type { Partition } from './partition.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './replica-fetchers.ts'
@@ -92,7 +91,7 @@ export class Partitions {
     })
     options.metadata.onChange((image, delta) => {
       // The topic settings are applied first, because the handling of in-sync sets depends on min.insync.replicas.
-      this.#configureTopics(delta)
+      this.#open.configureTopics(delta)
       this.#enqueue(() => this.#follow(image, delta))
     })
     options.config.onChange(() => this.#open.configureAll())
@@ -238,7 +237,9 @@ export class Partitions {
    *  other brokers may already lead partitions that this broker still considers its own. */
   isOffline(topic: Topic, index: number, open: Partition | undefined): boolean {
     if (this.#options.catalog.isOffline) return true
-    return open ? open.log.isOffline : this.#damaged.isRefused(topic.name, index) || this.directories.isOffline(topic, index)
+    return open
+      ? open.log.isOffline
+      : this.#damaged.isRefused(topic.name, index) || this.directories.isOffline(topic, index)
   }
 
   /** Opens a partition that this broker leads according to the metadata, on its first use. */
@@ -382,17 +383,6 @@ export class Partitions {
   async #eligibleChanged(): Promise<void> {
     const { clock, metadata } = this.#options
     await inSlices(clock, this.all(), partition => partition.brokersChanged(eligibleBrokers(metadata.image)))
-  }
-
-  #configureTopics({ configs }: MetadataDelta): void {
-    for (const { resourceType, resourceName } of configs) {
-      if (resourceType === ResourceType.TOPIC) this.#configureTopic(resourceName)
-    }
-  }
-
-  #configureTopic(name: string): void {
-    const topic = this.#options.metadata.image.topicsByName.get(name)
-    if (topic !== undefined) this.#open.configureTopic(topic.topicId, name)
   }
 }
 

@@ -1,6 +1,6 @@
 // Creates and connects all parts of a broker except its sockets. Nothing here waits for another node.
 import type { MoldauError } from '../../protocol/failure.ts'
-import type { Catalog } from '../../storage/catalog/catalog.ts'
+import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { advertised, advertisedControllers, type BoundListener } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -54,7 +54,7 @@ export interface AssemblyOptions {
 /** The parts of a broker that handle the requests from its sockets. */
 export interface Running {
   readonly services: Services
-  readonly catalog: Catalog
+  readonly catalog: Catalogs
   readonly controller: Controller
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
@@ -68,7 +68,7 @@ export interface Running {
 
 export async function assemble(
   o: AssemblyOptions,
-  catalog: Catalog,
+  catalog: Catalogs,
   bound: readonly BoundListener[]
 ): Promise<Running> {
   const { config, clock, random, logger, files, security, onFatal } = o
@@ -82,7 +82,7 @@ export async function assemble(
   const settled = (): Promise<void> => partitions.settled()
   const controllerEndPoints = advertisedControllers(config, bound)
   const controller = await openController({
-    catalog,
+    catalog: catalog.ofMetadata,
     files,
     network: toControllers,
     toBrokers,
@@ -110,6 +110,7 @@ export async function assemble(
     config,
     clock,
     logger,
+    directoryChannel: channel,
     replication: countedReplication(measures, metadata, {
       brokerEpoch: () => registration.brokerEpoch,
       openLink: brokerId => linkTo(brokerId, { metadata, network: toBrokers, clock, config }),
@@ -147,11 +148,11 @@ function coordinatorsOf(
 function registrationOf(
   { config, clock, logger, files, network }: AssemblyOptions,
   {
-    catalog,
+    catalog, partitions,
     controller,
     channel,
     measures
-  }: Pick<Running, 'catalog' | 'controller' | 'channel'> & Pick<Services, 'measures'>,
+  }: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions'> & Pick<Services, 'measures'>,
   identity: Pick<RegistrationOptions, 'incarnationId' | 'endpoints' | 'controllerEndPoints'>
 ): Registration {
   const { metadata } = controller
@@ -166,8 +167,7 @@ function registrationOf(
     rack: config.get('broker.rack'),
     machine: config.get('moldau.machine'),
     load: recentLoad(measures, clock),
-    logDirs: [catalog.directoryId],
-    offlineLogDirs: () => (catalog.isOffline ? [catalog.directoryId] : []),
+    directories: partitions.directories,
     sickness: () => sicknessOf(catalog, metadata),
     metadataEndOffset: () => metadata.endOffset,
     previousBrokerEpoch: () => previousBrokerEpoch(files, catalog, isSyncedBeforeAck),

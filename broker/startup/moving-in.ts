@@ -10,7 +10,9 @@ import { CLEAN_SHUTDOWN } from '../../storage/catalog/checkpoints.ts'
 import { METADATA_LOG, type SurveyedDirectory, surveyDirectories } from '../../storage/catalog/directory-set.ts'
 import { takeStock } from '../../storage/catalog/partition-names.ts'
 import type { Files } from '../../storage/files/files.ts'
-import type { BrokerConfig } from '../config/config.ts'
+import { NodeFiles } from '../../storage/files/files-node.ts'
+import { type BrokerConfig, loadConfig } from '../config/config.ts'
+import type { Sources } from '../config/sources.ts'
 import { settingOf } from '../config/table.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
 
@@ -52,6 +54,13 @@ export async function checkData(config: BrokerConfig, files: Files): Promise<Dat
   throw new MoldauError('ERR_WRONG_DIRECTORY', [...heading, ...obstacles].join('\n  '))
 }
 
+/** The output of `moldau check-data`. */
+export async function describeData(sources: Sources): Promise<string> {
+  const { config, warnings } = loadConfig(sources)
+  const { summary, notes } = await checkData(config, new NodeFiles())
+  return [summary, ...[...warnings, ...notes].map(note => `note: ${note}`)].join('\n')
+}
+
 function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: Findings): void {
   for (const [name, level] of image.features) {
     const own = FEATURES.find(feature => feature.name === name)
@@ -60,7 +69,9 @@ function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: 
   }
   const { metadataVersion } = image
   if (config.logDirectories.length > 1 && metadataVersion > 0 && metadataVersion < LEVEL_WITH_DIRECTORIES) {
-    obstacles.push('several directories in log.dirs need metadata.version 3.7-IV2 or later; raise it with kafka-features')
+    obstacles.push(
+      'several directories in log.dirs need metadata.version 3.7-IV2 or later; raise it with kafka-features'
+    )
   }
 }
 

@@ -39,7 +39,8 @@ export async function readStoredMetadata(files: Files, metadataDirectory: string
     if (snapshot !== undefined) await applyFile(stored, files, path.join(directory, snapshot), 0)
     const segments = names.filter(name => name.endsWith('.log'))
     const first = segments.findLastIndex(name => (parseFileName(name)?.baseOffset ?? 0) <= from)
-    for (const name of segments.slice(Math.max(0, first))) await applyFile(stored, files, path.join(directory, name), from)
+    for (const name of segments.slice(Math.max(0, first)))
+      await applyFile(stored, files, path.join(directory, name), from)
   } catch (error) {
     if (!isFailure(error)) throw error
     stored.damage = error.message

@@ -91,7 +91,7 @@ async function diskOf(remote: Remote, nodeId: BrokerId): Promise<Pick<BrokerStat
     const sizes = results.flatMap(({ topics }) => topics.flatMap(({ partitions }) => partitions))
     return {
       bytes: sizes.reduce((sum, each) => sum + each.partitionSize, 0),
-      freeBytes: results.reduce((sum, each) => sum + each.usableBytes, 0)
+      freeBytes: results.reduce((sum, each) => sum + Math.max(0, each.usableBytes), 0)
     }
   } catch (error) {
     if (isFailure(error)) return null

@@ -10,6 +10,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
 import {
+  directoryOf,
   isDirectoryOnline,
   LOST_DIRECTORY,
   NO_LEADER,
@@ -99,7 +100,9 @@ function decideReturn(
   const records: MetadataRecord[] = []
   for (const [topic, id, partition] of partitionsOf(image)) {
     if (!partition.replicas.includes(brokerId)) continue
-    const isHome = isDirectoryOnline(partition, brokerId, logDirs)
+    // A replica that the broker has reported as lost stays so until its next report (replica-directories.ts).
+    const isHome =
+      isDirectoryOnline(partition, brokerId, logDirs) || directoryOf(partition, brokerId) === LOST_DIRECTORY
     const isComplete = isClean && isHome
     const counts = partition.isr.includes(brokerId) || partition.leader === brokerId
     if (isHome && !counts && (isComplete || !partition.elr.includes(brokerId))) continue

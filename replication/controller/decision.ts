@@ -4,7 +4,7 @@
 import { ErrorCode, errorMessage as messageOf } from '../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
-import { UNASSIGNED_DIRECTORY } from '../metadata/partition.ts'
+import { type Partition, UNASSIGNED_DIRECTORY } from '../metadata/partition.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 
 export interface Decision<T> {
@@ -52,8 +52,8 @@ export interface Rules {
   minInsyncReplicas(overrides: ReadonlyMap<string, string>): number
   /** The unclean.leader.election.enable that applies to a topic. `overrides` are the settings of the topic itself. */
   mayElectUnclean(overrides: ReadonlyMap<string, string>): boolean
-  /** False while the broker reports a full disk. */
-  hasRoom(brokerId: BrokerId): boolean
+  /** False while the broker reports that all its disks are full, or the disk with its replica of `partition`. */
+  hasRoom(brokerId: BrokerId, partition?: Partition): boolean
   /** The recent load of clients that the broker reports, in bytes per second. */
   loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */

@@ -4,7 +4,14 @@
 import type { BrokerId } from '../../protocol/types.ts'
 import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { directoryOf, isDirectoryOnline, LOST_DIRECTORY, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
+import {
+  directoryOf,
+  isDirectoryOnline,
+  LOST_DIRECTORY,
+  type Partition,
+  RECOVERING,
+  type Topic
+} from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from './decision.ts'
 import { changePartition, type Wish } from './election.ts'
@@ -56,7 +63,12 @@ function withDirectories(partition: Partition, { directories }: Wish): Partition
 }
 
 /** If no live broker has a log of the partition, an unclean election lets a lost replica lead with an empty log. */
-function withEmptyLeader(image: MetadataImage, partition: Partition, wish: Wish, isLive: (id: BrokerId) => boolean): Wish {
+function withEmptyLeader(
+  image: MetadataImage,
+  partition: Partition,
+  wish: Wish,
+  isLive: (id: BrokerId) => boolean
+): Wish {
   const live = partition.replicas.filter(isLive)
   const lost = live.find(id => directoryOf(partition, id) === LOST_DIRECTORY)
   if (lost === undefined || wish.directories || live.some(id => isOnline(image, partition, id))) return wish

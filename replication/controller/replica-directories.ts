@@ -39,7 +39,10 @@ export function decideAssignReplicasToDirs(image: MetadataImage, request: Reques
     id,
     topics: topics.map(({ topicId, partitions }) => ({
       topicId,
-      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: assign(id, topicId, partitionIndex) }))
+      partitions: partitions.map(({ partitionIndex }) => ({
+        partitionIndex,
+        errorCode: assign(id, topicId, partitionIndex)
+      }))
     }))
   }))
   return { records, response: { errorCode, directories } }

@@ -83,5 +83,6 @@ function reliefOf({ isr, leader }: Partition, { brokerId, isUnreadable, isHealth
 
 function healthyFor(image: MetadataImage, { name }: Topic, partition: Partition, sick: BrokerId, rules: Rules) {
   const isInternal = INTERNAL_TOPICS.has(name)
-  return (id: BrokerId): boolean => id !== sick && isActive(image.brokers.get(id)) && (isInternal || rules.hasRoom(id, partition))
+  return (id: BrokerId): boolean =>
+    id !== sick && isActive(image.brokers.get(id)) && (isInternal || rules.hasRoom(id, partition))
 }

@@ -1,12 +1,12 @@
 // Options of the catalog: the log directory and its identity, settings, and callbacks for events.
 import type { MoldauError } from '../../protocol/failure.ts'
-import { shareDescriptors } from '../files/descriptors.ts'
-import { OpenFiles } from '../files/open-files.ts'
-import { TailCache } from '../log/tail-cache.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { CleanerEvent, CleanerSettings } from '../cleaner/cleaner.ts'
+import { shareDescriptors } from '../files/descriptors.ts'
 import type { Files } from '../files/files.ts'
+import { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
+import { TailCache } from '../log/tail-cache.ts'
 import type { FlushPolicy } from '../log/writer.ts'
 import type { OpenKeyStore } from './snapshot-cache.ts'
 

@@ -1,5 +1,6 @@
 // Creates and connects the components of one log directory. catalog.ts and future-log.ts work with them.
 import path from 'node:path'
+import type { Files } from '../files/files.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import type { Log } from '../log/log.ts'
 import type { CatalogFiles } from './catalog-files.ts'
@@ -22,6 +23,7 @@ export interface LoadedDirectory {
 }
 
 export interface CatalogParts extends LoadedDirectory {
+  readonly files: Files
   /** The open logs, by the names of their directories. */
   readonly logs: Map<string, Log>
   readonly opener: LogOpener
@@ -71,5 +73,5 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
     beforeTruncation: (name, to) => checkpoints.lower(name, to, logs)
   })
   const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
-  return { ...loaded, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace }
+  return { ...loaded, files, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace }
 }

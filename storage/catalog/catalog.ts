@@ -3,28 +3,27 @@
 // log; the offsets of a removed log are deleted before a new log gets the same name. The first failed write or sync
 // takes the whole directory offline.
 import path from 'node:path'
-import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Cleaner } from '../cleaner/cleaner.ts'
-import { shareDescriptors } from '../files/descriptors.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
-import { OpenFiles } from '../files/open-files.ts'
 import { Slots, Turns } from '../files/slots.ts'
 import { isWrittenDown } from '../log/checkpoint.ts'
 import { discard, remove } from '../log/close.ts'
 import type { LogConfig } from '../log/config.ts'
 import type { Log } from '../log/log.ts'
-import { TailCache } from '../log/tail-cache.ts'
 import { CatalogFiles } from './catalog-files.ts'
 import type { CatalogOptions } from './catalog-options.ts'
+import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { readTopicId } from './checkpoints.ts'
-import { Deletions } from './deletions.ts'
-import { asFailure, DirectoryFailure } from './directory-failure.ts'
-import { Housekeeping } from './housekeeping.ts'
-import { holdsNoLog, type LogDirectory, markCleanShutdown, openLogDirectory, takeCleanShutdown } from './log-directory.ts'
-import { LogOpener } from './log-opener.ts'
-import { LogReports } from './log-reports.ts'
+import { asFailure } from './directory-failure.ts'
+import {
+  holdsNoLog,
+  type LogDirectory,
+  markCleanShutdown,
+  openLogDirectory,
+  takeCleanShutdown
+} from './log-directory.ts'
 import {
   type DirectoryFate,
   fateName,
@@ -35,8 +34,6 @@ import {
 } from './partition-names.ts'
 import { openLevelStore, SnapshotCache } from './snapshot-cache.ts'
 import { Suspects } from './suspects.ts'
-import { UnreadableLogs } from './unreadable-logs.ts'
-import { watchedDisk } from './watched-disk.ts'
 
 export type { CatalogEvent, CatalogOptions, CatalogSettings } from './catalog-options.ts'
 
@@ -114,7 +111,8 @@ export class Catalog {
     this.#leftovers = doomed.map(name => path.join(home.path, name))
     this.futures = new Map([...futures].map(([partition, name]) => [partition, path.join(home.path, name)]))
     checkpoints.retain(partitions)
-    if (!wasStopped && !this.wasUnused) o.onEvent('warn', 'unclean-start', { directory: home.path, logs: partitions.size })
+    if (!wasStopped && !this.wasUnused)
+      o.onEvent('warn', 'unclean-start', { directory: home.path, logs: partitions.size })
     this.parts.housekeeping.start()
   }
 
@@ -229,24 +227,6 @@ export class Catalog {
     }
   }
 
-  /** Removes the copy of an unfinished move, if there is one. Never rejects: a failure takes the directory offline. */
-  async dropFuture(topicPartition: TopicPartition, fate: 'delete' | 'stray'): Promise<void> {
-    const name = partitionName(topicPartition)
-    const future = this.futures.get(name)
-    if (future === undefined || this.isOffline) return
-    this.futures.delete(name)
-    const renamed = this.pathFor(topicPartition, fate)
-    try {
-      if (await this.#o.files.stat(future)) this.#o.files.rename(future, renamed)
-      await this.parts.checkpoints.syncDirectory()
-      if (!this.holdsUnopened(name)) await this.parts.checkpoints.forget(name, this.parts.logs)
-      if (fate === 'delete') this.parts.deletions.schedule(renamed, 0)
-      else this.parts.reports.setAside(renamed)
-    } catch (error) {
-      await this.parts.failure.ofWork(error)
-    }
-  }
-
   /** Like getOrCreate, but synchronous. Returns null if the partition already has data, or if no log can be opened. */
   begin(topicPartition: TopicPartition, topicId: Uuid, config: LogConfig): Log | null {
     if (this.parts.failure.error !== null || this.#isClosing || this.has(topicPartition)) return null
@@ -279,7 +259,9 @@ export class Catalog {
         if (this.#unclaimed.has(name)) await this.#retire(stray, 'stray')
       })
     }
-    this.parts.checkpoints.release(name => this.parts.logs.has(name) || this.#refused.has(name) || this.#unclaimed.has(name))
+    this.parts.checkpoints.release(
+      name => this.parts.logs.has(name) || this.#refused.has(name) || this.#unclaimed.has(name)
+    )
   }
 
   /** Syncs and closes all logs, writes the checkpoint files, marks the shutdown as clean, and releases the lock. */
@@ -323,8 +305,7 @@ export class Catalog {
   async #openOrCreate(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig): Promise<Log> {
     const name = partitionName(topicPartition)
     try {
-      const known =
-        this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
+      const known = this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
       const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
       if (isNew) {
         this.parts.checkpoints.checkNothingLost(name, topicId, known)

@@ -34,7 +34,6 @@ export class Catalogs {
     try {
       for (const directory of others) await catalogs.#openOther(directory)
       if (catalogs.members.length === 0) throw [...catalogs.unopened.values()][0]
-      if (first.clusterId !== null) await catalogs.adoptClusterId(first.clusterId)
       return catalogs
     } catch (error) {
       await catalogs.close({ brokerEpoch: -1 })
@@ -108,9 +107,10 @@ export class Catalogs {
     return this.ofMetadata.snapshots
   }
 
-  /** Durably records the cluster id. Rejects with ERR_WRONG_DIRECTORY if a directory belongs to another cluster. */
-  async adoptClusterId(clusterId: Uuid): Promise<void> {
-    for (const each of this.#all) await each.adoptClusterId(clusterId)
+  /** Durably records the cluster id of the metadata directory in the others. Called before they get partitions. */
+  async shareClusterId(): Promise<void> {
+    const { clusterId } = this
+    if (clusterId !== null) for (const each of this.online) await each.adoptClusterId(clusterId)
   }
 
   /** True if the node cannot continue. */
@@ -135,11 +135,6 @@ export class Catalogs {
 
   get hadSuspects(): boolean {
     return this.#all.some(each => each.hadSuspects)
-  }
-
-  /** Opens a log in the metadata directory. */
-  getOrCreate(...log: Parameters<Catalog['getOrCreate']>): Promise<Log> {
-    return this.ofMetadata.getOrCreate(...log)
   }
 
   /** The catalog that contains the open log of a partition. */

@@ -65,7 +65,9 @@ export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
 }
 
 /** Throws ERR_WRONG_DIRECTORY if the directories do not belong together. Returns their cluster id, if it is known. */
-export async function checkDirectories(o: DirectorySet & { readonly isOneOfSeveral?: boolean }): Promise<string | null> {
+export async function checkDirectories(
+  o: DirectorySet & { readonly isOneOfSeveral?: boolean }
+): Promise<string | null> {
   const { directories, clusterId, faults } = await surveyDirectories(o)
   if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
   const [first, ...others] = directories

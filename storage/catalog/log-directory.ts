@@ -166,7 +166,8 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
     const synced = Promise.all([named, o.files.syncDirectory(directory)])
     const [store, durable] = await Promise.allSettled([o.openKeyStore(state, path.join(directory, LOCK_FILE)), synced])
     if (store.status === 'rejected') throw store.reason
-    if (durable.status === 'fulfilled') return o.isWithoutMetadata ? removedAtClose(store.value, o.files, state) : store.value
+    if (durable.status === 'fulfilled')
+      return o.isWithoutMetadata ? removedAtClose(store.value, o.files, state) : store.value
     await store.value.close()
     throw durable.reason
   } catch (error) {

@@ -12,6 +12,7 @@ export function watchedDisk(
     clock,
     reserveBytes: () => (settings.diskReserveBytes < 0 ? null : settings.diskReserveBytes),
     onFilling: usage => onEvent('warn', 'disk-filling', { directory, ...usage }),
-    onChange: (isLow, usage) => onEvent(isLow ? 'error' : 'info', isLow ? 'disk-low' : 'disk-recovered', { directory, ...usage })
+    onChange: (isLow, usage) =>
+      onEvent(isLow ? 'error' : 'info', isLow ? 'disk-low' : 'disk-recovered', { directory, ...usage })
   })
 }

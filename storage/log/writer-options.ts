@@ -26,4 +26,3 @@ export interface WriterOptions {
   readonly onAccepted: (end: Offset) => void
   readonly onFailed: (error: MoldauError, operation: FailedOperation) => void
 }
-

@@ -4,15 +4,12 @@
 // after a new segment has begun, nothing is published before the old one is durable. A failed write or sync is final:
 // it is never repeated, it is reported once, and nothing is published afterwards.
 import assert from 'node:assert/strict'
-import type { FailedOperation, FlushPolicy, WriterOptions } from './writer-options.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { Files } from '../files/files.ts'
-import type { OpenFiles } from '../files/open-files.ts'
-import type { StorageClock } from '../files/storage-clock.ts'
 import type { Segment } from './segment.ts'
 import { SyncRound } from './sync-round.ts'
+import type { FailedOperation, FlushPolicy, WriterOptions } from './writer-options.ts'
 
 export type { FailedOperation, FlushPolicy, WriterOptions }
 

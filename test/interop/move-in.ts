@@ -18,7 +18,12 @@ const LAYOUTS: Record<string, Layout> = {
   'several directories': { ...SINGLE, directories: ['a', 'b'], metadataDirectory: 'm' },
   '--standalone': { ...SINGLE, format: ['--standalone'] },
   'Kafka 4.3.1': { ...SINGLE, kafkaVersion: '4.3.1', directories: ['a', 'b'], format: ['--standalone'] },
-  'metadata.version 4.0': { ...SINGLE, kafkaVersion: '4.3.1', directories: ['a', 'b'], format: ['--release-version', '4.0'] },
+  'metadata.version 4.0': {
+    ...SINGLE,
+    kafkaVersion: '4.3.1',
+    directories: ['a', 'b'],
+    format: ['--release-version', '4.0']
+  },
   'metadata.version 4.1': { ...SINGLE, format: ['--release-version', '4.1'] },
   'three nodes': { ...SINGLE, roles: [BOTH, BOTH, BOTH], directories: ['a', 'b'] },
   'separate roles': { ...SINGLE, roles: ['controller', 'broker', 'broker'] }
@@ -51,7 +56,8 @@ function settingsOf({ roles }: Layout): Record<string, string> {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
     'sasl.enabled.mechanisms': 'SCRAM-SHA-256',
-    'listener.name.sasl.scram-sha-256.sasl.jaas.config': 'org.apache.kafka.common.security.scram.ScramLoginModule required;'
+    'listener.name.sasl.scram-sha-256.sasl.jaas.config':
+      'org.apache.kafka.common.security.scram.ScramLoginModule required;'
   }
 }
 
@@ -83,7 +89,11 @@ async function continueUsers(tools: Tools, nodes: MovedNodes, turn: number): Pro
   for (let earlier = 0; earlier < turn; earlier++) {
     assert.match(await tools.ok('kafka-configs', [...ofUser(earlier), '--describe']), /producer_byte_rate=123456/)
     const sasl = { mechanism: 'scram-sha-256', username: `user-${earlier}`, password: 'secret' } as const
-    const admin = new Kafka({ brokers: nodes.brokers.map(each => each.saslAddress), sasl, logLevel: logLevel.NOTHING }).admin()
+    const admin = new Kafka({
+      brokers: nodes.brokers.map(each => each.saslAddress),
+      sasl,
+      logLevel: logLevel.NOTHING
+    }).admin()
     await admin.connect()
     assert.deepEqual(await admin.listTopics().finally(() => admin.disconnect()), ['plain'])
   }
@@ -99,7 +109,10 @@ async function moveReplica(tools: Tools, nodes: MovedNodes, file: string, turn: 
   const server = ['--bootstrap-server', nodes.bootstrap]
   const replicas = nodes.brokers.map(each => each.nodeId)
   const directories = replicas.map(nodeId => nodes.directoriesOf(nodeId)[turn % 2])
-  writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic: 'plain', partition: 0, replicas, log_dirs: directories }] }))
+  writeFileSync(
+    file,
+    JSON.stringify({ version: 1, partitions: [{ topic: 'plain', partition: 0, replicas, log_dirs: directories }] })
+  )
   const plan = [...server, '--reassignment-json-file', file]
   await tools.ok('kafka-reassign-partitions', [...plan, '--execute', '--replica-alter-log-dirs-throttle', '1000000'])
   await until('the move is complete', 60_000, async () => {

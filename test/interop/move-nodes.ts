@@ -61,7 +61,9 @@ export class MovedNodes {
       const lines = [
         `process.roles=${role}`,
         `node.id=${nodeId}`,
-        format.includes('--standalone') ? `controller.quorum.bootstrap.servers=${at(0, 2)}` : `controller.quorum.voters=${voters}`,
+        format.includes('--standalone')
+          ? `controller.quorum.bootstrap.servers=${at(0, 2)}`
+          : `controller.quorum.voters=${voters}`,
         `listeners=${listeners}`,
         'controller.listener.names=CONTROLLER',
         'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',

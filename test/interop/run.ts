@@ -27,6 +27,7 @@ import {
   librdkafkaThreeNoAutoCreate
 } from './librdkafka.ts'
 import { move } from './move.ts'
+import { moveIn } from './move-in.ts'
 import { nodeRdkafka } from './node-rdkafka.ts'
 import { endAll } from './process.ts'
 import { python } from './python.ts'
@@ -73,6 +74,7 @@ const suites: Suite[] = [
   differential,
   differentialRights,
   move,
+  moveIn,
   upgrade,
   securing,
   container,
@@ -86,7 +88,7 @@ const suites: Suite[] = [
 ]
 
 /** The fast run leaves these suites out. */
-const longSuites: Suite[] = [groupProtocols, queueClient, securing, librdkafkaConsumer, librdkafkaShare]
+const longSuites: Suite[] = [groupProtocols, moveIn, queueClient, securing, librdkafkaConsumer, librdkafkaShare]
 
 /** These suites mostly wait for the timers of their clients. The fast run has two of them running at a time, the longest
  *  first, and never beside a suite that keeps the processor busy. */

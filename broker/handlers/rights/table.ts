@@ -256,6 +256,7 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
   ControllerRegistration: OF_NODES,
   AlterPartition: OF_NODES,
   AllocateProducerIds: OF_NODES,
+  AssignReplicasToDirs: OF_NODES,
   InitializeShareGroupState: OF_SHARE_STATE,
   ReadShareGroupState: OF_SHARE_STATE,
   WriteShareGroupState: OF_SHARE_STATE,

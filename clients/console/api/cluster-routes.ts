@@ -56,7 +56,8 @@ export const clusterRoutes: readonly Route[] = [
 
 function brokerView(state: BrokerState, disks: readonly DiskForecast[], { traffic }: Cluster): Broker {
   const { id, address, isController, leaders, replicas, bytes, freeBytes } = state
-  const disk = disks.find(each => each.broker === id)
+  const own = disks.filter(each => each.broker === id && !each.isOffline)
+  const days = own.flatMap(each => each.daysUntilFull ?? [])
   const measures = traffic.measuresOf(id)
   const rates = state.state === 'running' ? traffic.ratesOf(id) : null
   return {
@@ -68,8 +69,8 @@ function brokerView(state: BrokerState, disks: readonly DiskForecast[], { traffi
     replicas,
     dataBytes: bytes,
     freeBytes,
-    totalBytes: disk?.totalBytes ?? null,
-    daysUntilFull: disk?.daysUntilFull ?? null,
+    totalBytes: own.length === 0 ? null : own.reduce((sum, each) => sum + each.totalBytes, 0),
+    daysUntilFull: days.length === 0 ? null : Math.min(...days),
     version: measures?.version ?? null,
     uptimeMs: measures?.uptimeMs ?? null,
     cpu: rates?.cpu ?? null,

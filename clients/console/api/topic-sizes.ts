@@ -46,7 +46,9 @@ export async function replicasOn(
   try {
     const request = { topics, includeOldestSegments: topics !== null }
     const { results } = await remote.to(broker, describeLogDirs, request, { timeoutMs: TIMEOUT_MS })
-    return results.flatMap(each => each.topics)
+    return results
+      .flatMap(each => each.topics)
+      .map(topic => ({ ...topic, partitions: topic.partitions.filter(each => !each.isFutureKey) }))
   } catch (error) {
     if (isFailure(error)) return []
     throw error

@@ -1,7 +1,8 @@
 // Checks the state and the free space of each log directory. Also estimates when each disk will be full if its logs continue to grow at
 // their average rate.
-import { isFailure } from '../../../protocol/failure.ts'
+
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
@@ -94,7 +95,9 @@ async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
     const replicas = topics.flatMap(({ name, partitions }) =>
       partitions.map(each => ({ topic: name, partition: each.partitionIndex, bytes: each.partitionSize }))
     )
-    return [{ broker, ...(results.length > 1 ? { directory: logDir } : {}), isOffline, freeBytes, totalBytes, replicas }]
+    return [
+      { broker, ...(results.length > 1 ? { directory: logDir } : {}), isOffline, freeBytes, totalBytes, replicas }
+    ]
   })
 }
 

@@ -35,7 +35,7 @@ async function fill(world: World, topic: string): Promise<void> {
 /** Advances the clock until only these offsets are left in the log. Returns how many minutes this took on the clock. */
 async function cleanedTo(world: World, topic: string, wanted: number[]): Promise<number> {
   const began = world.clock.nowMs()
-  const { cleaner } = world.broker.services.catalog
+  const { cleaner } = world.broker.services.catalog.ofMetadata
   await until(async () => {
     // The clock does not advance while the cleaner works, because the setting only affects the pauses between two runs.
     if (![...cleaner.status()].some(each => each.state === 'cleaning')) world.clock.advance(1000)
@@ -60,7 +60,7 @@ test('log.cleaner.enable=false disables compaction', async t => {
   const world = await worldOf(t, 'log.cleaner.enable=false', 'log.cleaner.backoff.ms=1000')
   await world.create('a', ALWAYS)
   await fill(world, 'a')
-  const { cleaner } = world.broker.services.catalog
+  const { cleaner } = world.broker.services.catalog.ofMetadata
   const isDirty = (): boolean =>
     [...cleaner.status()].some(({ name, dirtyRatio }) => name === 'a-0' && dirtyRatio > 0.9)
   await until(isDirty, 'there is something to compact')

@@ -11,6 +11,7 @@ const GROUPS = 'test/broker/config/effects-groups.test.ts'
 const TRANSACTIONS = 'test/broker/transactions/settings.test.ts'
 const CONSUMERS = 'test/broker/groups/consumer-groups.test.ts'
 const STREAMS = 'test/broker/groups/streams-groups.test.ts'
+const DISKS = 'test/broker/directories/disks.test.ts'
 const CONFIG = 'test/broker/config/config.test.ts'
 const TABLE = 'test/broker/config/table.test.ts'
 const CLEANER = 'test/storage/cleaner/cleaner.test.ts'
@@ -49,6 +50,8 @@ const TOPIC_EFFECTS: Record<string, [path: string, word?: string]> = {
 }
 
 const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
+  'cordoned.log.dirs': [DISKS],
+  'log.dir.failure.timeout.ms': [DISKS],
   listeners: [CONNECTIONS],
   'advertised.listeners': [CONNECTIONS],
   'listener.security.protocol.map': [CONNECTIONS],
@@ -177,7 +180,7 @@ const IGNORED_OF_TOPICS = [
 ]
 const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.threads queued.max.requests
   socket.send.buffer.bytes socket.receive.buffer.bytes
-  num.recovery.threads.per.data.dir log.dir.failure.timeout.ms log.cleaner.threads
+  num.recovery.threads.per.data.dir log.cleaner.threads
   controlled.shutdown.enable initial.broker.registration.timeout.ms
   controller.quorum.append.linger.ms controller.quorum.retry.backoff.ms
   controller.quorum.auto.join.enable metadata.max.idle.interval.ms

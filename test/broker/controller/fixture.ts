@@ -118,7 +118,7 @@ export class Life {
       incarnationId,
       endpoints: [endpoint],
       controllerEndPoints: [],
-      offlineLogDirs: () => [],
+      directories: { registered: [catalog.directoryId], offline: [], cordoned: [] },
       load: () => 0,
       sickness: () => ({ fullLogDirs: [], unreadableReplicas: [] }),
       metadataEndOffset: () => controller.metadata.endOffset,
@@ -215,7 +215,7 @@ export function signOfLife(
   const nothing = {
     wantFence: false,
     wantShutDown: false,
-    offlineLogDirs: [],
+    directories: { registered: [catalog.directoryId], offline: [], cordoned: [] },
     cordonedLogDirs: null,
     load: 0,
     fullLogDirs: [],

@@ -4,6 +4,7 @@ import type { Test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { nodeNetwork } from '../../../broker/net/network.ts'
+import { wholeBatches } from '../../../broker/partitions/whole-batches.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { connect } from '../../../clients/connection.ts'
@@ -18,7 +19,6 @@ import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import { wholeBatches } from '../../../broker/partitions/whole-batches.ts'
 import { ResourceType } from '../../../replication/metadata/delta.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
@@ -28,7 +28,12 @@ import { until } from '../../storage/catalog/fixture.ts'
 import { batchOf } from '../../storage/log/fixture.ts'
 
 export const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
-const SETTINGS = ['listeners=PLAINTEXT://127.0.0.1:0', 'log.dirs=/a,/b', 'metadata.log.dir=/m', 'broker.heartbeat.interval.ms=20']
+const SETTINGS = [
+  'listeners=PLAINTEXT://127.0.0.1:0',
+  'log.dirs=/a,/b',
+  'metadata.log.dir=/m',
+  'broker.heartbeat.interval.ms=20'
+]
 
 export class DiskNode {
   files = new MemoryFiles({ later: complete => void setImmediate(complete) })

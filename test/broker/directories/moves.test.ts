@@ -1,13 +1,13 @@
 // Moves of replicas between log directories: under load, cancelled, and with a power loss or a failed disk at each step.
 import assert from 'node:assert/strict'
-import { ErrorCode } from '../../../protocol/errors.ts'
-import { batchOf } from '../../storage/log/fixture.ts'
 import { type Test, test } from 'tap'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { until } from '../../storage/catalog/fixture.ts'
+import { batchOf } from '../../storage/log/fixture.ts'
 import { type DiskNode, nodeWithTopics, RATE } from './disk-node.ts'
 
 const hasFuture = (node: DiskNode): boolean => node.files.filesUnder('/').some(file => file.includes('-future'))

@@ -36,7 +36,7 @@ test('a follower short of disk space fetches no client records, and catches up w
   t.match(await one.produce('before'), { errorCode: 0 })
   const wholeBytes = two.disk.totalBytes
   two.disk.totalBytes = RESERVE_BYTES
-  await two.catalog.diskSpace.check()
+  await two.catalog.ofMetadata.diskSpace.check()
   const acked = Promise.all(Array.from({ length: 50 }, () => one.produce('x'.repeat(2000))))
   one.partition(0, '__consumer_offsets').append(batchOf('a commit of a group'))
   await cluster.until(() => two.partition(0, '__consumer_offsets').highWatermark === 1, 'group commits are replicated')

@@ -111,7 +111,7 @@ test('a restarted broker that loads a metadata snapshot does not lead in epochs 
 test('topic settings that change while a log is being opened apply to that log', async t => {
   const cluster = await Cluster.start([1, 2, 3])
   t.teardown(() => cluster.stop())
-  const { catalog } = cluster.node(2)
+  const { ofMetadata: catalog } = cluster.node(2).catalog
   const open = catalog.getOrCreate.bind(catalog)
   catalog.getOrCreate = (...log) => {
     const setting = { resourceType: 2, resourceName: 'a', name: 'min.insync.replicas', value: '3' }

@@ -36,7 +36,7 @@ import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../../replication/metadata/records.ts'
-import { Catalog } from '../../../storage/catalog/catalog.ts'
+import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import {
@@ -73,7 +73,7 @@ export class Node {
   isDeaf = false
   isUp = false
   lines: { level: string; msg: string }[] = []
-  catalog!: Catalog
+  catalog!: Catalogs
   metadata!: MetadataCache
   partitions!: Partitions
   services!: Services
@@ -91,7 +91,7 @@ export class Node {
     const { clock, config, id } = this
     const random = chance(id)
     const logger = createLogger({ level: 'info', to: { write: line => this.lines.push(JSON.parse(line)) } })
-    this.catalog = await Catalog.open({
+    this.catalog = await Catalogs.open({
       files: this.held.over(this.disk),
       directory: '/data',
       nodeId: id,

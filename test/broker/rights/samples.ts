@@ -12,6 +12,7 @@ import { alterPartition } from '../../../protocol/messages/alter-partition.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
 import { alterUserScramCredentials } from '../../../protocol/messages/alter-user-scram-credentials.ts'
+import { assignReplicasToDirs } from '../../../protocol/messages/assign-replicas-to-dirs.ts'
 import { beginQuorumEpoch } from '../../../protocol/messages/begin-quorum-epoch.ts'
 import { brokerHeartbeat } from '../../../protocol/messages/broker-heartbeat.ts'
 import { brokerRegistration } from '../../../protocol/messages/broker-registration.ts'
@@ -247,6 +248,7 @@ function ofNodes(): Sample[] {
     brokerHeartbeat,
     controllerRegistration,
     alterPartition,
+    assignReplicasToDirs,
     allocateProducerIds
   ]
   return [

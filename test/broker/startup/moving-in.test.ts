@@ -63,7 +63,10 @@ for (const isUsed of [false, true]) {
     mkdirSync(`${home}/b/ancient-0`)
     writeFileSync(`${home}/b/ancient-0/${segment}`, Buffer.alloc(40, 1))
     const before = contentOf(home)
-    const message = await start().then(broker => broker.stop(), error => error.message)
+    const message = await start().then(
+      broker => broker.stop(),
+      error => error.message
+    )
     t.match(`${message}`.split('\n'), [
       '6 obstacles',
       'ZooKeeper',

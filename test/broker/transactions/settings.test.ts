@@ -109,7 +109,7 @@ test('a transaction can be committed while the disk is too full for records', as
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 2)
   await producer.write('a', 'x')
-  Object.defineProperty(world.broker.services.catalog.diskSpace, 'isLow', { value: true })
+  Object.defineProperty(world.broker.services.catalog.ofMetadata.diskSpace, 'isLow', { value: true })
   t.equal(await producer.write('a', 'refused'), 'KAFKA_STORAGE_ERROR')
   await producer.finish(true)
   t.same(await committedIn(producer, 'a'), ['x'])

@@ -5,8 +5,16 @@ import { decideAssignReplicasToDirs } from '../../../replication/controller/repl
 import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../replication/metadata/partition.ts'
 import { type Cluster, directoryOf, heartbeat, idOf, partition, run, shows, withTopic } from './cluster.ts'
 
-function assign(on: Cluster, brokerId: number, id: string, o: { topicId?: string; indexes?: number[]; brokerEpoch?: number } = {}): string {
-  const { topicId = on.image.topicsByName.get('a')!.topicId, brokerEpoch = on.image.brokers.get(brokerId)!.brokerEpoch } = o
+function assign(
+  on: Cluster,
+  brokerId: number,
+  id: string,
+  o: { topicId?: string; indexes?: number[]; brokerEpoch?: number } = {}
+): string {
+  const {
+    topicId = on.image.topicsByName.get('a')!.topicId,
+    brokerEpoch = on.image.brokers.get(brokerId)!.brokerEpoch
+  } = o
   const partitions = (o.indexes ?? [0]).map(partitionIndex => ({ partitionIndex }))
   const request = { brokerId, brokerEpoch, directories: [{ id, topics: [{ topicId, partitions }] }] }
   const { errorCode, directories } = run(on, decideAssignReplicasToDirs(on.image, request, on.rules))
