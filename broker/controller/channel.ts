@@ -4,7 +4,6 @@
 // arrive in order, and a slow topic creation must not delay a heartbeat. When a request times out, its connection is
 // closed, and the other requests on that connection are sent again.
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { ControllerChannel } from './controller-channel.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { completed, decodeResponse, encodeRequest, encodeResponse } from '../../protocol/frame.ts'
 import { allocateProducerIds } from '../../protocol/messages/allocate-producer-ids.ts'
@@ -19,13 +18,13 @@ import type { Api, RequestDraft, RequestOf, ResponseDraft, ResponseOf } from '..
 import type { BrokerId } from '../../protocol/types.ts'
 import { type AutoCreation, autoTopics } from '../../replication/controller/auto-create.ts'
 import { decideAssignReplicasToDirs } from '../../replication/controller/replica-directories.ts'
-import type { RegistrationChannel } from '../membership/registration.ts'
 import { answerIn, envelopeOf } from '../net/envelopes.ts'
 import type { Network } from '../net/network.ts'
 import { PeerLink } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
+import type { ControllerChannel } from './controller-channel.ts'
 
 export type { ControllerChannel }
 

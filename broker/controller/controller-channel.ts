@@ -1,26 +1,9 @@
-// The requests that the parts of a broker send to the active controller. channel.ts implements them.
-import { ErrorCode } from '../../protocol/errors.ts'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { completed, decodeResponse, encodeRequest, encodeResponse } from '../../protocol/frame.ts'
-import { allocateProducerIds } from '../../protocol/messages/allocate-producer-ids.ts'
-import { alterPartition } from '../../protocol/messages/alter-partition.ts'
-import { assignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
-import { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
-import { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
-import { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
-import { createTopics } from '../../protocol/messages/create-topics.ts'
-import { envelope } from '../../protocol/messages/envelope.ts'
-import type { Api, RequestDraft, RequestOf, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
-import type { BrokerId } from '../../protocol/types.ts'
-import { type AutoCreation, autoTopics } from '../../replication/controller/auto-create.ts'
-import { decideAssignReplicasToDirs } from '../../replication/controller/replica-directories.ts'
+import type { allocateProducerIds } from '../../protocol/messages/allocate-producer-ids.ts'
+import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
+import type { createTopics } from '../../protocol/messages/create-topics.ts'
+import type { Api, RequestDraft, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { RegistrationChannel } from '../membership/registration.ts'
-import { answerIn, envelopeOf } from '../net/envelopes.ts'
-import type { Network } from '../net/network.ts'
-import { PeerLink } from '../net/peers.ts'
 import type { RequestContext } from '../net/request-context.ts'
-import type { Clock, Timer } from '../runtime/clock.ts'
-import type { Controller } from './controller.ts'
 
 /** Requests to the active controller, which runs on this node or on another one. The promises reject with ERR_TIMEOUT
  *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */
@@ -51,4 +34,3 @@ export interface ControllerChannel extends RegistrationChannel {
   /** Closes the connections and rejects the waiting requests. */
   close(): void
 }
-

@@ -1,9 +1,9 @@
 // Opens partitions, and contains all open partitions of this broker. A partition without data on the disk and without
 // replicas on other brokers is opened when it is first used. Until then it only exists in the metadata.
 import { isFailure } from '../../protocol/failure.ts'
-import { type MetadataDelta, ResourceType } from '../../replication/metadata/delta.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
+import { type MetadataDelta, ResourceType } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'

@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
-import { type MetadataDelta, ResourceType } from '../../replication/metadata/delta.ts'
+import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'

@@ -148,7 +148,8 @@ function coordinatorsOf(
 function registrationOf(
   { config, clock, logger, files, network }: AssemblyOptions,
   {
-    catalog, partitions,
+    catalog,
+    partitions,
     controller,
     channel,
     measures

@@ -1,7 +1,7 @@
 // Creates and connects the components of one log directory. catalog.ts and future-log.ts work with them.
 import path from 'node:path'
-import type { Files } from '../files/files.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
+import type { Files } from '../files/files.ts'
 import type { Log } from '../log/log.ts'
 import type { CatalogFiles } from './catalog-files.ts'
 import { type CatalogOptions, cachesOf } from './catalog-options.ts'

@@ -3,8 +3,8 @@
 // name of the partition, the original is renamed for deletion, and the log writes the waiting batches to the copy. So
 // after a crash, every directory with the name of the partition contains all acknowledged records.
 import path from 'node:path'
-import type { TopicPartition } from '../../protocol/types.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
 import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
 import type { Catalog } from './catalog.ts'
@@ -158,22 +158,25 @@ export class FutureLog {
   }
 }
 
-  /** Removes the copy of an unfinished move, if there is one. Never rejects: a failure takes the directory offline. */
-  export async function dropFuture(catalog: Catalog, topicPartition: TopicPartition, fate: 'delete' | 'stray'): Promise<void> {
-const { files, checkpoints, logs, deletions, reports, failure } = catalog.parts
- const name = partitionName(topicPartition)
-    const future = catalog.futures.get(name)
-    if (future === undefined || catalog.isOffline) return
-    catalog.futures.delete(name)
-    const renamed = catalog.pathFor(topicPartition, fate)
-    try {
-      if (await files.stat(future)) files.rename(future, renamed)
-      await checkpoints.syncDirectory()
-      if (!catalog.holdsUnopened(name)) await checkpoints.forget(name, logs)
-      if (fate === 'delete') deletions.schedule(renamed, 0)
-      else reports.setAside(renamed)
-    } catch (error) {
-      await failure.ofWork(error)
-    }
+/** Removes the copy of an unfinished move, if there is one. Never rejects: a failure takes the directory offline. */
+export async function dropFuture(
+  catalog: Catalog,
+  topicPartition: TopicPartition,
+  fate: 'delete' | 'stray'
+): Promise<void> {
+  const { files, checkpoints, logs, deletions, reports, failure } = catalog.parts
+  const name = partitionName(topicPartition)
+  const future = catalog.futures.get(name)
+  if (future === undefined || catalog.isOffline) return
+  catalog.futures.delete(name)
+  const renamed = catalog.pathFor(topicPartition, fate)
+  try {
+    if (await files.stat(future)) files.rename(future, renamed)
+    await checkpoints.syncDirectory()
+    if (!catalog.holdsUnopened(name)) await checkpoints.forget(name, logs)
+    if (fate === 'delete') deletions.schedule(renamed, 0)
+    else reports.setAside(renamed)
+  } catch (error) {
+    await failure.ofWork(error)
   }
-
+}

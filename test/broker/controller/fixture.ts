@@ -125,7 +125,6 @@ export class Life {
       isAlone: () => isWithoutQuorum(surroundings),
       rack: null,
       machine: null,
-      logDirs: [catalog.directoryId],
       previousBrokerEpoch: () => Promise.resolve(-1),
       clock,
       heartbeatIntervalMs: () => config.get('broker.heartbeat.interval.ms'),
@@ -215,7 +214,7 @@ export function signOfLife(
   const nothing = {
     wantFence: false,
     wantShutDown: false,
-    directories: { registered: [catalog.directoryId], offline: [], cordoned: [] },
+    offlineLogDirs: [],
     cordonedLogDirs: null,
     load: 0,
     fullLogDirs: [],

@@ -123,6 +123,7 @@ export class Node {
         alterPartition: request => this.cluster.alterPartition(this, request)
       }
     })
+    await this.partitions.directories.caughtUp()
     const fetchSessions = new FetchSessions(
       () => config.get('max.incremental.fetch.session.cache.slots'),
       () => 1 + random.below(2 ** 30)
