@@ -236,13 +236,14 @@ export class Catalog {
   }
 
   /** Takes the log out of service immediately. The files of a deleted log are deleted after file.delete.delay.ms, and
-   *  the files of a stray log are kept. Does nothing if there is no log. */
-  remove(topicPartition: TopicPartition, fate: DirectoryFate = 'delete'): Promise<void> {
+   *  the files of a stray log are kept. Does nothing if there is no log. `onRenamed` is called as soon as a crash
+   *  cannot bring the log back. */
+  remove(topicPartition: TopicPartition, fate: DirectoryFate = 'delete', onRenamed?: () => void): Promise<void> {
     const name = partitionName(topicPartition)
     return this.#turns.run(name, async () => {
       this.#checkOpen()
       const delayMs = this.parts.logs.get(name)?.config.fileDeleteDelayMs ?? this.#o.settings.fileDeleteDelayMs
-      const renamed = await this.#retire(topicPartition, fate)
+      const renamed = await this.#retire(topicPartition, fate, onRenamed)
       if (renamed !== null && fate === 'delete') this.parts.deletions.schedule(renamed, delayMs)
     })
   }
@@ -350,7 +351,7 @@ export class Catalog {
 
   /** Renames a partition's directory to take it out of service. Returns the new path, or null if there is no
    *  directory. */
-  async #retire(topicPartition: TopicPartition, fate: DirectoryFate): Promise<string | null> {
+  async #retire(topicPartition: TopicPartition, fate: DirectoryFate, onRenamed?: () => void): Promise<string | null> {
     const name = partitionName(topicPartition)
     const log = this.parts.logs.get(name)
     if (!log && !this.#unclaimed.has(name) && !this.#refused.has(name)) return null
@@ -365,6 +366,7 @@ export class Catalog {
       if (log?.state.isUnmade) return null
       else if (await this.#o.files.stat(directory)) this.#o.files.rename(directory, renamed)
       await this.parts.checkpoints.syncDirectory()
+      onRenamed?.()
       await this.parts.checkpoints.forget(name, this.parts.logs)
       await this.parts.suspects.clear(name)
     } catch (error) {

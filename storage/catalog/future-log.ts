@@ -35,6 +35,7 @@ export class FutureLog {
   /** Durably creates the empty directory of the copy. From now on, a restart finds the move and begins it again. */
   create(): Promise<void> {
     return this.#onTarget(async () => {
+      await this.#target.remove(this.#log.topicPartition, 'stray')
       this.#target.futures.set(this.#name, this.#directory)
       await this.#target.parts.opener.make(path.basename(this.#directory), this.#log.state.options.topicId)
       await this.copy.clear()
@@ -105,7 +106,7 @@ export class FutureLog {
         await this.copy.finish()
         logs.set(this.#name, log)
         this.#target.recordHighWatermark(log.topicPartition, this.#source.highWatermarkOf(log.topicPartition))
-        await checkpoints.writeAll(logs)
+        await Promise.all([checkpoints.writeLogStartOffsets(logs), checkpoints.writeHighWatermarks(logs), checkpoints.writeSyncedEnds(logs), checkpoints.writeRecoveryPoints(logs)])
         this.#checkOnline()
         log.state.options.files.rename(this.#directory, path.join(this.#target.directory, this.#name))
       })
@@ -123,7 +124,7 @@ export class FutureLog {
       return await failure.lose(asFailure(error))
     }
     // A failure takes the old log directory offline, which the log does not need any more.
-    await this.#source.remove(log.topicPartition).catch(() => {})
+    await new Promise<void>(renamed => this.#source.remove(log.topicPartition, 'delete', renamed).then(renamed, renamed))
   }
 
   /** Makes the log use the files of the copy. */

@@ -1,5 +1,6 @@
 // A complete broker with several log directories on an in-memory disk. The test can cut its power and damage its disk.
 import assert from 'node:assert/strict'
+import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
@@ -117,7 +118,8 @@ export class DiskNode {
   async write(topic: string, value: string): Promise<string> {
     const { partition, errorCode } = this.services.partitions.locate(topic, null, 0)
     if (partition === null) return errorName(errorCode)
-    const result = partition.appendAsLeader(batchOf({ value, timestamp: Date.now() }), 'client')
+    const records = [{ timestamp: Date.now(), key: Buffer.from('key'), value: Buffer.from(value) }]
+    const result = partition.appendAsLeader(buildBatch({ records }), 'client')
     if (result.kind === 'refused') return errorName(result.errorCode)
     return errorName(await new Promise(done => partition.whenCommitted(result.lastOffset + 1, { done })))
   }

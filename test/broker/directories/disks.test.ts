@@ -1,5 +1,7 @@
 // Brokers with several log directories: the choice of a directory, and directories that fail, fill up or disappear.
 import { type Test, test } from 'tap'
+import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
+import { Replicas } from '../../../broker/http/replicas.ts'
 import { freePorts } from '../../../clients/free-ports.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
@@ -37,6 +39,9 @@ test('a failed directory takes only its own partitions offline, also at a start,
     t.same(topics[0]?.partitions[0]?.offlineReplicas, [1])
     t.equal(await node.move('one', '/b'), STORAGE)
     t.ok(node.events.includes('log-directory-offline'))
+    const counted = new Replicas(node.services)
+    Array.from(counted.read())
+    t.same([counted.offline, node.services.catalog.offlineCount], [1, 1], 'the figures of /metrics')
     await node.stop()
     if (when === 'after a start') node.files.heal()
     await node.start()
@@ -145,4 +150,13 @@ test('a broker ends if no controller records its failed directory within log.dir
   await second.write('two', 'refused')
   await until(() => second.fatal !== null)
   t.match(second.fatal?.message, 'log.dir.failure.timeout.ms')
+})
+
+test('a replica that a reassignment adds is created in the directory that was named for it', async t => {
+  const [first, second] = await pair(t)
+  await second.create('three', [1])
+  t.equal(await second.move('three', '/b'), 'REPLICA_NOT_AVAILABLE')
+  await first.send(alterPartitionReassignments, { topics: [{ name: 'three', partitions: [{ replicas: [1, 2] }] }] })
+  await until(() => first.stateOf('three').isr.length === 2)
+  t.same(await second.layout(), { '/a': 'one', '/b': 'two,three' })
 })

@@ -124,26 +124,50 @@ test('a throttled move is shown, can be cancelled, continues after a restart, an
   t.notOk(hasFuture(node))
 })
 
+/** Begins a move to /b, which then waits for the controller with a complete copy. The result lets the move finish. */
+async function copied(node: DiskNode, topic: string): Promise<() => Promise<void>> {
+  const { reports, switching } = node.services.partitions.directories
+  reports.stop()
+  await node.move(topic, '/b')
+  await until(() => switching.size > 0)
+  return () => {
+    reports.start()
+    return node.logged('replica-moved')
+  }
+}
+
 test('the copy follows a truncation and the deletion of old records', async t => {
   const node = await nodeWithTopics(t)
   for (let index = 1; index < 40; index++) await node.write('one', 'first')
   const partition = node.services.partitions.locate('one', null, 0).partition!
-  const { reports } = node.services.partitions.directories
-  // Without the answer of the controller, the move waits with a complete copy.
-  reports.stop()
-  await node.move('one', '/b')
-  await until(() => node.services.partitions.directories.switching.size > 0)
+  const finish = await copied(node, 'one')
   partition.deleteRecordsBefore(37)
   await node.services.catalog.deleteOldSegments()
   await partition.log.truncateTo(38)
   const append = { leaderEpoch: partition.leaderEpoch, origin: 'client', nowMs: Date.now() } as const
   for (let index = 0; index < 2; index++) partition.log.appendAsLeader(batchOf({ value: 'other' }), append)
   partition.resign(partition.leaderEpoch, -1)
-  reports.start()
-  await node.logged('replica-moved')
+  await finish()
   node.cutPower()
   await node.start()
   t.same(await node.read('one'), ['first', 'other', 'other'])
+})
+
+test('compaction pauses during a move, and continues in the new directory', async t => {
+  const node = await nodeWithTopics(t)
+  await node.create('keyed', [1], { 'cleanup.policy': 'compact', 'internal.segment.bytes': '1024' })
+  for (let index = 0; index < 40; index++) await node.write('keyed', `${index}`)
+  const compactedCount = async (): Promise<number> => {
+    for (const each of node.services.catalog.members) await each.cleaner.cleanAll()
+    return (await node.read('keyed')).length
+  }
+  const finish = await copied(node, 'keyed')
+  t.equal(await compactedCount(), 40)
+  await finish()
+  t.ok((await compactedCount()) < 20)
+  node.cutPower()
+  await node.start()
+  t.equal((await node.read('keyed')).at(-1), '39')
 })
 
 test('a coordinator keeps working when its partition moves, and resigns when its directory fails', async t => {
