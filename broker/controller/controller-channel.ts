@@ -1,3 +1,4 @@
+// The requests that the parts of a broker send to the active controller. channel.ts implements them.
 import type { allocateProducerIds } from '../../protocol/messages/allocate-producer-ids.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'

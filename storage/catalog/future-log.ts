@@ -106,7 +106,12 @@ export class FutureLog {
         await this.copy.finish()
         logs.set(this.#name, log)
         this.#target.recordHighWatermark(log.topicPartition, this.#source.highWatermarkOf(log.topicPartition))
-        await Promise.all([checkpoints.writeLogStartOffsets(logs), checkpoints.writeHighWatermarks(logs), checkpoints.writeSyncedEnds(logs), checkpoints.writeRecoveryPoints(logs)])
+        await Promise.all([
+          checkpoints.writeLogStartOffsets(logs),
+          checkpoints.writeHighWatermarks(logs),
+          checkpoints.writeSyncedEnds(logs),
+          checkpoints.writeRecoveryPoints(logs)
+        ])
         this.#checkOnline()
         log.state.options.files.rename(this.#directory, path.join(this.#target.directory, this.#name))
       })
@@ -124,7 +129,9 @@ export class FutureLog {
       return await failure.lose(asFailure(error))
     }
     // A failure takes the old log directory offline, which the log does not need any more.
-    await new Promise<void>(renamed => this.#source.remove(log.topicPartition, 'delete', renamed).then(renamed, renamed))
+    await new Promise<void>(renamed =>
+      this.#source.remove(log.topicPartition, 'delete', renamed).then(renamed, renamed)
+    )
   }
 
   /** Makes the log use the files of the copy. */

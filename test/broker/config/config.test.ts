@@ -124,9 +124,9 @@ test('a setting without effect causes one warning with the reason, unless it has
 
 test('the broker refuses to start with an unsupported setting, and the error names it', async t => {
   const refusals: [string, RegExp][] = [
-    ['log.dirs=/a,/b', /more than one directory is not supported yet/],
+    ['log.dirs=/a,/a', /is named twice/],
     ['log.dirs=', /a directory is needed/],
-    ['metadata.log.dir=/elsewhere', /separate directory for metadata is not supported yet/],
+    ['cordoned.log.dirs=/elsewhere', /is not in log.dirs/],
     ['process.roles=broker', /every node has both roles/],
     ['process.roles=controller', /every node has both roles/],
     ['authorizer.class.name=org.Acl', /Java classes cannot be loaded/],

@@ -1,6 +1,5 @@
 // A complete broker with several log directories on an in-memory disk. The test can cut its power and damage its disk.
 import assert from 'node:assert/strict'
-import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
@@ -18,6 +17,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { ResourceType } from '../../../replication/metadata/delta.ts'
@@ -26,7 +26,6 @@ import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import { chance } from '../../replication/controller/cluster.ts'
 import { until } from '../../storage/catalog/fixture.ts'
-import { batchOf } from '../../storage/log/fixture.ts'
 
 export const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
 const SETTINGS = [

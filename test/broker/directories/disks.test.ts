@@ -1,8 +1,8 @@
 // Brokers with several log directories: the choice of a directory, and directories that fail, fill up or disappear.
 import { type Test, test } from 'tap'
-import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { Replicas } from '../../../broker/http/replicas.ts'
 import { freePorts } from '../../../clients/free-ports.ts'
+import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { until } from '../../storage/catalog/fixture.ts'

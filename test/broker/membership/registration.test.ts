@@ -32,7 +32,7 @@ class Story {
   beats: (Beat | 'silence' | Promise<Beat>)[] = []
   epoch = 10
   isAlone = false
-  isOffline = false
+  readonly offline: string[] = []
   looks = 0
   readonly registration = new Registration({
     channel: {
@@ -61,7 +61,7 @@ class Story {
     controllerEndPoints: [],
     rack: null,
     machine: null,
-    directories: { registered: ['d'], offline: this.isOffline ? ['d'] : [], cordoned: [] },
+    directories: { registered: ['d'], offline: this.offline, cordoned: [] },
     load: () => 0,
     sickness: () => ({ fullLogDirs: [], unreadableReplicas: [] }),
     metadataEndOffset: () => 5,
@@ -233,7 +233,7 @@ test('a stopping broker sends heartbeats until the controller lets it end or the
     const image = { topicsById: new Map([['t', { partitions: [{ leader: 1 }] }]]) } as unknown as MetadataImage
     leading.registration.followMetadata({ image, onChange: () => () => {} })
     await leading.start()
-    leading.isOffline = isOffline
+    if (isOffline) leading.offline.push('d')
     leading.beats = [{ shouldShutDown: true }]
     let isGone = false
     const going = leading.registration.stop().then(() => {
