@@ -2,6 +2,7 @@
 // requests wait. Then follow the disk, the metadata log, the partitions and the coordinators. The registration
 // comes last, because clients are sent to this broker from then on. The broker stops in the reverse order, after it has
 // answered all accepted requests.
+
 import type { MoldauError } from '../protocol/failure.ts'
 import { prepareCompression } from '../protocol/records/compression.ts'
 import { type OpenKeyStore, openLevelStore } from '../storage/catalog/snapshot-cache.ts'
@@ -15,6 +16,7 @@ import { Dispatch } from './handlers/dispatch.ts'
 import type { Handler } from './handlers/handler.ts'
 import { HANDLERS } from './handlers/index.ts'
 import type { Services } from './handlers/services.ts'
+import { storeBrokerEpoch } from './membership/broker-epoch.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 import type { Listeners } from './net/listener.ts'
 import { type Network, nodeNetwork } from './net/network.ts'
@@ -73,6 +75,7 @@ export interface Outside {
 export interface Broker {
   readonly clusterId: string
   readonly dataDirectory: string
+  /** The listeners for clients, or those of the controller if the node is not a broker. */
   readonly listeners: readonly BoundListener[]
   readonly services: Services
   readonly readiness: Readiness
@@ -106,7 +109,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const bound = await listenOn(listeners, parts, gates)
     parts.onListening(outsideOf(progress, listeners, bound, { memory, security }))
     const [running] = await Promise.all([startBehind(parts, bound, gates.controller, progress), prepareCompression()])
-    const isAwaited = parts.config.voters.length <= 1
+    const isAwaited = parts.config.isBroker && running.controller.metadataLog.isOnlyVoter
     await createFirstTopics({ topics: firstTopics, isAwaited, ...running.services })
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) =>
@@ -189,7 +192,7 @@ async function startBehind(
 /** The last part of the start: loads the metadata, opens every log, registers the broker, and only then lets the broker
  *  lead partitions. */
 async function enter(
-  { config, logger, security }: Parts,
+  { config, files, logger, security }: Parts,
   running: Running,
   progress: Progress<Running>
 ): Promise<void> {
@@ -200,7 +203,17 @@ async function enter(
   running.services.authorizer.loaded()
   await security.loaded()
   tellMinInsyncReplicas(config, logger)
-  registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
+  if (config.isController) {
+    registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
+  }
+  const node = { nodeId: config.nodeId, clusterId: catalog.clusterId, directory: catalog.directory }
+  if (!config.isBroker) {
+    // If the metadata log is lost, this file shows that the directory is not newly formatted.
+    await storeBrokerEpoch(files, catalog.directory, -1, false)
+    progress.stage = 'entered'
+    logger.info(node, 'controller-started')
+    return
+  }
   progress.stage = 'logs'
   await catalog.shareClusterId()
   await partitions.openLogs()
@@ -212,17 +225,14 @@ async function enter(
   await registration.unfence()
   await partitions.settled()
   progress.stage = 'entered'
-  logger.info(
-    { nodeId: running.services.nodeId, clusterId: catalog.clusterId, directory: catalog.directory },
-    'broker-started'
-  )
+  logger.info(node, 'broker-started')
 }
 
 /** Stops serving clients. This broker first gives its leaderships to other brokers. Meanwhile it still responds, and
  *  tells clients who the new leaders are. */
-async function leave({ config }: Parts, listeners: Listeners, running: Running): Promise<void> {
+async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
-  const hasOthers = config.voters.length > 1 || controller.metadata.image.brokers.size > 1
+  const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {
     await registration.stop()
     await partitions.settled()
@@ -248,7 +258,7 @@ function brokerOf(
   let stopping: Promise<void> | null = null
   const stop = async (): Promise<void> => {
     try {
-      await leave(parts, listeners, running)
+      await leave(listeners, running)
       await partitions.stop()
     } finally {
       // This also runs if a step above has failed. If the cause is a failed sync, `catalog.close` waits until the
@@ -266,7 +276,7 @@ function brokerOf(
       return services.clusterId
     },
     dataDirectory: catalog.directory,
-    listeners: bound.filter(each => !each.isController),
+    listeners: bound.filter(each => !each.isController || !parts.config.isBroker),
     services,
     memory,
     get readiness() {

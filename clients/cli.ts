@@ -55,6 +55,7 @@ interface FormatOptions {
   readonly config: string
   readonly ignoreFormatted?: boolean
   readonly standalone?: boolean
+  readonly initialControllers?: string | false
   readonly addScram: string[]
 }
 
@@ -130,7 +131,9 @@ program
   .requiredOption('-t, --cluster-id <id>', 'the id of its cluster')
   .requiredOption('-c, --config <FILE>', "the node's settings")
   .option('-g, --ignore-formatted', 'succeed if the directory is already formatted')
-  .option('-s, --standalone', 'for a single node')
+  .option('-s, --standalone', 'this node is the first voter of a new cluster')
+  .option('-I, --initial-controllers <LIST>', 'the first voters of a new cluster: id@host:port:directory-id,...')
+  .option('-N, --no-initial-controllers', 'this node joins a cluster that has voters')
   .option(
     '-S, --add-scram <USER>',
     "a first user: 'SCRAM-SHA-512=[name=admin,password=...]'; may be repeated",
@@ -145,6 +148,7 @@ program
       clusterId: o.clusterId,
       ignoreFormatted,
       standalone,
+      initialControllers: o.initialControllers,
       addScram: o.addScram
     })
     process.stdout.write(`${done}\n`)

@@ -2,8 +2,10 @@
 // requests. If a setting has several values, the first of these counts, as in Kafka (DynamicBrokerConfig.scala): the
 // dynamic value of this broker, the dynamic default of the cluster, the static value, the default. A change applies at
 // once, and then the callbacks of `onChange` are called.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogConfig } from '../../storage/log/config.ts'
+import type { Address } from '../net/network.ts'
 import { checkTogether } from './consistency.ts'
 import { directoriesOf } from './directories.ts'
 import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } from './endpoints.ts'
@@ -19,10 +21,11 @@ import {
   keyOfListener,
   type Sources,
   underlyingKey,
-  unknownReason
+  unknownReason,
+  withoutSingleNodeDefaults
 } from './sources.ts'
 import { type BrokerKey, brokerSettings, settingOf, type ValueOf } from './table.ts'
-import { checkBootstrapServers, checkVoters, type VoterAddress, votersOf } from './voters.ts'
+import { bootstrapServersOf, checkVoters, namesOtherNodes, type VoterAddress, votersOf } from './voters.ts'
 
 export type { AdvertisedListener, Listener, SecurityProtocol } from './endpoints.ts'
 export type { BrokerKey, ValueOf } from './table.ts'
@@ -45,8 +48,11 @@ export interface LoadedConfig {
 /** Reads the settings from all sources and checks them, except for what needs the disk. Throws ERR_CONFIG. */
 export function loadConfig(sources: Sources = {}): LoadedConfig {
   const { values, warnings }: Gathered = gather(sources)
-  const config = new BrokerConfig(values)
-  const prefixes = config.listeners.map(({ name }) => namesFor(name, '')[0] as string)
+  const alone = new BrokerConfig(values)
+  const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values)) : alone
+  const prefixes = config.listeners
+    .concat(config.outgoingListener ?? [])
+    .map(({ name }) => namesFor(name, '')[0] as string)
   const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))
   const why = `the name must be in lower case and begin with ${prefixes.join(' or ')}`
   return { config, warnings: [...warnings, ...strays.map(key => `without effect: ${key} (${why})`)] }
@@ -73,8 +79,14 @@ export class BrokerConfig {
   readonly interBrokerListener: string
   /** The listener to which controller.quorum.voters refers: the first of controller.listener.names, or ''. */
   readonly controllerListener: string
-  /** controller.quorum.voters; empty if this node is alone. */
+  readonly outgoingListener: Endpoints['outgoingListener']
+  readonly isBroker: boolean
+  readonly isController: boolean
+  /** controller.quorum.voters. From kraft.version 1 on, the metadata log names the voters instead. */
   readonly voters: readonly VoterAddress[]
+  readonly bootstrapServers: readonly Address[]
+  /** Whether the settings name a controller on another node. If not, other nodes may still have joined this one. */
+  readonly hasOtherNodes: boolean
   readonly #given: ReadonlyMap<string, Given>
   #ofBroker: ReadonlyMap<string, string> = NO_OVERRIDES
   #ofCluster: ReadonlyMap<string, string> = NO_OVERRIDES
@@ -90,7 +102,10 @@ export class BrokerConfig {
     this.#texts = this.#effectiveTexts()
     this.#values = this.#parsed()
     for (const key of this.prefixedKeys) this.#parse(key, this.#given.get(key)?.text ?? '')
+    this.isBroker = this.get('process.roles').includes('broker')
+    this.isController = this.get('process.roles').includes('controller')
     const endpoints = this.#endpoints()
+    this.outgoingListener = endpoints.outgoingListener
     this.listeners = endpoints.listeners
     this.advertisedListeners = endpoints.advertised
     this.advertisedControllers = endpoints.advertisedControllers
@@ -103,7 +118,8 @@ export class BrokerConfig {
     this.logDirectories = directories.logs
     this.voters = votersOf(this.get('controller.quorum.voters'))
     checkVoters(this.voters, this.get('controller.quorum.voters'), this)
-    checkBootstrapServers(this.get('controller.quorum.bootstrap.servers'), this.voters, this)
+    this.bootstrapServers = bootstrapServersOf(this.get('controller.quorum.bootstrap.servers'))
+    this.hasOtherNodes = namesOtherNodes(this.voters, this.bootstrapServers, this)
   }
 
   get<K extends BrokerKey>(key: K): ValueOf<K> {
@@ -266,6 +282,8 @@ export class BrokerConfig {
 
   #endpoints(): Endpoints {
     return endpointsOf({
+      isBroker: this.isBroker,
+      isController: this.isController,
       listeners: this.get('listeners'),
       advertised: this.get('advertised.listeners'),
       protocolMap: this.get('listener.security.protocol.map'),

@@ -16,7 +16,7 @@ export const connectionsSettings = {
   ),
   'controller.listener.names': list(
     '',
-    'The listeners that serve controllers; they are not advertised to clients. Kafka always requires this setting. moldau requires it only if controller.quorum.voters names several nodes, because a single controller needs no listener.'
+    'The listeners that serve controllers; they are not advertised to clients. Kafka always requires this setting. moldau requires it only in a cluster of several nodes. A node that is only a broker names the listener to which it connects.'
   ),
   'inter.broker.listener.name': text(
     null,

@@ -11,7 +11,6 @@ export interface Settings {
 
 /** Throws ERR_CONFIG for the first conflict. */
 export function checkTogether(settings: Settings): void {
-  checkRoles(settings)
   checkLimits(settings)
   parseFirstTopics(settings.get('moldau.topics'), 'moldau.topics')
   checkAuthorizer(settings.get('authorizer.class.name'))
@@ -23,13 +22,6 @@ function checkAuthorizer(name: string): void {
   fail(
     `authorizer.class.name=${name}: Java classes cannot be loaded; the built-in authorizer is ${STANDARD_AUTHORIZER}`
   )
-}
-
-function checkRoles(settings: Settings): void {
-  const roles = settings.get('process.roles')
-  if (!roles.includes('broker') || !roles.includes('controller')) {
-    fail(`process.roles=${roles.join(',')}: every node has both roles so far; expected broker,controller`)
-  }
 }
 
 function checkLimits(settings: Settings): void {

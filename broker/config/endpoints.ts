@@ -32,11 +32,15 @@ export interface Endpoints {
   /** The advertised addresses of the controllers' listeners, for other controllers and for clients that ask for
    *  them. */
   readonly advertisedControllers: readonly AdvertisedListener[]
-  /** The listener that brokers use among each other. */
+  /** The listener that brokers use among each other. Empty on a node that is only a controller. */
   readonly interBrokerListener: string
+  /** On a node that is only a broker: the name and the protocol of the controllers' listener, to which it connects. */
+  readonly outgoingListener: Listener | null
 }
 
 export interface EndpointSettings {
+  readonly isBroker: boolean
+  readonly isController: boolean
   readonly listeners: readonly string[]
   readonly advertised: readonly string[] | null
   readonly protocolMap: string
@@ -55,6 +59,10 @@ const EVERYWHERE = new Set(['', '0.0.0.0', '::'])
  *  it. */
 export function isEveryAddress(host: string): boolean {
   return EVERYWHERE.has(host)
+}
+
+export function addressText({ host, port }: Pick<Listener, 'host' | 'port'>): string {
+  return isIpv6(host) ? `[${host}]:${port}` : `${host}:${port}`
 }
 
 export function usesTls(protocol: string): boolean {
@@ -76,7 +84,8 @@ export function endpointsOf(settings: EndpointSettings): Endpoints {
     return { name, protocol: protocolOf(name, protocols), host, port, controller: controllers.has(name) }
   })
   if (listeners.length === 0) fail('listeners: at least one is needed, for example PLAINTEXT://localhost:9092')
-  checkListeners(listeners, controllers)
+  checkListeners(listeners)
+  checkRoles(listeners, controllers, settings)
   const given = givenOf(settings.advertised ?? [], listeners)
   const ofControllers = listeners.filter(each => each.controller)
   const isOfController = (each: AdvertisedListener) => ofControllers.some(({ name }) => name === each.name)
@@ -87,8 +96,12 @@ export function endpointsOf(settings: EndpointSettings): Endpoints {
   const advertisedControllers = ofControllers.map(
     listener => given.find(each => each.name === listener.name) ?? unnamed(listener)
   )
-  const interBroker = interBrokerListener(settings, advertised)
-  return { listeners, advertised, advertisedControllers, interBrokerListener: interBroker }
+  const interBroker = settings.isBroker ? interBrokerListener(settings, advertised) : ''
+  const [name] = settings.isController ? [] : controllers
+  const outgoingListener = name
+    ? { name, protocol: protocolOf(name, protocols), host: '', port: 0, controller: true }
+    : null
+  return { listeners, advertised, advertisedControllers, interBrokerListener: interBroker, outgoingListener }
 }
 
 function parseEndpoint(key: string, text: string): { name: string; host: string; port: number } {
@@ -128,7 +141,7 @@ function protocolOf(name: string, protocols: ReadonlyMap<string, string>): Secur
   return protocol as SecurityProtocol
 }
 
-function checkListeners(listeners: readonly Listener[], controllers: ReadonlySet<string>): void {
+function checkListeners(listeners: readonly Listener[]): void {
   const names = listeners.map(each => each.name)
   const twice = names.find((name, index) => names.indexOf(name) !== index)
   if (twice !== undefined) fail(`listeners: the name ${twice} is used twice`)
@@ -139,9 +152,23 @@ function checkListeners(listeners: readonly Listener[], controllers: ReadonlySet
       fail(`listeners: ${other.name} and ${one.name} have the same port ${one.port}`)
     }
   }
-  const missing = [...controllers].find(name => !names.includes(name))
-  if (missing !== undefined) fail(`controller.listener.names: ${missing} is not among listeners`)
-  if (listeners.every(each => each.controller))
+}
+
+function checkRoles(
+  listeners: readonly Listener[],
+  controllers: ReadonlySet<string>,
+  { isBroker, isController }: EndpointSettings
+): void {
+  if (!isBroker && !isController) fail('process.roles: expected broker, controller or broker,controller')
+  for (const { name, controller } of listeners) {
+    if (controller && !isController)
+      fail(`listeners: ${name} is in controller.listener.names, but process.roles does not contain controller`)
+    if (!controller && !isBroker)
+      fail(`listeners: ${name} is not in controller.listener.names, but process.roles does not contain broker`)
+  }
+  const missing = [...controllers].find(name => !listeners.some(each => each.name === name))
+  if (isController && missing !== undefined) fail(`controller.listener.names: ${missing} is not among listeners`)
+  if (isBroker && listeners.every(each => each.controller))
     fail('listeners: all of them are for controllers, and none is for clients')
 }
 

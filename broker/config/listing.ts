@@ -151,7 +151,7 @@ Without a file the broker is one for a laptop:
 
 ${asLines(Object.entries(WITHOUT_FILE))}
 
-If \`controller.quorum.voters\` names several nodes, these settings keep Kafka's defaults:
+If the settings name a controller on another node, these settings keep Kafka's defaults:
 
 ${asLines(Object.keys(WHERE_ALONE).map(key => [key, settingOf('broker', key)?.defaultText ?? '']))}
 `

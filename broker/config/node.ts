@@ -4,14 +4,14 @@ import { boolean, className, int, LATER, list, long, NEVER, text } from './setti
 export const nodeSettings = {
   'node.id': int(
     1,
-    'The id of this node in its cluster. Kafka always requires this setting. moldau requires it only if controller.quorum.voters names several nodes.',
+    'The id of this node in its cluster. Kafka always requires this setting. moldau requires it only if the settings name a controller on another node.',
     { min: 0 }
   ),
   'broker.id': int(-1, 'The older name of node.id.'),
   'broker.rack': text(null, 'The rack of this broker. Clients see it, and new replicas are spread over the racks.'),
   'process.roles': list(
     'broker,controller',
-    'The roles of this node. Kafka always requires this setting. Here it is optional, because every node is both broker and controller so far.',
+    'The roles of this node. A broker has partitions and serves clients. A controller can vote in the metadata quorum. Kafka always requires this setting.',
     { oneOf: ['broker', 'controller'] }
   ),
   'broker.heartbeat.interval.ms': int(

@@ -4,11 +4,11 @@ import { boolean, int, LATER, list, long, text } from './setting.ts'
 export const quorumSettings = {
   'controller.quorum.voters': list(
     '',
-    'The controllers as id@host:port. The list must be the same on every node. If it names several nodes, each of them needs its own node.id. If it is empty, the cluster consists of this node alone.'
+    'The static voters as id@host:port. The list must be the same on every voter. From kraft.version 1 on, the metadata log names the voters instead.'
   ),
   'controller.quorum.bootstrap.servers': list(
     '',
-    'The addresses of controllers if controller.quorum.voters is empty. So far only a single node may use this setting, with the address of its own controller listener. The broker does not start with any other address.'
+    'Controller listeners as host:port, at which this node asks for the leader of the metadata quorum. If neither this setting nor controller.quorum.voters names another node, a node with an empty directory starts a new cluster.'
   ),
   'controller.quorum.election.timeout.ms': int(
     1000,
@@ -36,9 +36,10 @@ export const quorumSettings = {
     min: 0,
     ignored: "the pause is 20 ms, Kafka's default, and grows with each failure"
   }),
-  'controller.quorum.auto.join.enable': boolean(false, 'Whether a new controller adds itself to the voters.', {
-    ignored: 'a quorum with dynamic voters is not supported yet'
-  }),
+  'controller.quorum.auto.join.enable': boolean(
+    false,
+    'Whether a new controller adds itself to the voters, and replaces a voter with its node id and another directory. Needs kraft.version 1.'
+  ),
   'controller.quorum.fetch.max.bytes': int(
     1048576,
     'The maximum size of the metadata records in one fetch, in bytes.',

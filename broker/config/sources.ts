@@ -7,7 +7,6 @@ import type { SettingsFile } from './file-text.ts'
 import { differsByListener } from './of-listener.ts'
 import { readProperties } from './properties.ts'
 import { withProvidedValues } from './providers.ts'
-import { readList } from './setting.ts'
 import { complaintAbout, nearestKey, settingOf } from './table.ts'
 
 /** The text of a value and the place where it was given. */
@@ -74,9 +73,6 @@ export function gather({ file, env = {}, set = [], setOrigin = '--set' }: Source
     throw new MoldauError('ERR_CONFIG', `settings file ${file.path}: ${why}`)
   }
   replacePlaceholders(values, { ...process.env, ...env }, warnings)
-  if (isAmongSeveral(values)) {
-    for (const key of Object.keys(WHERE_ALONE)) if (values.get(key)?.origin === BUILT_IN) values.delete(key)
-  }
   warnings.push(...ignoredOnes(values))
   return { values, warnings }
 }
@@ -104,8 +100,8 @@ function shownKey(key: string): string {
   return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
 }
 
-function isAmongSeveral(values: ReadonlyMap<string, Given>): boolean {
-  return readList(values.get('controller.quorum.voters')?.text ?? '').length > 1
+export function withoutSingleNodeDefaults(values: ReadonlyMap<string, Given>): ReadonlyMap<string, Given> {
+  return new Map([...values].filter(([key, { origin }]) => origin !== BUILT_IN || !(key in WHERE_ALONE)))
 }
 
 /** Throws if the file contains no known setting. Such a file is probably damaged, or not a settings file. If it were

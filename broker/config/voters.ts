@@ -1,9 +1,11 @@
-// Checks controller.quorum.voters, which lists the controllers of a static quorum as `id@host:port`
-// (QuorumConfig.java). The list must be the same on every node, and must contain this node with an address on which it
-// listens. Without a list, this node is the only controller. If controller.quorum.bootstrap.servers names other
-// controllers in this case, the broker does not start, because it would create a second cluster.
+// Checks the settings that tell a node where the controllers are (QuorumConfig.java). controller.quorum.voters lists
+// static voters as `id@host:port`. The list must be the same on every voter, and must have an address of each on which
+// it listens. controller.quorum.bootstrap.servers lists addresses at which a node asks for the leader. A controller
+// whose settings name no other node starts a cluster of its own.
+
 import { hostname } from 'node:os'
 import { MoldauError } from '../../protocol/failure.ts'
+import type { Address } from '../net/network.ts'
 import { type AdvertisedListener, isEveryAddress, type Listener } from './endpoints.ts'
 import { isPlaceholder } from './placeholders.ts'
 
@@ -16,35 +18,51 @@ export interface VoterAddress {
 /** The settings of this node that the list has to match. */
 export interface ThisNode {
   readonly nodeId: number
+  readonly isController: boolean
   readonly listeners: readonly Listener[]
   readonly advertisedControllers: readonly AdvertisedListener[]
+  readonly controllerListener: string
   isGiven(key: string): boolean
 }
 
 const KEY = 'controller.quorum.voters'
 const BOOTSTRAP = 'controller.quorum.bootstrap.servers'
 
-/** Parses the list. An empty list means that this node is the only one in its cluster. Throws ERR_CONFIG. */
-export function votersOf(texts: readonly string[]): VoterAddress[] {
+/** Parses the list. `key` names it in errors. Throws ERR_CONFIG. */
+export function votersOf(texts: readonly string[], key = KEY): VoterAddress[] {
   const voters = texts.map(text => {
     const written = /^[^@]*@([^[].*):[^:]*$/.exec(text)?.[1] ?? ''
     if (isPlaceholder(written))
-      fail(texts, `${written} is a placeholder; replace it with the name or the address of the node`)
-    const match = /^(\d+)@(\[[\da-fA-F:.]+(?:%\w+)?\]|[^\s@:[\]]+):(\d{1,5})$/.exec(text)
-    const port = Number(match?.[3])
+      fail(texts, `${written} is a placeholder; replace it with the name or the address of the node`, key)
+    const match = /^(\d+)@(.*)$/.exec(text)
+    const address = addressOf(match?.[2] ?? '')
     const nodeId = Number(match?.[1])
-    if (match === null || port > 65535 || nodeId > 2 ** 31 - 1) fail(texts, `'${text}' must be id@host:port`)
-    return { nodeId, host: (match[2] as string).replace(/^\[|\]$/g, ''), port }
+    if (address === null || nodeId > 2 ** 31 - 1) fail(texts, `'${text}' must be id@host:port`, key)
+    return { nodeId, ...address }
   })
   for (const [index, voter] of voters.entries()) {
     for (const other of voters.slice(0, index)) {
-      if (other.nodeId === voter.nodeId) fail(texts, `node ${voter.nodeId} is listed twice`)
+      if (other.nodeId === voter.nodeId) fail(texts, `node ${voter.nodeId} is listed twice`, key)
       if (other.host === voter.host && other.port === voter.port) {
-        fail(texts, `nodes ${other.nodeId} and ${voter.nodeId} have the same address`)
+        fail(texts, `nodes ${other.nodeId} and ${voter.nodeId} have the same address`, key)
       }
     }
   }
   return voters
+}
+
+function addressOf(text: string): Address | null {
+  const match = /^(\[[\da-fA-F:.]+(?:%\w+)?\]|[^\s@:[\]]+):(\d{1,5})$/.exec(text)
+  const port = Number(match?.[2])
+  return match === null || port > 65535 ? null : { host: (match[1] as string).replace(/^\[|\]$/g, ''), port }
+}
+
+/** Throws ERR_CONFIG if other nodes cannot connect to one of the addresses. */
+export function checkReachable(addresses: readonly Address[], texts: readonly string[], key = KEY): void {
+  const nowhere = addresses.find(each => each.port === 0 || isEveryAddress(each.host))
+  if (nowhere === undefined) return
+  const advice = 'use an address and a port that they can reach'
+  fail(texts, `other nodes cannot connect to ${nowhere.host}:${nowhere.port}; ${advice}`, key)
 }
 
 /** Throws ERR_CONFIG if the list does not match this node. */
@@ -55,15 +73,13 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
     fail(texts, 'if the list has several nodes, node.id must be set on each of them to its id in the list')
   }
   const own = voters.find(each => each.nodeId === nodeId)
-  if (own === undefined) fail(texts, `it must contain this node, whose node.id is ${nodeId}`)
-  if (voters.length === 1) return
-  const nowhere = voters.find(each => each.port === 0 || isEveryAddress(each.host))
-  if (nowhere !== undefined) {
-    fail(
-      texts,
-      `other nodes cannot connect to ${nowhere.host}:${nowhere.port}; use an address and a port that they can reach`
-    )
+  if (own === undefined && node.isController) fail(texts, `it must contain this node, whose node.id is ${nodeId}`)
+  if (own !== undefined && !node.isController) {
+    fail(texts, `it contains this node, whose node.id is ${nodeId}, but process.roles does not contain controller`)
   }
+  if (own !== undefined && voters.length === 1) return
+  checkReachable(voters, texts)
+  if (own === undefined) return
   const offered = listeners.filter(each => each.controller)
   if (offered.length === 0)
     fail(texts, 'if the list has several controllers, each needs a listener named in controller.listener.names')
@@ -76,30 +92,36 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
   }
 }
 
-/** Checks controller.quorum.bootstrap.servers if there are no voters, because this node is then the only one in its
- *  cluster. The setting may contain only the node's own controller listener, as in Kafka's file for a single node
- *  (config/server.properties). Any other address means that the cluster already has controllers on other nodes. Throws
- *  ERR_CONFIG. */
-export function checkBootstrapServers(
-  servers: readonly string[],
-  voters: readonly VoterAddress[],
-  node: ThisNode
-): void {
-  if (voters.length > 0 || servers.length === 0) return
-  if (servers.length === 1 && isOwnController(servers[0] as string, node)) return
-  throw new MoldauError(
-    'ERR_CONFIG',
-    `${BOOTSTRAP}=${servers.join(',')}: a quorum with dynamic voters is not supported yet; ` +
-      `list all controllers in ${KEY} as id@host:port, identically on every node ` +
-      `(for a single node, omit ${BOOTSTRAP}, or set it to the node's own controller listener)`
-  )
+/** Parses controller.quorum.bootstrap.servers. Throws ERR_CONFIG. */
+export function bootstrapServersOf(texts: readonly string[]): Address[] {
+  const servers = texts.map(text => addressOf(text) ?? fail(texts, `'${text}' must be host:port`, BOOTSTRAP))
+  const placeholder = servers.find(each => isPlaceholder(each.host))?.host
+  if (placeholder)
+    fail(texts, `${placeholder} is a placeholder; replace it with the name or the address of the node`, BOOTSTRAP)
+  return servers
 }
 
-function isOwnController(server: string, { listeners, advertisedControllers }: ThisNode): boolean {
-  const match = /^(.+):(\d{1,5})$/.exec(server)
-  if (match === null) return false
-  const host = (match[1] as string).replace(/^\[|\]$/g, '').toLowerCase()
-  const port = Number(match[2])
+/** Whether the settings name a controller on another node. Kafka's file for a single node has only the node's own
+ *  address as a bootstrap server. Throws ERR_CONFIG if the node lacks a setting that it needs to join the others. */
+export function namesOtherNodes(voters: readonly VoterAddress[], servers: readonly Address[], node: ThisNode): boolean {
+  const hasOthers =
+    voters.length > 0
+      ? voters.some(each => each.nodeId !== node.nodeId)
+      : servers.some(each => !isOwnController(each, node))
+  const refuse = (message: string): never => {
+    throw new MoldauError('ERR_CONFIG', message)
+  }
+  if (!hasOthers && !node.isController) refuse(`process.roles=broker: ${BOOTSTRAP} or ${KEY} must name the controllers`)
+  if (!hasOthers) return false
+  const reason = `${voters.length > 0 ? KEY : BOOTSTRAP} names another node`
+  if (!node.isGiven('node.id')) refuse(`${reason}, so node.id must be set, to an id that no other node has`)
+  if (node.controllerListener === '') refuse(`${reason}, so controller.listener.names must be set`)
+  return true
+}
+
+function isOwnController(server: Address, { listeners, advertisedControllers }: ThisNode): boolean {
+  const { port } = server
+  const host = server.host.toLowerCase()
   const here = ['localhost', '127.0.0.1', '::1', hostname().toLowerCase()]
   return listeners.some(each => {
     const told = advertisedControllers.find(({ name }) => name === each.name)
@@ -108,6 +130,6 @@ function isOwnController(server: string, { listeners, advertisedControllers }: T
   })
 }
 
-function fail(texts: readonly string[], message: string): never {
-  throw new MoldauError('ERR_CONFIG', `${KEY}=${texts.join(',')}: ${message}`)
+function fail(texts: readonly string[], message: string, key = KEY): never {
+  throw new MoldauError('ERR_CONFIG', `${key}=${texts.join(',')}: ${message}`)
 }

@@ -279,7 +279,7 @@ export class Channel implements ControllerChannel {
     const { hasEnded, voters } = controller.metadataLog
     if (!hasEnded) return controller.activeControllerId
     const others = voters.filter(id => id !== nodeId)
-    return others[this.#misses % others.length] ?? -1
+    return others[this.#misses % others.length] ?? controller.activeControllerId
   }
 
   #linkFor(lane: Lane): PeerLink | null {
@@ -290,7 +290,7 @@ export class Channel implements ControllerChannel {
     this.#linkedTo = leaderId
     let link = this.#links.get(lane)
     if (!link) {
-      const address = () => controller.metadataLog.controllerAddress(leaderId)
+      const address = () => controller.metadataLog.addresses.of(leaderId)
       const clientId = `broker-${nodeId}-${lane}`
       link = new PeerLink({ network, clock, clientId, address, timeoutMs: requestTimeoutMs })
       this.#links.set(lane, link)

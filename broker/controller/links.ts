@@ -1,6 +1,8 @@
 // Opens connections of this broker to the active controller and to other brokers. Also checks whether
 // enough other voters are running for a quorum.
+
 import type { BrokerId } from '../../protocol/types.ts'
+import { hasBrokerRole } from '../../replication/controller/activation.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { interBrokerAddress } from '../membership/sessions.ts'
@@ -38,11 +40,22 @@ export function openChannel(
       shareReplicationFactor: config.get('share.coordinator.state.topic.replication.factor'),
       shareMinIsr: config.get('share.coordinator.state.topic.min.isr'),
       shareSegmentBytes: config.get('share.coordinator.state.topic.segment.bytes'),
-      brokersMeant: config.voters.length
+      brokersMeant: expectedBrokers(o.controller, config)
     }),
     requestTimeoutMs: () => config.get('request.timeout.ms'),
     sessionTimeoutMs: () => config.get('broker.session.timeout.ms')
   })
+}
+
+/** The number of brokers that the cluster will have when all its nodes have started. Voters that are also brokers are
+ *  known in advance. If there are none, a configured replication factor is the only sign. */
+function expectedBrokers({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
+  const { image } = metadata
+  const controllers = metadataLog.voters.length > 0 ? metadataLog.voters : [...image.controllers.keys()]
+  const combined = controllers.filter(id => hasBrokerRole(image, id) ?? config.isController)
+  const key = 'offsets.topic.replication.factor'
+  if (combined.length === 0 && config.isGiven(key)) return config.get(key)
+  return new Set([...combined, ...image.brokers.keys()]).size
 }
 
 /** Creates a link to the inter-broker listener of another broker. Each new connection uses the address that the
@@ -68,9 +81,10 @@ export function linkTo(
  *  refuses connections. */
 export async function isWithoutQuorum(o: Surroundings & { readonly controller: Controller }): Promise<boolean> {
   const { network, clock, config, controller } = o
-  const others = config.voters.filter(({ nodeId }) => nodeId !== config.nodeId)
-  if (others.length === 0) return !controller.isActive
+  const { addresses, isOnlyVoter, voters } = controller.metadataLog
+  if (isOnlyVoter) return !controller.isActive
+  const others = voters.length > 0 ? addresses.ofNodes(voters.filter(id => id !== config.nodeId)) : addresses.all
   const found = await Promise.all(others.map(address => probe(network, clock, address, PROBE_MS)))
-  const left = 1 + found.filter(each => each !== 'refused').length
-  return left <= config.voters.length / 2
+  const dead = found.filter(each => each === 'refused').length
+  return dead >= (voters.length > 0 ? voters.length / 2 : others.length)
 }

@@ -1,4 +1,5 @@
 // Creates the controller together with its metadata log.
+
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, TopicPartition, Uuid } from '../../protocol/types.ts'
@@ -7,9 +8,10 @@ import { initialFeatureRecords } from '../../replication/controller/features.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import { snapshotBatches } from '../../replication/metadata/batches.ts'
 import { recordAt } from '../../replication/metadata/records.ts'
+import type { Voter } from '../../replication/quorum/voters.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { BOOTSTRAP_CHECKPOINT, BOOTSTRAP_SNAPSHOT } from '../../storage/catalog/log-directory.ts'
-import { parseDirectoryName } from '../../storage/catalog/partition-names.ts'
+import { LOCK_DIRECTORY, parseDirectoryName } from '../../storage/catalog/partition-names.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { LogConfig } from '../../storage/log/config.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -17,6 +19,7 @@ import { BROKER_EPOCH_FILE } from '../membership/broker-epoch.ts'
 import type { Address, Network } from '../net/network.ts'
 import { probeProcess } from '../net/peers.ts'
 import { MetadataLog } from '../quorum/metadata-log.ts'
+import { quorumSetupOf } from '../quorum/setup.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Stalls } from '../runtime/stalls.ts'
@@ -55,7 +58,7 @@ export async function openController(parts: ControllerParts): Promise<Controller
   const { toBrokers, nodeId, config, clock, stalls, random, logger } = parts
   const metadataLog = await openMetadataLog(parts)
   const { incarnationId, controllerEndPoints, settled } = parts
-  const self = { nodeId, incarnationId, controllerEndPoints }
+  const self = { nodeId, incarnationId, controllerEndPoints, isBroker: config.isBroker }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
   const probeThere = (address: Address) => probeProcess(toBrokers, clock, address, PROBE_MS)
   return new Controller({
@@ -86,9 +89,13 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
     random,
     logger,
     onFatal,
-    voters: config.voters.length > 0 ? config.voters : [{ nodeId, host: '', port: 0 }],
+    setup: quorumSetupOf(config, catalog.directoryId, parts.controllerEndPoints),
     isFormatted: catalog.clusterId !== null,
-    hasLived: () => hasLived(files, catalog.directory),
+    hasLived: async () => {
+      // A directory with partitions may have failed, and the node starts without it.
+      const others = config.logDirectories.map(each => hasLived(files, path.resolve(each)).catch(() => false))
+      return (await Promise.all([hasLived(files, catalog.directory), ...others])).includes(true)
+    },
     bootstrapFiles: [BOOTSTRAP_SNAPSHOT, BOOTSTRAP_CHECKPOINT].map(file => path.join(catalog.directory, file)),
     timeouts: {
       electionMs: config.get('controller.quorum.election.timeout.ms'),
@@ -106,19 +113,23 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
   })
 }
 
-/** Whether a broker has used this directory before, even if its metadata was lost. Such a directory contains a broker
+/** Whether a node has used this directory before, even if its metadata was lost. Such a directory contains a broker
  *  epoch or partitions. A directory that was only formatted contains neither. */
 export async function hasLived(files: Files, directory: string): Promise<boolean> {
-  const names = await files.readdir(directory)
+  const names = (await files.readdir(directory)).filter(name => name !== LOCK_DIRECTORY)
   return names.some(
     name => name === BROKER_EPOCH_FILE || (parseDirectoryName(name)?.topic ?? METADATA_TOPIC) !== METADATA_TOPIC
   )
 }
 
 /** The first snapshot of a newly formatted directory. */
-export function bootstrapCheckpoint(nowMs: number, users: readonly FirstUser[] = []): Buffer {
+export function bootstrapCheckpoint(
+  nowMs: number,
+  users: readonly FirstUser[] = [],
+  voters: readonly Voter[] | null = null
+): Buffer {
   const records = [...initialFeatureRecords(), ...users.map(user => recordAt(0, 'UserScramCredentialRecord', user))]
-  return Buffer.concat([...snapshotBatches(records, { epoch: 0, lastContainedLogTimestamp: 0, nowMs })])
+  return Buffer.concat([...snapshotBatches(records, { epoch: 0, lastContainedLogTimestamp: 0, nowMs, voters })])
 }
 
 /** The limits for the age and the size of logs do not apply to the metadata log. Its records are deleted only when a

@@ -3,11 +3,13 @@
 // software and the features. Version 4 also returns features whose lowest level is 0, which older clients cannot handle
 // (KAFKA-17492). In version 5, the client can say which cluster and which broker it expects. If another broker now has
 // the address, the client must start again from its bootstrap servers (KIP-1242).
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import { FEATURES } from '../../replication/controller/features.ts'
+import { KRAFT_VERSION } from '../../replication/quorum/voters.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
@@ -24,7 +26,9 @@ export function apiVersionsOf(apis: () => readonly Api[]) {
     const { metadata, controller } = services
     // A controller that has not loaded its metadata does not know the levels of the features.
     const isLoaded = listener === 'broker' || controller.metadataLog.isCaughtUp
-    const features = isLoaded ? metadata.image.features : []
+    const features = new Map(isLoaded ? metadata.image.features : [])
+    const { kraftVersion } = controller.metadataLog
+    if (isLoaded && kraftVersion > 0) features.set(KRAFT_VERSION, kraftVersion)
     return {
       errorCode: ErrorCode.NONE,
       apiKeys: apis()

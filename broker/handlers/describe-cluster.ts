@@ -36,11 +36,15 @@ export const onDescribeCluster = handler(describeCluster, (request, context, ser
   const { activeControllerId } = controller
   const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
   const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
+  // The id of a controller that is not in the list would confuse clients. Every broker forwards requests to it.
+  const candidates =
+    context.listener === 'broker' && activeControllerId >= 0
+      ? [activeControllerId, services.nodeId]
+      : [activeControllerId]
   return {
     endpointType,
     clusterId,
-    // The id of a controller that is not in the list of brokers would confuse clients.
-    controllerId: brokers.some(({ brokerId }) => brokerId === activeControllerId) ? activeControllerId : -1,
+    controllerId: candidates.find(id => brokers.some(({ brokerId }) => brokerId === id)) ?? -1,
     brokers,
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? services.authorizer.clusterOperations(context)

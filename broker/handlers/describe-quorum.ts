@@ -23,14 +23,18 @@ export const onDescribeQuorum = forwarded(
     if (!topics.some(each => each.partitions.some(partition => partition.errorCode === ErrorCode.NONE))) {
       return { topics }
     }
-    const nodes = [...services.metadata.image.controllers.values()].map(({ controllerId, endPoints }) => ({
-      nodeId: controllerId,
-      listeners: endPoints.map(({ name, host, port }) => ({ name, host, port }))
-    }))
-    return { topics, nodes }
+    return { topics, nodes: nodesOf(services) }
   },
   null
 )
+
+/** The voters, and the other registered controllers, which can become voters. A registration comes first, because a
+ *  node with a new directory may have another address than the voter with the same id. */
+function nodesOf({ controller, metadata }: Needs) {
+  const nodes = new Map(controller.metadataLog.voterSet.voters.map(each => [each.nodeId, each.endpoints]))
+  for (const { controllerId, endPoints } of metadata.image.controllers.values()) nodes.set(controllerId, endPoints)
+  return [...nodes].map(([nodeId, listeners]) => ({ nodeId, listeners }))
+}
 
 function quorumOf({ controller }: Needs) {
   const { metadataLog } = controller

@@ -72,9 +72,9 @@ export function offlineReplicas(
 /** Returns all controllers that can be reached through the connection's listener. */
 export function controllerEndpoints(context: Client, services: Needs): NodeEndpoint[] {
   const { controllers } = services.metadata.image
-  const { advertisedControllers, voters } = services.config
+  const { advertisedControllers, hasOtherNodes } = services.config
   const own = advertisedControllers.find(each => each.name === context.listenerName)
-  const isSole = voters.length <= 1 && own?.host === null
+  const isSole = !hasOtherNodes && controllers.size === 1 && own?.host === null
   return [...controllers.values()].flatMap(({ controllerId, endPoints }) => {
     const registered = endPoints.find(each => each.name === context.listenerName)
     if (registered === undefined) return []
@@ -83,10 +83,10 @@ export function controllerEndpoints(context: Client, services: Needs): NodeEndpo
   })
 }
 
-/** Whether this broker is the only one in its cluster. The configured voters are checked too, because other nodes may
+/** Whether this broker is the only one in its cluster. The settings are checked too, because other nodes may
  *  not be registered yet. */
 function isAlone(brokerId: BrokerId, { config, metadata, nodeId }: Needs): boolean {
-  return config.voters.length <= 1 && metadata.image.brokers.size === 1 && brokerId === nodeId
+  return !config.hasOtherNodes && metadata.image.brokers.size === 1 && brokerId === nodeId
 }
 
 /** Returns the listener if it is bound to every address and has no advertised host. */

@@ -66,6 +66,7 @@ import { onOffsetFetch } from './offset-fetch.ts'
 import { onOffsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { onProduce } from './produce.ts'
 import { onPushTelemetry } from './push-telemetry.ts'
+import { onAddRaftVoter, onRemoveRaftVoter, onUpdateRaftVoter } from './raft-voters.ts'
 import { withRights } from './rights/index.ts'
 import { onSaslAuthenticate, onSaslHandshake } from './sasl.ts'
 import { onShareAcknowledge } from './share-acknowledge.ts'
@@ -137,6 +138,9 @@ const UNGUARDED = [
   onEndQuorumEpoch,
   onDescribeQuorum,
   onFetchSnapshot,
+  onAddRaftVoter,
+  onRemoveRaftVoter,
+  onUpdateRaftVoter,
   onDescribeCluster,
   onDescribeProducers,
   onUnregisterBroker,

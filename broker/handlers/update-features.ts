@@ -1,14 +1,35 @@
 // UpdateFeatures, versions 0-2: changes the finalized levels of features (KIP-584). Version 1 can check a change
 // without making it, and distinguishes safe from unsafe downgrades. Version 2 returns one result for all features.
+import { ErrorCode } from '../../protocol/errors.ts'
 import { updateFeatures } from '../../protocol/messages/update-features.ts'
+import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { decideUpdateFeatures } from '../../replication/controller/update-features.ts'
+import type { MetadataImage } from '../../replication/metadata/image.ts'
+import { KRAFT_VERSION } from '../../replication/quorum/voters.ts'
 import { forwarded } from './handler.ts'
 
 export const onUpdateFeatures = forwarded(
   updateFeatures,
-  (request, _context, { controller }) => {
-    const { voters } = controller.metadataLog
-    return controller.decideAndShow((image, rules) => decideUpdateFeatures(image, request, { voters }, rules))
+  async (request, _context, { controller }) => {
+    const { metadata, metadataLog } = controller
+    if (request.featureUpdates.some(each => each.feature === KRAFT_VERSION && each.maxVersionLevel > 0)) {
+      // The quorum makes this upgrade before the other updates, so all updates are checked first.
+      const trial = { ...request, validateOnly: true }
+      const checked = await controller.decide((image, rules) => decideUpdateFeatures(image, trial, metadataLog, rules))
+      if (checked.errorCode !== ErrorCode.NONE) return checked
+      const upgrade = { kind: 'upgrade', registered: onlyDirectories(metadata.image) } as const
+      const { voterRequests } = metadataLog
+      const outcome = await (request.validateOnly ? voterRequests.validate(upgrade) : voterRequests.change(upgrade))
+      if (outcome.errorCode !== ErrorCode.NONE) return outcome
+    }
+    return await controller.decideAndShow((image, rules) => decideUpdateFeatures(image, request, metadataLog, rules))
   },
   null
 )
+
+/** The directory of each broker that has registered only one. With it, a quorum can be upgraded in order to replace a
+ *  dead voter. If the metadata log is in another directory, the node returns as an observer. */
+function onlyDirectories({ brokers }: MetadataImage): Map<BrokerId, Uuid> {
+  const single = [...brokers.values()].filter(({ logDirs }) => logDirs.length === 1)
+  return new Map(single.map(({ brokerId, logDirs }) => [brokerId, logDirs[0] as Uuid]))
+}

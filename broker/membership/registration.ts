@@ -10,7 +10,7 @@ import type { brokerRegistration } from '../../protocol/messages/broker-registra
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
-import { type Endpoint, OWN_FEATURES } from '../../replication/controller/activation.ts'
+import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replication/controller/activation.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
@@ -51,6 +51,7 @@ export interface RegistrationOptions {
   readonly endpoints: readonly Endpoint[]
   /** The addresses of this node's controller. */
   readonly controllerEndPoints: readonly Endpoint[]
+  readonly isBroker: boolean
   readonly rack: string | null
   readonly machine: string | null
   /** The recent load of clients, by which the controller places new leaders. */
@@ -91,6 +92,7 @@ export class Registration {
   #timer: Timer | null = null
   #wake: (() => void) | null = null
   #isNews = false
+  #isController = false
   #isStopping = false
   #metadata: Pick<MetadataCache, 'image' | 'onChange'> | null = null
 
@@ -143,7 +145,9 @@ export class Registration {
   /** Registers this node's controller (KIP-919). */
   async registerController(): Promise<void> {
     const { channel, nodeId, incarnationId, controllerEndPoints, logger } = this.#o
-    const self = { controllerId: nodeId, incarnationId, listeners: [...controllerEndPoints], features: OWN_FEATURES }
+    const features = controllerFeatures(this.#o.isBroker)
+    const self = { controllerId: nodeId, incarnationId, listeners: [...controllerEndPoints], features }
+    this.#isController = true
     while (!this.#isStopping) {
       const response = await channel.registerController(self).catch(passing)
       if (response?.errorCode === ErrorCode.NONE) return
@@ -177,7 +181,8 @@ export class Registration {
     metadata.onChange(({ brokers, controllers }, delta) => {
       // This controller was unregistered while it runs (KIP-1312). It registers again, because a feature level can rise
       // only if every controller is registered.
-      if (delta.controllers.has(nodeId) && !controllers.has(nodeId)) void this.registerController()
+      if (this.#isController && delta.controllers.has(nodeId) && !controllers.has(nodeId))
+        void this.registerController()
       const isStopping = (id: BrokerId) => id !== nodeId && brokers.get(id)?.inControlledShutdown === true
       if ([...delta.brokers].some(isStopping)) this.reportNow()
     })

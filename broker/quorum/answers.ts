@@ -1,19 +1,22 @@
 // Handles requests of other voters: checks them as KafkaRaftClient.java does, passes them to the quorum, and responds
 // when the quorum returns a response. The quorum does so only after this node's vote and epoch are on the disk.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoch.ts'
 import type { endQuorumEpoch } from '../../protocol/messages/end-quorum-epoch.ts'
 import type { vote } from '../../protocol/messages/vote.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
-import { type BrokerId, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import type { BrokerId } from '../../protocol/types.ts'
 import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import type { Effect, Input } from '../../replication/quorum/inputs.ts'
+import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
 
 type Answer = Omit<Extract<Effect, { kind: 'response' }>, 'kind' | 'token'>
 
 export interface AnswersOptions {
   readonly nodeId: BrokerId
+  readonly addresses: QuorumAddresses
   readonly cluster: NamedCluster
   readonly take: (input: Input) => void
   /** The current leader and epoch, for responses that do not need the quorum. */
@@ -42,28 +45,31 @@ export class QuorumAnswers {
     const isIllegal = isPreVote ? lastOffsetEpoch > epoch : lastOffsetEpoch >= epoch
     const { cluster } = this.#o
     cluster.hear(candidateId, request.clusterId)
-    const about = { candidateId, epoch, lastOffset, lastOffsetEpoch, isPreVote }
+    const { replicaDirectoryId: candidateDirectoryId, voterDirectoryId } = asked
+    const about = { candidateId, candidateDirectoryId, voterDirectoryId, epoch, lastOffset, lastOffsetEpoch, isPreVote }
     const answer =
       lastOffset < 0 || lastOffsetEpoch < 0 || isIllegal
         ? this.#refusal(ErrorCode.INVALID_REQUEST)
-        : this.#isMistaken(request.voterId, asked.voterDirectoryId)
+        : this.#isMistaken(request.voterId)
           ? this.#refusal(ErrorCode.INVALID_VOTER_KEY)
           : await this.#quorum(token => ({ kind: 'vote-requested', token, ...about }))
     // If the candidate does not know the id that the cluster has, it could start a new cluster with another id. So it
     // gets no pre-vote.
     const isIgnorant = isPreVote && lastOffset === 0 && request.clusterId === null && cluster.isNamed
-    return topicsOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
+    return this.#responseOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
   }
 
   async onBegin(request: RequestOf<typeof beginQuorumEpoch>): Promise<ResponseDraft<typeof beginQuorumEpoch>> {
     const asked = this.#only(request)
     if (typeof asked === 'number') return { errorCode: asked }
-    const { leaderId, leaderEpoch: epoch } = asked
-    this.#o.cluster.hear(leaderId, request.clusterId)
-    const answer = this.#isMistaken(request.voterId, asked.voterDirectoryId)
+    const { leaderId, leaderEpoch: epoch, voterDirectoryId } = asked
+    const { addresses, cluster } = this.#o
+    cluster.hear(leaderId, request.clusterId)
+    addresses.note(asked, addresses.among(request.leaderEndpoints), false)
+    const answer = this.#isMistaken(request.voterId)
       ? this.#refusal(ErrorCode.INVALID_VOTER_KEY)
-      : await this.#quorum(token => ({ kind: 'begin-requested', token, leaderId, epoch }))
-    return topicsOf(partitionOf(answer))
+      : await this.#quorum(token => ({ kind: 'begin-requested', token, leaderId, epoch, voterDirectoryId }))
+    return this.#responseOf(partitionOf(answer))
   }
 
   async onEnd(request: RequestOf<typeof endQuorumEpoch>): Promise<ResponseDraft<typeof endQuorumEpoch>> {
@@ -73,7 +79,7 @@ export class QuorumAnswers {
     const named = asked.preferredCandidates.map(each => each.candidateId)
     const preferredSuccessors = named.length > 0 ? named : asked.preferredSuccessors
     const about = { kind: 'end-requested', leaderId, epoch, preferredSuccessors } as const
-    return topicsOf(partitionOf(await this.#quorum(token => ({ ...about, token }))))
+    return this.#responseOf(partitionOf(await this.#quorum(token => ({ ...about, token }))))
   }
 
   /** Sends the response that the quorum has decided on. */
@@ -100,10 +106,14 @@ export class QuorumAnswers {
     return isOurs && otherTopics.length === 0 && others.length === 0 ? (partition as P) : ErrorCode.INVALID_REQUEST
   }
 
-  /** True if the request is meant for another voter, or for another directory of this voter (KIP-853). Requests of
-   *  version 0 name neither. */
-  #isMistaken(voterId: BrokerId, directoryId: Uuid): boolean {
-    return (voterId >= 0 && voterId !== this.#o.nodeId) || (directoryId !== ZERO_UUID && directoryId !== '')
+  /** True if the request is meant for another node. Requests of version 0 name no node. */
+  #isMistaken(voterId: BrokerId): boolean {
+    return voterId >= 0 && voterId !== this.#o.nodeId
+  }
+
+  #responseOf<P extends { readonly leaderId: BrokerId }>(partition: P) {
+    const nodeEndpoints = this.#o.addresses.ofNodes([partition.leaderId])
+    return { topics: [{ topicName: METADATA_TOPIC, partitions: [partition] }], nodeEndpoints }
   }
 
   #refusal(errorCode: number): Answer {
@@ -122,8 +132,4 @@ export class QuorumAnswers {
 
 function partitionOf({ errorCode, leaderId, epoch }: Answer) {
   return { partitionIndex: 0, errorCode, leaderId, leaderEpoch: epoch }
-}
-
-function topicsOf<P>(partition: P) {
-  return { topics: [{ topicName: METADATA_TOPIC, partitions: [partition] }] }
 }

@@ -8,8 +8,10 @@ export interface QuorumFacts {
   /** True if the metadata directory is new. To start, such a node has to reach all voters, or a leader that already has
    *  metadata. */
   readonly isFresh: boolean
-  /** -1 if no leader is known. */
-  readonly leaderId: BrokerId
+  /** Null if no leader is known. */
+  readonly leader: VoterAddress | null
+  /** The last result at each address at which this node searches for the leader. Null for a voter. */
+  readonly searched: ReadonlyMap<string, string> | null
   /** Why voters cannot be reached. Voters that responded last time are not included. */
   readonly troubles: ReadonlyMap<BrokerId, string>
 }

@@ -16,13 +16,14 @@ import type { Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
+import type { QuorumAddresses } from './addresses.ts'
 import type { QuorumPeers } from './peers.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
 import { downloadSnapshot } from './snapshot-download.ts'
 import type { Uncommitted } from './uncommitted.ts'
 
-const FETCH_VERSION = 18
+export const FETCH_VERSION = 18
 /** How long the leader may delay an empty response. */
 const MAX_WAIT_MS = 500
 /** The pause after the first failure. The pause doubles with each further failure, up to LONGEST_BACKOFF_MS. */
@@ -36,7 +37,7 @@ export interface FollowerOptions {
   readonly peers: QuorumPeers
   readonly clock: Clock
   readonly logger: Logger
-  readonly nodeId: BrokerId
+  readonly addresses: QuorumAddresses
   readonly clusterId: () => Uuid | null
   readonly requestTimeoutMs: () => number
   readonly fetchMaxBytes: () => number
@@ -103,7 +104,11 @@ export class QuorumFollower {
   async #fetch(following: Following): Promise<boolean> {
     const { log, peers, quorum, requestTimeoutMs } = this.#o
     const link = peers.fetching(following.leaderId)
-    if (link === null) return false
+    if (link === null) {
+      // The search for a leader also finds its address.
+      this.#o.runner.take({ kind: 'hinted', leaderId: following.leaderId })
+      return false
+    }
     // The leader counts all records below the fetch offset as synced on this node. So everything is synced first.
     await log.log.flush()
     if (this.#following !== following) return false
@@ -125,11 +130,12 @@ export class QuorumFollower {
       return false
     }
     this.#o.onAccepted()
+    this.#o.addresses.reportedIn(response.nodeEndpoints, partition.currentLeader)
     return await this.#answered(partition, following)
   }
 
   #request({ epoch }: Following, highWatermark: Offset) {
-    const { log, nodeId, clusterId, fetchMaxBytes } = this.#o
+    const { log, quorum, clusterId, fetchMaxBytes } = this.#o
     const partition = {
       partition: 0,
       currentLeaderEpoch: epoch,
@@ -137,11 +143,12 @@ export class QuorumFollower {
       lastFetchedEpoch: log.lastEpoch,
       logStartOffset: log.log.logStartOffset,
       partitionMaxBytes: fetchMaxBytes(),
+      replicaDirectoryId: quorum.directoryId,
       highWatermark
     }
     return {
       clusterId: clusterId(),
-      replicaState: { replicaId: nodeId, replicaEpoch: -1 },
+      replicaState: { replicaId: quorum.nodeId, replicaEpoch: -1 },
       maxWaitMs: MAX_WAIT_MS,
       minBytes: 0,
       maxBytes: fetchMaxBytes(),
@@ -220,7 +227,8 @@ export class QuorumFollower {
       checkOrder(batches, log.log.logEndOffset, epoch)
       log.log.appendAsFollower(bytes.subarray(0, sizeOf(batches)), epoch)
       onFetched(batches)
-      return [{ kind: 'appended', ...log.end }, answered]
+      for (const { voters, endOffset } of batches) if (voters) log.voters.append(voters, endOffset)
+      return [{ kind: 'appended', ...log.end }, log.votersRead, answered]
     } catch (error) {
       if (!isFailure(error, 'ERR_CORRUPT_BATCH') && !isFailure(error, 'ERR_OUT_OF_RANGE')) throw error
       // The records are fetched again. If they were damaged on the network, the next response may be intact.
@@ -239,7 +247,7 @@ export class QuorumFollower {
     logger.info({ leader: from, epoch, from: before, to: log.log.logEndOffset }, 'metadata-log-truncated')
     onTruncated(log.log.logEndOffset)
     const answered: Input = { kind: 'fetch-answered', from, epoch, highWatermark: -1 }
-    return [truncated(log), answered]
+    return [truncated(log), log.votersRead, answered]
   }
 
   async #takeSnapshot(id: SnapshotId, following: Following): Promise<boolean> {
@@ -260,7 +268,7 @@ export class QuorumFollower {
       await install({ id, bytes, records })
       const ms = Math.round(clock.monotonicMs() - began)
       logger.info({ leader: from, ...id, bytes: bytes.length, ms }, 'metadata-snapshot-fetched')
-      return [truncated(log)]
+      return [truncated(log), log.votersRead]
     })
     return true
   }

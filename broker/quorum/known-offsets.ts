@@ -60,7 +60,10 @@ export class KnownOffsets {
     const { role } = this.#quorum
     if (role.kind !== 'leader') return true
     const sinceMs = this.#clock.monotonicMs() - LATELY_MS
-    for (const { lastFetchMs, highWatermark, logEndOffset } of role.replicas.values()) {
+    for (const { lastFetchMs, highWatermark, logEndOffset } of [
+      ...role.replicas.values(),
+      ...role.observers.values()
+    ]) {
       // A node without KIP-1166 does not send its high watermark. Its log end offset is used instead.
       const known = highWatermark < 0 ? logEndOffset : highWatermark
       if (lastFetchMs >= sinceMs && lastFetchMs >= 0 && known < endOffset) return false

@@ -8,13 +8,12 @@ import { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
-import type { StoredVote } from '../../replication/quorum/state.ts'
+import { isOnlyVoter, type VoterHistory } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
-import type { VoterAddress } from '../config/config.ts'
-import type { Logger } from '../runtime/logger.ts'
+import { type LoadedVote, type LoadOptions, loadVote, loadVoters } from './load-voters.ts'
 import type { MetadataSnapshots } from './metadata-snapshots.ts'
-import { forgetQuorumState, readQuorumState } from './state-file.ts'
+import { readQuorumState } from './state-file.ts'
 import { UncommittedBatches } from './uncommitted.ts'
 
 const READ_BYTES = 1 << 20
@@ -22,63 +21,38 @@ const READ_BYTES = 1 << 20
 export interface LoadedMetadata {
   readonly cache: MetadataCache
   readonly uncommitted: UncommittedBatches
+  readonly voters: VoterHistory
+  readonly vote: LoadedVote
   readonly snapshotEndOffset: Offset
   /** The size of all batches after the snapshot. */
   readonly sizeInBytes: number
 }
 
-export interface LoadedVote {
-  readonly stored: StoredVote | null
-  /** True if the directory has a meta.properties file, and neither its vote nor its records are lost. */
-  readonly isFormatted: boolean
-}
-
-export interface VoteOptions {
-  readonly log: Log
-  readonly files: Files
-  readonly voters: readonly VoterAddress[]
-  /** True if the directory has a meta.properties file, written by an operator or by this node earlier. */
-  readonly isFormatted: boolean
-  /** Returns true if a broker has used the directory before. */
-  readonly hasLived: () => Promise<boolean>
-  readonly logger: Logger
-}
-
-/** Loads this node's vote and epoch. Called once the metadata is loaded. If there are several voters and this node has
- *  lost its vote or all of its records, it counts as a node with an empty directory, even if meta.properties exists.
- *  Otherwise this node could vote for a leader that lacks records which this node had acknowledged. If the records are
- *  lost, the vote is deleted too, because the next start may find some of the records again. */
-export async function loadVote(o: VoteOptions): Promise<LoadedVote> {
-  const { files, log, isFormatted, hasLived, logger } = o
-  const voters = o.voters.map(voter => voter.nodeId)
-  const stored = await readQuorumState(files, log.state.directory, voters)
-  const hasRecords = log.logEndOffset > 0
-  if (voters.length === 1 || (stored !== null && hasRecords)) return { stored, isFormatted }
-  if (!hasRecords && !(await hasLived())) return { stored, isFormatted }
-  if (stored !== null) await forgetQuorumState(files, log.state.directory)
-  const lost = hasRecords ? 'vote' : 'records'
-  if (isFormatted) logger.warn({ directory: log.state.directory, lost }, 'metadata-quorum-past-lost')
-  return { stored: null, isFormatted: false }
-}
-
-export async function loadMetadata(log: Log, snapshots: MetadataSnapshots, isAlone: boolean): Promise<LoadedMetadata> {
+export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots): Promise<LoadedMetadata> {
+  const { files, log, setup } = o
   const snapshot = await snapshots.newest(log.logStartOffset)
   const image = new MetadataImage()
   const delta = new MetadataDelta()
   for (const record of snapshot?.records ?? []) image.apply(record, delta)
   checkFeatures(image)
   const snapshotEndOffset = Math.max(snapshot?.endOffset ?? 0, log.logStartOffset)
+  const batches: MetadataBatch[] = []
+  for await (const batch of batchesFrom(log, snapshotEndOffset)) batches.push(batch)
+  const state = await readQuorumState(files, log.state.directory)
+  const voters = await loadVoters(o, state, snapshot, batches)
+  const isAlone = isOnlyVoter(voters.latest, setup.self)
   if (snapshotEndOffset > log.logEndOffset) await beginAtSnapshot(log, snapshotEndOffset, isAlone)
   const uncommitted = new UncommittedBatches()
   let sizeInBytes = 0
-  for await (const batch of batchesFrom(log, snapshotEndOffset)) {
+  for (const batch of batches) {
     sizeInBytes += batch.sizeInBytes
     if (!isAlone) uncommitted.push(batch)
     else for (const record of batch.records) image.apply(record, delta)
   }
   checkFeatures(image)
   const cache = new MetadataCache(image, isAlone ? log.logEndOffset : snapshotEndOffset, delta)
-  return { cache, uncommitted, snapshotEndOffset, sizeInBytes }
+  const vote = await loadVote(o, state, voters.latest)
+  return { cache, uncommitted, voters, vote, snapshotEndOffset, sizeInBytes }
 }
 
 /** The records with which the directory was formatted. Uses the first file in `paths` that contains records. */

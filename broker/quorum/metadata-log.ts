@@ -8,70 +8,25 @@ import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
 import { checkFeatures } from '../../replication/controller/features.ts'
-import { leaderChangeBatch, metadataBatch } from '../../replication/metadata/batches.ts'
+import { leaderChangeBatch, metadataBatch, votersBatch } from '../../replication/metadata/batches.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
-import type { QuorumTimeouts } from '../../replication/quorum/state.ts'
-import type { Address, Network } from '../net/network.ts'
-import type { Clock, Random } from '../runtime/clock.ts'
+import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
+import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
 import type { MachineLog } from '../runtime/machine.ts'
-import type { Stalls } from '../runtime/stalls.ts'
+import type { QuorumAddresses } from './addresses.ts'
 import { describeReplicas, type ReplicaView } from './describe.ts'
 import type { QuorumFacts } from './facts.ts'
 import type { FetchedSnapshot } from './follower.ts'
 import { KnownOffsets } from './known-offsets.ts'
-import {
-  type LoadedMetadata,
-  type LoadedVote,
-  loadBootstrap,
-  loadMetadata,
-  loadVote,
-  type VoteOptions
-} from './load.ts'
+import { type LoadedMetadata, loadBootstrap, loadMetadata } from './load.ts'
+import type { MetadataLogOptions, QuorumListener } from './metadata-log-options.ts'
 import { MetadataSnapshots } from './metadata-snapshots.ts'
 import { Participant } from './participant.ts'
 import { QuorumLog } from './quorum-log.ts'
 import { SnapshotSchedule } from './snapshot-schedule.ts'
 import type { UncommittedBatches } from './uncommitted.ts'
-
-/** `log` is the log of `__cluster_metadata-0`. It always uses group commit, and its syncs run before those of other
- *  logs. `voters` includes this node. */
-export interface MetadataLogOptions extends VoteOptions {
-  readonly nodeId: BrokerId
-  /** Files that may contain the first records of a new cluster. The first file that has records is used. */
-  readonly bootstrapFiles: readonly string[]
-  readonly timeouts: QuorumTimeouts
-  readonly requestTimeoutMs: () => number
-  readonly fetchMaxBytes: () => number
-  readonly snapshotMaxBytes: () => number
-  /** The cluster id in the directory; null if it has none. */
-  readonly clusterId: () => Uuid | null
-  /** The configured id for a new cluster (moldau.cluster.id), or null. */
-  readonly configuredClusterId: Uuid | null
-  /** Stores the cluster id durably. Rejects if the directory belongs to another cluster. */
-  readonly adoptClusterId: (clusterId: Uuid) => Promise<void>
-  readonly network: Network
-  readonly clock: Clock
-  readonly stalls: Stalls
-  readonly random: Random
-  readonly snapshotBytesMax: () => number
-  readonly snapshotIntervalMs: () => number
-  /** Called when this node cannot continue. */
-  readonly onFatal: (reason: MoldauError) => void
-}
-
-/** The controller implements this interface, so that it learns whether this node leads the quorum. The calls are
- *  synchronous. */
-export interface QuorumListener {
-  /** Called when this node is the leader and the cache contains everything before its leader epoch. The listener may
-   *  append during this call. */
-  lead(): void
-  /** Called when this node is no longer the leader or the log has failed. The listener must not append any more. */
-  resign(): void
-  /** Called when the high watermark has advanced while this node leads. The cache contains the committed records. */
-  committed(): void
-}
 
 const NO_LISTENER: QuorumListener = { lead() {}, resign() {}, committed() {} }
 
@@ -98,12 +53,12 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   /** Loads all metadata from the disk. The metadata becomes visible only when the quorum reports it as committed. */
   static async open(o: MetadataLogOptions): Promise<MetadataLog> {
     const snapshots = new MetadataSnapshots(o.files, o.log.state.directory, o.logger)
-    const loaded = await loadMetadata(o.log, snapshots, o.voters.length === 1)
-    return new MetadataLog(o, new QuorumLog(o.log, snapshots), loaded, await loadVote(o))
+    const loaded = await loadMetadata(o, snapshots)
+    return new MetadataLog(o, new QuorumLog(o.log, snapshots, loaded.voters), loaded)
   }
 
-  private constructor(o: MetadataLogOptions, log: QuorumLog, loaded: LoadedMetadata, vote: LoadedVote) {
-    const { cache, uncommitted } = loaded
+  private constructor(o: MetadataLogOptions, log: QuorumLog, loaded: LoadedMetadata) {
+    const { cache, uncommitted, vote } = loaded
     this.#o = o
     this.#log = log
     this.cache = cache
@@ -114,7 +69,9 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       ...vote,
       log,
       clusterId: () => this.clusterId,
+      registeredControllers: () => cache.image.controllers.values(),
       part: {
+        appendVoters: voters => this.#appendVoters(voters),
         lead: (epoch, grantingVoters) => this.#lead(epoch, grantingVoters),
         resigned: () => this.#resigned(),
         committed: upto => this.#commit(upto),
@@ -168,7 +125,26 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   }
 
   get voters(): readonly BrokerId[] {
-    return this.#participant.quorum.voters
+    return this.#participant.voters
+  }
+
+  /** The newest set in the log, committed or not. */
+  get voterSet(): VoterSet {
+    return this.quorum.voterSet
+  }
+
+  get isOnlyVoter(): boolean {
+    return isOnlyVoter(this.voterSet, this.quorum)
+  }
+
+  /** The committed level of the feature kraft.version. */
+  get kraftVersion(): number {
+    return this.#log.voters.at(this.cache.endOffset).kraftVersion
+  }
+
+  /** The state may be ahead of the disk. */
+  get quorum(): Readonly<Quorum> {
+    return this.#participant.quorum
   }
 
   get quorumFacts(): QuorumFacts {
@@ -210,9 +186,8 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return () => this.#leaderListeners.delete(listener)
   }
 
-  /** The address of a voter's controller according to controller.quorum.voters; null for another node. */
-  controllerAddress(nodeId: BrokerId): Address | null {
-    return this.#participant.peers.addressOf(nodeId)
+  get addresses(): QuorumAddresses {
+    return this.#participant.addresses
   }
 
   /** Joins the quorum. When the promise resolves, this node has joined, and a single voter is the leader. */
@@ -262,6 +237,10 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return response
   }
 
+  get voterRequests() {
+    return this.#participant.requests
+  }
+
   get server() {
     return this.#participant.server
   }
@@ -287,8 +266,22 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const nowMs = this.#o.clock.nowMs()
     const { nodeId } = this.#o
     this.#leadsFrom = this.logEndOffset
-    this.#append(leaderChangeBatch({ leaderId: nodeId, voters: this.voters, grantingVoters }, epoch, nowMs), [], nowMs)
+    const { endOffset, kraftVersion, voters } = this.voterSet
+    // Nodes that join later find the voters only in the log, because they do not get the formatted snapshot.
+    const firstVoters = kraftVersion === 1 && endOffset === 0 ? voters : null
+    const change = { leaderId: nodeId, voters: this.voters, grantingVoters, firstVoters }
+    this.#append(leaderChangeBatch(change, epoch, nowMs), [], nowMs)
+    if (firstVoters) {
+      this.#log.voters.append(firstVoters, this.logEndOffset)
+      this.#participant.runner.run(() => [this.#log.votersRead])
+    }
     this.#maybeTellLead()
+  }
+
+  #appendVoters(voters: readonly Voter[]): void {
+    const nowMs = this.#o.clock.nowMs()
+    this.#append(votersBatch(voters, this.voterSet.kraftVersion === 0, this.leaderEpoch, nowMs), [], nowMs)
+    this.#log.voters.append(voters, this.logEndOffset)
   }
 
   /** Tells the controller that this node leads, once the cache contains everything before this leader epoch. A decision
@@ -324,6 +317,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const batches = this.#uncommitted.take(upto)
     const records = batches.flatMap(batch => batch.records)
     const endOffset = Math.max(this.cache.endOffset, batches.at(-1)?.endOffset ?? upto)
+    this.#log.voters.commit(endOffset)
     this.cache.commit(records, endOffset)
     if (records.some(record => record.type === 'FeatureLevelRecord')) checkFeatures(this.cache.image)
     this.#snapshots.committed(batches)
@@ -332,8 +326,8 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   }
 
   #settled(): void {
-    const { isFresh, role } = this.#participant.quorum
-    const told = role.kind === 'leader' ? role.highWatermark : role.kind === 'follower' ? role.leaderHighWatermark : -1
+    const { isFresh } = this.quorum
+    const told = leaderHighWatermark(this.quorum)
     if (told >= 0 && this.cache.endOffset >= told) this.#isInTime = true
     // A node that started with an empty directory stores the cluster id only when it may vote.
     if (!isFresh) this.#maybeAdopt()
@@ -352,9 +346,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       )
     }
     await this.#snapshots.hold()
-    await this.#log.snapshots.keep(id, bytes)
-    await this.#log.log.truncateFullyAndStartAt(id.endOffset)
-    await this.#log.snapshots.dropOlder()
+    await this.#log.replaceWith(id, bytes)
     this.#uncommitted.clear()
     this.cache.replace(image, id.endOffset)
     this.#snapshots.installed(id.endOffset)

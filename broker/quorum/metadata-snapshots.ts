@@ -1,6 +1,7 @@
 // Snapshots of the metadata log (KIP-630): `<offset>-<epoch>.checkpoint` files beside it. The log may only begin at an
 // offset that a valid snapshot covers. The two newest snapshots are kept, together with all log records that the older
 // one does not contain. A damaged snapshot is renamed at once, so that it is not found again.
+
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -10,16 +11,20 @@ import {
   type SnapshotId,
   snapshotBatches,
   snapshotName,
-  snapshotRecords
+  snapshotRecords,
+  snapshotVoters
 } from '../../replication/metadata/batches.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
+import type { Voter } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 
 export interface LoadedSnapshot extends SnapshotId {
   readonly records: readonly MetadataRecord[]
+  /** Null at kraft.version 0. */
+  readonly voters: readonly Voter[] | null
   readonly sizeInBytes: number
 }
 
@@ -55,7 +60,12 @@ export class MetadataSnapshots {
       const bytes = await this.#files.readFile(path.join(this.#directory, name))
       if (bytes === null) continue
       try {
-        return { ...id, records: snapshotRecords(bytes, name), sizeInBytes: bytes.length }
+        return {
+          ...id,
+          records: snapshotRecords(bytes, name),
+          voters: snapshotVoters(bytes),
+          sizeInBytes: bytes.length
+        }
       } catch (error) {
         if (!isFailure(error) || isFailure(error, 'ERR_WRONG_DIRECTORY')) throw error
         await this.#setAside(id, error)
@@ -70,10 +80,15 @@ export class MetadataSnapshots {
 
   /** Writes the image in pieces, so that other work continues, and then deletes all but the two newest snapshots.
    *  Returns the first offset that the log still has to contain. */
-  async write(image: MetadataImage, id: SnapshotId, lastContainedLogTimestamp: number, clock: Clock): Promise<Offset> {
+  async write(
+    image: MetadataImage,
+    id: SnapshotId,
+    header: Pick<LoadedSnapshot, 'voters'> & { readonly lastContainedLogTimestamp: number },
+    clock: Clock
+  ): Promise<Offset> {
     const pieces: Buffer[] = []
     const { epoch } = id
-    for (const piece of snapshotBatches(image.records(), { epoch, lastContainedLogTimestamp, nowMs: clock.nowMs() })) {
+    for (const piece of snapshotBatches(image.records(), { ...header, epoch, nowMs: clock.nowMs() })) {
       pieces.push(piece)
       await new Promise<void>(resolve => clock.endOfTurn(resolve))
     }

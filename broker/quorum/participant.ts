@@ -5,28 +5,41 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import type { Effect } from '../../replication/quorum/inputs.ts'
-import { createQuorum, type Quorum, type QuorumTimeouts, type StoredVote } from '../../replication/quorum/state.ts'
+import {
+  createQuorum,
+  isSelfVoter,
+  type Quorum,
+  type QuorumTimeouts,
+  type StoredVote
+} from '../../replication/quorum/state.ts'
+import type { Voter, VoterSet } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
-import type { VoterAddress } from '../config/config.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Stalls } from '../runtime/stalls.ts'
+import { QuorumAddresses, type RegisteredControllers } from './addresses.ts'
 import { QuorumAnswers } from './answers.ts'
 import type { QuorumFacts } from './facts.ts'
 import { type FollowerOptions, QuorumFollower } from './follower.ts'
+import { LeaderSearch } from './leader-search.ts'
 import { NamedCluster } from './named-cluster.ts'
+import { OwnEntry } from './own-entry.ts'
 import { QuorumPeers } from './peers.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import { QuorumRunner } from './runner.ts'
 import { QuorumServer, type QuorumView } from './serve-fetch.ts'
+import type { QuorumSetup } from './setup.ts'
 import { writeQuorumState } from './state-file.ts'
+import { VoterRequests } from './voter-requests.ts'
 
 /** Notifies the metadata log of events, in their order. */
 export interface Part {
   /** Called when this node is elected. The metadata log then appends a LeaderChange record, with which the epoch
    *  begins. */
   lead(epoch: LeaderEpoch, grantingVoters: readonly BrokerId[]): void
+  /** Appends a new set of voters. Called only on the leader. */
+  appendVoters(voters: readonly Voter[]): void
   resigned(): void
   committed(upto: Offset): void
   /** Called when the leader or the epoch that is stored on the disk has changed. */
@@ -37,8 +50,8 @@ export interface Part {
 
 export interface ParticipantOptions {
   readonly nodeId: BrokerId
-  /** Includes this node. */
-  readonly voters: readonly VoterAddress[]
+  readonly setup: QuorumSetup
+  readonly registeredControllers: RegisteredControllers
   readonly stored: StoredVote | null
   readonly isFormatted: boolean
   readonly timeouts: QuorumTimeouts
@@ -70,6 +83,10 @@ export class Participant {
   readonly answers: QuorumAnswers
   readonly peers: QuorumPeers
   readonly cluster: NamedCluster
+  readonly addresses: QuorumAddresses
+  readonly requests: VoterRequests
+  readonly #search: LeaderSearch
+  readonly #ownEntry: OwnEntry
   readonly #o: ParticipantOptions
   readonly #follower: QuorumFollower
   /** Voters that last reported a different cluster id. Cleared when this node is elected or a leader accepts its fetch,
@@ -77,55 +94,51 @@ export class Participant {
    *  weeks, although the voter's directory may have been corrected since then. */
   readonly #foreign = new Set<BrokerId>()
   #view: QuorumView
+  #loggedVoters: VoterSet
   #ending: Promise<void>[] = []
 
   constructor(o: ParticipantOptions) {
-    const { clock, clusterId, log, logger, network, nodeId, onFailure, random, requestTimeoutMs, voters } = o
+    const { clusterId, log, logger, setup } = o
+    const quorum = createQuorum({ ...o, ...setup.self, isController: setup.isController, voterSet: log.voters.latest })
     this.#o = o
-    this.quorum = createQuorum({ ...o, voters: voters.map(voter => voter.nodeId) })
-    this.#view = { epoch: this.quorum.epoch, leaderId: -1, isLeader: false }
-    const { quorum } = this
+    this.quorum = quorum
+    this.#loggedVoters = quorum.voterSet
+    this.#view = { epoch: quorum.epoch, leaderId: -1, isLeader: false }
+    this.runner = new QuorumRunner({
+      ...o,
+      quorum,
+      perform: effect => this.#perform(effect),
+      onSettled: () => this.#settled()
+    })
+    this.addresses = new QuorumAddresses(quorum, setup, o.registeredControllers)
+    this.cluster = new NamedCluster({ own: () => clusterId() ?? o.configuredClusterId, logger, voters: this.voters })
+    const { addresses, cluster, runner } = this
     const onForeign = (voter: BrokerId) => this.#isForeignTo(voter)
     const onOwn = (voter: BrokerId) => this.#foreign.delete(voter)
-    const others = { nodeId, voters, onForeign, onOwn }
-    const isNewCluster = () => o.follower.committedEnd() === 0
-    this.runner = new QuorumRunner({
-      quorum,
-      clock,
-      random,
-      stalls: o.stalls,
-      onFailure,
-      perform: effect => this.#perform(effect),
-      onSettled: () => {
-        this.server.wake()
-        o.part.settled()
+    const base = { ...o, quorum, addresses, cluster, runner, onForeign, onOwn, view: () => this.#view }
+    this.peers = new QuorumPeers({ ...base, isNewCluster: () => o.follower.committedEnd() === 0 })
+    const parts = { ...base, peers: this.peers }
+    this.server = new QuorumServer(parts)
+    this.answers = new QuorumAnswers({ ...parts, take: input => runner.take(input) })
+    this.requests = new VoterRequests({ ...parts, append: voters => o.part.appendVoters(voters) })
+    this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests })
+    this.#search = new LeaderSearch({
+      ...parts,
+      // A voter counts the responses to its requests for votes instead.
+      onForeign: address => isSelfVoter(quorum) || this.#fail(this.#foreignTo(`the controller at ${address}`))
+    })
+    this.#follower = new QuorumFollower({
+      ...parts,
+      ...o.follower,
+      onAccepted: () => {
+        this.#foreign.clear()
+        this.#search.forget()
       }
     })
-    const { runner } = this
-    const view = () => this.#view
-    const own = () => clusterId() ?? o.configuredClusterId
-    const cluster = new NamedCluster({ own, logger, voters: quorum.voters })
-    this.cluster = cluster
-    this.peers = new QuorumPeers({ ...others, network, clock, logger, cluster, requestTimeoutMs, isNewCluster })
-    this.server = new QuorumServer({ quorum, runner, log, clock, clusterId, view, onOwn })
-    this.answers = new QuorumAnswers({ nodeId, cluster, view, take: input => runner.take(input) })
-    this.#follower = new QuorumFollower({
-      quorum,
-      runner,
-      log,
-      peers: this.peers,
-      clock,
-      logger,
-      nodeId,
-      clusterId,
-      requestTimeoutMs,
-      onFailure,
-      fetchMaxBytes: o.fetchMaxBytes,
-      snapshotMaxBytes: o.snapshotMaxBytes,
-      ...o.follower,
-      onForeign,
-      onAccepted: () => this.#foreign.clear()
-    })
+  }
+
+  get voters(): BrokerId[] {
+    return this.quorum.voterSet.voters.map(voter => voter.nodeId)
   }
 
   get view(): QuorumView {
@@ -133,8 +146,14 @@ export class Participant {
   }
 
   get facts(): QuorumFacts {
-    const { isFresh } = this.quorum
-    return { voters: this.#o.voters, isFresh, leaderId: this.#view.leaderId, troubles: this.peers.troubles }
+    const { addresses, peers, quorum } = this
+    return {
+      voters: addresses.ofNodes(this.voters),
+      isFresh: quorum.isFresh,
+      leader: addresses.ofNodes([this.#view.leaderId])[0] ?? null,
+      searched: isSelfVoter(quorum) ? null : this.#search.results,
+      troubles: peers.troubles
+    }
   }
 
   /** Resolves when this node has joined the quorum. A single voter is the leader by then. */
@@ -172,7 +191,22 @@ export class Participant {
     this.runner.stop()
     this.answers.close()
     this.server.wake()
+    this.requests.wake()
+    this.#ownEntry.stop()
     this.peers.close()
+  }
+
+  #settled(): void {
+    const { logger, part } = this.#o
+    if (this.quorum.voterSet !== this.#loggedVoters) {
+      this.#loggedVoters = this.quorum.voterSet
+      this.#foreign.clear()
+      logger.info({ voters: this.voters, isVoter: isSelfVoter(this.quorum) }, 'metadata-quorum-voters')
+    }
+    this.server.wake()
+    this.requests.wake()
+    part.settled()
+    this.#ownEntry.look()
   }
 
   #perform(effect: Effect): Promise<undefined> | undefined {
@@ -191,6 +225,9 @@ export class Participant {
         return
       case 'send-end':
         this.#ending.push(this.peers.end(effect).catch(error => this.#fail(error)))
+        return
+      case 'search':
+        this.#search.search(effect.epoch).catch(error => this.#fail(error))
         return
       case 'lead': {
         const { epoch, grantingVoters } = effect
@@ -239,10 +276,11 @@ export class Participant {
     if (view.epoch !== epoch || view.leaderId !== leaderId) this.#o.part.viewChanged()
   }
 
-  async #store({ epoch, leaderId, votedId }: Extract<Effect, { kind: 'store' }>): Promise<undefined> {
+  async #store({ epoch, leaderId, votedId, votedDirectoryId }: Extract<Effect, { kind: 'store' }>): Promise<undefined> {
     const { files, log } = this.#o
-    const state = { leaderEpoch: epoch, leaderId, votedId }
-    await writeQuorumState(files, log.directory, this.quorum.voters, state)
+    const state = { leaderEpoch: epoch, leaderId, votedId, votedDirectoryId }
+    // The file stops naming the static voters only when the voters in the log cannot be lost in a crash.
+    await writeQuorumState(files, log.directory, log.voters.at(log.log.syncedEndOffset), state)
   }
 
   #ask(answer: ReturnType<QuorumPeers['vote']>): void {
@@ -267,15 +305,15 @@ export class Participant {
     this.#foreign.add(voter)
     logger.warn({ voter, clusterId: this.cluster.clusterId }, 'voter-of-another-cluster')
     // The directory of a new node belongs to no cluster. The node then uses the cluster id of the other voters.
-    const isAlone = this.#foreign.size > this.quorum.voters.length / 2
-    if (isAlone && this.cluster.own !== null) this.#fail(this.#foreignTo(voter))
+    const isAlone = isSelfVoter(this.quorum) && this.#foreign.size > this.voters.length / 2
+    if (isAlone && this.cluster.own !== null) this.#fail(this.#foreignTo(`voter ${voter}`))
   }
 
-  #foreignTo(voter: BrokerId): MoldauError {
+  #foreignTo(reporter: string): MoldauError {
     const { log } = this.#o
     return new MoldauError(
       'ERR_WRONG_DIRECTORY',
-      `${log.directory}: it belongs to cluster ${this.cluster.own}, but voter ${voter} reports another one`
+      `${log.directory}: it belongs to cluster ${this.cluster.own}, but ${reporter} reports another one`
     )
   }
 }

@@ -1,20 +1,27 @@
-// Connections to the other voters, at the addresses in controller.quorum.voters. Each voter has one connection for
-// fetches, whose responses may be delayed, and another connection for requests that must not wait for fetches.
+// Connections to the other controllers. Each address has one connection for fetches, whose responses may be delayed,
+// and another connection for requests that must not wait for fetches.
 // Responses become inputs of the quorum. If a request gets no response, the quorum decides whether to repeat it.
+
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
 import { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoch.ts'
 import { endQuorumEpoch } from '../../protocol/messages/end-quorum-epoch.ts'
 import { vote } from '../../protocol/messages/vote.ts'
-import type { BrokerId } from '../../protocol/types.ts'
+import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type Outcome, refused } from '../../replication/controller/decision.ts'
 import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import type { Effect, Input } from '../../replication/quorum/inputs.ts'
-import type { VoterAddress } from '../config/config.ts'
+import { others } from '../../replication/quorum/roles.ts'
+import type { Quorum } from '../../replication/quorum/state.ts'
+import type { ReplicaKey, Voter } from '../../replication/quorum/voters.ts'
+import { addressText } from '../config/endpoints.ts'
 import { type Address, type Network, systemCode } from '../net/network.ts'
 import { PeerLink, probe } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
+import type { QuorumSetup } from './setup.ts'
 import { VoterLevels } from './voter-levels.ts'
 
 const VOTE_VERSION = 2
@@ -25,7 +32,9 @@ const PROBE_MS = 500
 
 export interface QuorumPeersOptions {
   readonly nodeId: BrokerId
-  readonly voters: readonly VoterAddress[]
+  readonly quorum: Quorum
+  readonly setup: QuorumSetup
+  readonly addresses: QuorumAddresses
   readonly network: Network
   readonly clock: Clock
   readonly logger: Logger
@@ -48,20 +57,16 @@ type Send<K extends Effect['kind']> = Extract<Effect, { kind: K }>
 
 export class QuorumPeers {
   readonly #o: QuorumPeersOptions
-  readonly #links = new Map<BrokerId, Links>()
-  readonly #addresses: ReadonlyMap<BrokerId, Address>
+  readonly #links = new Map<string, Links>()
   /** The error with which each voter refused the last request. It is logged once, even if it is repeated. */
   readonly #refusals = new Map<BrokerId, string>()
   readonly #troubles = new Map<BrokerId, string>()
   readonly levels = new VoterLevels()
+  #isClosed = false
 
   constructor(o: QuorumPeersOptions) {
     this.#o = o
-    this.#addresses = new Map(o.voters.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
-    for (const { nodeId } of o.voters) {
-      if (nodeId !== o.nodeId) this.#links.set(nodeId, { fetching: this.#link(nodeId), talking: this.#link(nodeId) })
-      if (nodeId !== o.nodeId) this.#troubles.set(nodeId, 'no response yet')
-    }
+    for (const id of others(o.quorum)) this.#troubles.set(id, 'no response yet')
   }
 
   /** Why a voter cannot be reached, as text. Voters that responded last time are not included. */
@@ -77,32 +82,41 @@ export class QuorumPeers {
     this.#troubles.set(voter, troubleOf(failure))
   }
 
-  /** The address of a voter. Null for any other node. */
-  addressOf(nodeId: BrokerId): Address | null {
-    return this.#addresses.get(nodeId) ?? null
+  /** The connection for fetches from a node. Null if its address is unknown. */
+  fetching(nodeId: BrokerId): PeerLink | null {
+    return this.#linksOf(nodeId)?.fetching ?? null
   }
 
-  /** The connection for fetches from a voter. Null for this node, and for a node that is not a voter. */
-  fetching(nodeId: BrokerId): PeerLink | null {
-    return this.#links.get(nodeId)?.fetching ?? null
+  talkingTo(address: Address): PeerLink {
+    return this.#linksAt(address).talking
+  }
+
+  /** A connection that the caller has to close. */
+  newLink(address: Address | null): PeerLink {
+    const { network, clock, requestTimeoutMs: timeoutMs, nodeId } = this.#o
+    const link = new PeerLink({ network, clock, clientId: `quorum-${nodeId}`, address: () => address, timeoutMs })
+    if (this.#isClosed) link.close()
+    return link
   }
 
   /** Returns true if the voter's process is certainly dead, because its address refuses connections. A missing response
    *  does not prove that. */
   async isGone(nodeId: BrokerId): Promise<boolean> {
-    const address = this.addressOf(nodeId)
+    const address = this.#o.addresses.of(nodeId)
     return address !== null && (await probe(this.#o.network, this.#o.clock, address, PROBE_MS)) === 'refused'
   }
 
   async vote({ to, epoch, lastOffset, lastOffsetEpoch, isPreVote }: Send<'send-vote'>): Promise<Input | null> {
-    const { nodeId, cluster } = this.#o
+    const { addresses, nodeId, cluster, quorum } = this.#o
+    const directories = { replicaDirectoryId: quorum.directoryId, voterDirectoryId: this.#directoryOf(to) }
     const partition = { partitionIndex: 0, replicaEpoch: epoch, replicaId: nodeId, lastOffset, lastOffsetEpoch }
-    const topics = [{ topicName: METADATA_TOPIC, partitions: [{ ...partition, preVote: isPreVote }] }]
+    const topics = [{ topicName: METADATA_TOPIC, partitions: [{ ...partition, ...directories, preVote: isPreVote }] }]
     const request = { clusterId: cluster.clusterId, voterId: to, topics }
     const response = await this.#ask(to, link => link.send(vote, VOTE_VERSION, request))
     const answer = this.#sound(to, response)
     if (answer === null) return null
-    const link = this.#links.get(to)?.talking
+    addresses.reportedIn(response?.nodeEndpoints ?? [], answer)
+    const link = this.#linksOf(to)?.talking
     if (link && this.#o.isNewCluster()) await this.levels.ask(to, link)
     const { leaderEpoch, leaderId, voteGranted } = answer
     const about = { kind: 'vote-answered', from: to, requestEpoch: epoch, isPreVote } as const
@@ -110,47 +124,91 @@ export class QuorumPeers {
   }
 
   async begin({ to, epoch }: Send<'send-begin'>): Promise<Input | null> {
-    const { nodeId, cluster } = this.#o
-    const partition = { partitionIndex: 0, leaderId: nodeId, leaderEpoch: epoch }
-    const topics = [{ topicName: METADATA_TOPIC, partitions: [partition] }]
-    const request = { clusterId: cluster.clusterId, voterId: to, topics, leaderEndpoints: this.#ownEndpoints() }
-    const response = await this.#ask(to, link => link.send(beginQuorumEpoch, BEGIN_QUORUM_EPOCH_VERSION, request))
+    const voter = { nodeId: to, directoryId: this.#directoryOf(to) }
+    const response = await this.#ask(to, link => this.#announce(link, voter, epoch))
     const answer = this.#sound(to, response)
+    if (answer) this.#o.addresses.reportedIn(response?.nodeEndpoints ?? [], answer)
     return answer && { kind: 'begin-answered', from: to, epoch: answer.leaderEpoch, leaderId: answer.leaderId }
+  }
+
+  /** Returns a refusal unless a controller with this node id and directory responds at the voter's address. A voter that
+   *  fetches but cannot be reached would be missed only at the next election. */
+  async checkNewVoter(voter: Voter, epoch: LeaderEpoch): Promise<Outcome | null> {
+    const address = this.#o.addresses.among(voter.endpoints) as Address
+    const link = this.newLink(address)
+    const what = `the leader cannot reach node ${voter.nodeId} at ${addressText(address)}`
+    try {
+      const { errorCode, topics } = await this.#announce(link, voter, epoch)
+      const code = errorCode || (topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
+      if (code === ErrorCode.INVALID_VOTER_KEY)
+        return refused(ErrorCode.INVALID_REQUEST, `${what}: another node responds there`)
+      return code === ErrorCode.NONE ? null : refused(ErrorCode.REQUEST_TIMED_OUT, `${what}: ${errorName(code)}`)
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return refused(ErrorCode.REQUEST_TIMED_OUT, `${what}: ${troubleOf(error)}`)
+    } finally {
+      link.close()
+    }
   }
 
   /** Resolves when the request was answered, or failed. */
   async end({ to, epoch, preferredSuccessors }: Send<'send-end'>): Promise<void> {
     const { nodeId, cluster } = this.#o
-    const preferredCandidates = preferredSuccessors.map(candidateId => ({ candidateId }))
+    const preferredCandidates = preferredSuccessors.map(candidateId => ({
+      candidateId,
+      candidateDirectoryId: this.#directoryOf(candidateId)
+    }))
     const partition = { partitionIndex: 0, leaderId: nodeId, leaderEpoch: epoch, preferredCandidates }
     const topics = [{ topicName: METADATA_TOPIC, partitions: [partition] }]
-    const request = { clusterId: cluster.clusterId, topics, leaderEndpoints: this.#ownEndpoints() }
+    const request = { clusterId: cluster.clusterId, topics, leaderEndpoints: this.#o.setup.self.endpoints }
     await this.#ask(to, link => link.send(endQuorumEpoch, END_QUORUM_EPOCH_VERSION, request))
   }
 
   close(): void {
-    for (const { fetching, talking } of this.#links.values()) {
+    this.#isClosed = true
+    this.#closeAllBut([])
+  }
+
+  #closeAllBut(addresses: readonly Address[]): void {
+    const kept = addresses.map(addressText)
+    for (const [text, { fetching, talking }] of this.#links) {
+      if (kept.includes(text)) continue
       fetching.close()
       talking.close()
+      this.#links.delete(text)
     }
   }
 
-  #link(nodeId: BrokerId): PeerLink {
-    const { network, clock, requestTimeoutMs, nodeId: self } = this.#o
-    const address = () => this.addressOf(nodeId)
-    return new PeerLink({ network, clock, clientId: `quorum-${self}`, address, timeoutMs: requestTimeoutMs })
+  #linksOf(nodeId: BrokerId): Links | null {
+    const address = nodeId === this.#o.nodeId ? null : this.#o.addresses.of(nodeId)
+    return address && this.#linksAt(address)
   }
 
-  #ownEndpoints() {
-    const own = this.addressOf(this.#o.nodeId)
-    return own ? [{ name: 'CONTROLLER', ...own }] : []
+  #linksAt(address: Address): Links {
+    const known = this.#links.get(addressText(address))
+    if (known) return known
+    this.#closeAllBut(this.#o.addresses.all)
+    const links = { fetching: this.newLink(address), talking: this.newLink(address) }
+    this.#links.set(addressText(address), links)
+    return links
+  }
+
+  #directoryOf(nodeId: BrokerId): Uuid {
+    return this.#o.quorum.voterSet.voters.find(each => each.nodeId === nodeId)?.directoryId ?? ZERO_UUID
+  }
+
+  #announce(link: PeerLink, to: ReplicaKey, leaderEpoch: LeaderEpoch) {
+    const { nodeId, cluster, setup } = this.#o
+    const partition = { partitionIndex: 0, leaderId: nodeId, leaderEpoch, voterDirectoryId: to.directoryId }
+    const topics = [{ topicName: METADATA_TOPIC, partitions: [partition] }]
+    const request = { clusterId: cluster.clusterId, voterId: to.nodeId, topics, leaderEndpoints: setup.self.endpoints }
+    return link.send(beginQuorumEpoch, BEGIN_QUORUM_EPOCH_VERSION, request)
   }
 
   /** Returns null if there is no response. A missing response is logged only at the level debug, because a voter may be
    *  stopped on purpose. */
   async #ask<T>(to: BrokerId, send: (link: PeerLink) => Promise<T>): Promise<T | null> {
-    const link = this.#links.get(to)?.talking
+    const link = this.#linksOf(to)?.talking
     if (!link) return null
     try {
       return await send(link)
@@ -202,7 +260,7 @@ const TROUBLES: Readonly<Record<string, string>> = {
   ENETUNREACH: 'network unreachable'
 }
 
-function troubleOf({ message, cause }: MoldauError): string {
+export function troubleOf({ message, cause }: MoldauError): string {
   // The request failed because its connection was closed after the time-out of another request.
   if (isFailure(cause, 'ERR_TIMEOUT')) return cause.message
   return TROUBLES[systemCode(cause) ?? ''] ?? message

@@ -1,10 +1,12 @@
 // The metadata log, with the functions that the quorum needs to compare it with other logs: its end, its epochs, and
 // whether it contains a given offset and epoch (raft/.../ReplicatedLog.java, core/.../KafkaMetadataLog.scala). The
 // epoch at the start of the log comes from a snapshot.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
-import type { SnapshotId } from '../../replication/metadata/batches.ts'
-import type { LogEnd } from '../../replication/quorum/inputs.ts'
+import { type SnapshotId, snapshotVoters } from '../../replication/metadata/batches.ts'
+import type { Input, LogEnd } from '../../replication/quorum/inputs.ts'
+import type { VoterHistory } from '../../replication/quorum/voters.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { MetadataSnapshots } from './metadata-snapshots.ts'
 
@@ -21,8 +23,10 @@ export type Verdict =
 export class QuorumLog {
   readonly log: Log
   readonly snapshots: MetadataSnapshots
+  readonly voters: VoterHistory
 
-  constructor(log: Log, snapshots: MetadataSnapshots) {
+  constructor(log: Log, snapshots: MetadataSnapshots, voters: VoterHistory) {
+    this.voters = voters
     this.log = log
     this.snapshots = snapshots
   }
@@ -33,6 +37,10 @@ export class QuorumLog {
 
   get end(): LogEnd {
     return { logEndOffset: this.log.logEndOffset, lastEpoch: this.lastEpoch }
+  }
+
+  get votersRead(): Input {
+    return { kind: 'voters-read', voterSet: this.voters.latest }
   }
 
   /** The epoch of the last record, or of the newest snapshot if the log is empty. */
@@ -86,5 +94,15 @@ export class QuorumLog {
       )
     }
     await this.log.truncateTo(offset)
+    this.voters.truncateTo(this.log.logEndOffset)
+  }
+
+  /** Replaces the log with a snapshot of the leader. */
+  async replaceWith(id: SnapshotId, bytes: Buffer): Promise<void> {
+    const voters = snapshotVoters(bytes)
+    await this.snapshots.keep(id, bytes)
+    await this.log.truncateFullyAndStartAt(id.endOffset)
+    await this.snapshots.dropOlder()
+    this.voters.restart(voters, id.endOffset)
   }
 }

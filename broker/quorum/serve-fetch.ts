@@ -2,6 +2,7 @@
 // the replica where to truncate or which snapshot to fetch, returns committed and uncommitted records, and reports the
 // replica's progress to the quorum. An empty response is delayed until there are records, the high watermark moves, or
 // the leadership ends.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
@@ -11,6 +12,7 @@ import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import { type Quorum, toldHighWatermark } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
+import type { QuorumAddresses } from './addresses.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
 
@@ -31,6 +33,7 @@ export interface ServedQuorum {
   readonly quorum: Quorum
   readonly runner: QuorumRunner
   readonly log: QuorumLog
+  readonly addresses: QuorumAddresses
   readonly clock: Clock
   readonly clusterId: () => Uuid | null
   readonly view: () => QuorumView
@@ -73,7 +76,8 @@ export class QuorumServer {
       return { errorCode: ErrorCode.INVALID_REQUEST }
     }
     const answer = (partition: FetchedPartition): FetchResponse => ({
-      responses: [{ topic: topic.topic, topicId: topic.topicId, partitions: [partition] }]
+      responses: [{ topic: topic.topic, topicId: topic.topicId, partitions: [partition] }],
+      nodeEndpoints: partition.errorCode === ErrorCode.NONE ? [] : this.#leaderEndpoints()
     })
     const { currentLeaderEpoch, fetchOffset, lastFetchedEpoch } = asked
     if (request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 || lastFetchedEpoch > currentLeaderEpoch) {
@@ -98,14 +102,15 @@ export class QuorumServer {
     const [asked, ...others] = topic?.partitions ?? []
     if (!topic || !asked || otherTopics.length > 0 || others.length > 0) return { errorCode: ErrorCode.INVALID_REQUEST }
     const { log, runner } = this.#o
-    const { currentLeaderEpoch, position, snapshotId } = asked
+    const { currentLeaderEpoch, position, snapshotId, replicaDirectoryId: directoryId } = asked
     const answer = (partition: object): SnapshotResponse => ({
       topics: [
         {
           name: topic.name,
           partitions: [{ index: asked.partition, snapshotId, ...partition, currentLeader: this.#currentLeader() }]
         }
-      ]
+      ],
+      nodeEndpoints: this.#leaderEndpoints()
     })
     if (topic.name !== METADATA_TOPIC || asked.partition !== 0) {
       return answer({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
@@ -117,7 +122,7 @@ export class QuorumServer {
     if (position < 0 || position >= size) return answer({ errorCode: ErrorCode.POSITION_OUT_OF_RANGE })
     // While a voter fetches a snapshot, it sends no other fetches. So each request for a part of the snapshot shows
     // that the voter is alive (LeaderState.updateCheckQuorumForFollowingVoter).
-    runner.take({ kind: 'fetched', by: request.replicaId, from: -1, highWatermark: -1 })
+    runner.take({ kind: 'fetched', by: request.replicaId, directoryId, from: -1, highWatermark: -1 })
     try {
       // The snapshot may have been damaged since it was written. A damaged snapshot must not be sent.
       if (position === 0 && !(await log.snapshots.isSound(snapshotId))) {
@@ -138,13 +143,12 @@ export class QuorumServer {
     return own !== null && clusterId !== null && clusterId !== own
   }
 
-  /** The checks of KafkaRaftClient.validateLeaderOnlyRequest. */
   #leaderFault(epoch: LeaderEpoch): number {
-    const { view } = this.#o
-    const known = view()
-    if (epoch < known.epoch) return ErrorCode.FENCED_LEADER_EPOCH
-    if (epoch > known.epoch) return ErrorCode.UNKNOWN_LEADER_EPOCH
-    return known.isLeader ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    return leaderFault(this.#o.view(), epoch)
+  }
+
+  #leaderEndpoints() {
+    return this.#o.addresses.ofNodes([this.#o.view().leaderId])
   }
 
   #currentLeader() {
@@ -154,13 +158,14 @@ export class QuorumServer {
 
   /** Reports the replica's progress to the quorum. The fetch offset counts for the high watermark only if the replica's
    *  log agrees with the leader's log up to this offset. */
-  #note(by: BrokerId, { currentLeaderEpoch, fetchOffset, lastFetchedEpoch, highWatermark }: FetchPartition): void {
+  #note(by: BrokerId, asked: FetchPartition): void {
+    const { currentLeaderEpoch, fetchOffset, lastFetchedEpoch, highWatermark, replicaDirectoryId: directoryId } = asked
     const { log, runner } = this.#o
     if (by < 0 || this.#leaderFault(currentLeaderEpoch) !== ErrorCode.NONE) return
     const isOurs = log.validate(fetchOffset, lastFetchedEpoch).kind === 'valid'
     // A replica without KIP-1166 sends the largest possible number instead of its high watermark.
     const known = highWatermark <= log.log.logEndOffset ? highWatermark : -1
-    runner.take({ kind: 'fetched', by, from: isOurs ? fetchOffset : -1, highWatermark: known })
+    runner.take({ kind: 'fetched', by, directoryId, from: isOurs ? fetchOffset : -1, highWatermark: known })
   }
 
   async #look(asked: FetchPartition, maxBytes: number): Promise<Looked> {
@@ -240,6 +245,13 @@ export class QuorumServer {
       else wake()
     })
   }
+}
+
+/** The checks of KafkaRaftClient.validateLeaderOnlyRequest. */
+export function leaderFault(known: QuorumView, epoch: LeaderEpoch): number {
+  if (epoch < known.epoch) return ErrorCode.FENCED_LEADER_EPOCH
+  if (epoch > known.epoch) return ErrorCode.UNKNOWN_LEADER_EPOCH
+  return known.isLeader ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
 }
 
 function told(partition: FetchedPartition): Looked {

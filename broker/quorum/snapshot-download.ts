@@ -1,10 +1,12 @@
 // Fetches a snapshot from the leader in parts (KIP-630), until all bytes that the leader announced have arrived. The
 // caller checks the whole snapshot before it creates the file.
+
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import type { SnapshotId } from '../../replication/metadata/batches.ts'
+import type { ReplicaKey } from '../../replication/quorum/voters.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { QuorumPeers } from './peers.ts'
 
@@ -12,7 +14,7 @@ const FETCH_SNAPSHOT_VERSION = 1
 
 export interface SnapshotDownload {
   readonly peers: QuorumPeers
-  readonly nodeId: number
+  readonly quorum: ReplicaKey
   readonly logger: Logger
   readonly clusterId: () => Uuid | null
   readonly snapshotMaxBytes: () => number
@@ -24,16 +26,22 @@ export interface SnapshotDownload {
 export async function downloadSnapshot(
   snapshotId: SnapshotId,
   { leaderId, epoch }: { readonly leaderId: number; readonly epoch: number },
-  { peers, nodeId, logger, clusterId, snapshotMaxBytes }: SnapshotDownload,
+  { peers, quorum, logger, clusterId, snapshotMaxBytes }: SnapshotDownload,
   onPiece: () => boolean
 ): Promise<Buffer | null> {
   const link = peers.fetching(leaderId)
   const pieces: Buffer[] = []
   let position = 0
   for (;;) {
-    const partition = { partition: 0, currentLeaderEpoch: epoch, snapshotId, position }
+    const partition = {
+      partition: 0,
+      currentLeaderEpoch: epoch,
+      snapshotId,
+      position,
+      replicaDirectoryId: quorum.directoryId
+    }
     const topics = [{ name: METADATA_TOPIC, partitions: [partition] }]
-    const request = { clusterId: clusterId(), replicaId: nodeId, maxBytes: snapshotMaxBytes(), topics }
+    const request = { clusterId: clusterId(), replicaId: quorum.nodeId, maxBytes: snapshotMaxBytes(), topics }
     const response = await link?.send(fetchSnapshot, FETCH_SNAPSHOT_VERSION, request)
     const answer = response?.topics[0]?.partitions[0]
     const errorCode = response?.errorCode || answer?.errorCode

@@ -103,7 +103,12 @@ export class SnapshotSchedule {
     this.#bytesSince = 0
     this.#lastMs = began
     this.#endOffset = endOffset
-    const needed = await log.snapshots.write(image, id, this.#lastTimestamp || clock.nowMs(), clock)
+    const { kraftVersion, voters } = log.voters.at(endOffset)
+    const header = {
+      voters: kraftVersion === 0 ? null : voters,
+      lastContainedLogTimestamp: this.#lastTimestamp || clock.nowMs()
+    }
+    const needed = await log.snapshots.write(image, id, header, clock)
     this.#isNeeded = false
     if (needed > log.log.logStartOffset) {
       advanceLogStartOffset(log.log.state, needed)

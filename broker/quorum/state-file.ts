@@ -1,36 +1,27 @@
-// The file quorum-state: epoch, leader and vote of this node in Kafka's format (version 0, static voters). A vote is on
-// the disk before it is sent, so that this node never votes for two candidates in one epoch.
+// The file quorum-state: epoch, leader and vote of this node in Kafka's format. The version of the file
+// is kraft.version. A vote is on the disk before it is sent, so that this node never votes for two candidates in one
+// epoch.
 import path from 'node:path'
 import { formatQuorumState, parseQuorumState, type QuorumState } from '../../protocol/cluster/quorum-state.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { type BrokerId, ZERO_UUID } from '../../protocol/types.ts'
 import type { StoredVote } from '../../replication/quorum/state.ts'
+import type { VoterSet } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 
-const QUORUM_STATE = 'quorum-state'
+export function quorumStateFile(directory: string): string {
+  return path.join(directory, 'quorum-state')
+}
 
-/** Returns null at the very first start. Throws if the configured voters differ from the stored ones: with different
- *  lists of voters, two leaders could be elected. */
-export async function readQuorumState(
-  files: Files,
-  directory: string,
-  voters: readonly BrokerId[]
-): Promise<StoredVote | null> {
-  const file = path.join(directory, QUORUM_STATE)
+/** Returns null at the very first start. */
+export async function readQuorumState(files: Files, directory: string): Promise<QuorumState | null> {
+  const file = quorumStateFile(directory)
   const bytes = await files.readFile(file)
-  if (bytes === null) return null
-  const state = stateIn(file, bytes.toString('utf8'))
-  const known = new Set(state.currentVoters)
-  if (state.version !== 0 || known.size !== voters.length || !voters.every(id => known.has(id))) {
-    const who = state.version === 0 ? `the voters [${state.currentVoters}]` : 'voters that change at run time'
-    throw new MoldauError('ERR_WRONG_DIRECTORY', `${file}: it names ${who}, this node is configured with [${voters}]`)
-  }
-  return state
+  return bytes === null ? null : stateIn(file, bytes.toString('utf8'))
 }
 
 /** The deletion is durable when the promise resolves. */
 export async function forgetQuorumState(files: Files, directory: string): Promise<void> {
-  await files.unlink(path.join(directory, QUORUM_STATE))
+  await files.unlink(quorumStateFile(directory))
   await files.syncDirectory(directory)
 }
 
@@ -38,12 +29,11 @@ export async function forgetQuorumState(files: Files, directory: string): Promis
 export function writeQuorumState(
   files: Files,
   directory: string,
-  voters: readonly BrokerId[],
-  { leaderEpoch, leaderId, votedId }: StoredVote
+  { kraftVersion, voters }: VoterSet,
+  vote: StoredVote
 ): Promise<void> {
-  const state = { version: 0, leaderId, leaderEpoch, votedId, votedDirectoryId: ZERO_UUID } as const
-  const text = formatQuorumState({ ...state, currentVoters: voters })
-  return files.writeFileAtomically(path.join(directory, QUORUM_STATE), Buffer.from(text), true)
+  const text = formatQuorumState({ ...vote, version: kraftVersion, currentVoters: voters.map(each => each.nodeId) })
+  return files.writeFileAtomically(quorumStateFile(directory), Buffer.from(text), true)
 }
 
 function stateIn(file: string, text: string): QuorumState {

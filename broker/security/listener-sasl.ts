@@ -31,6 +31,7 @@ const JAAS_FILE = 'moldau.jaas.file'
 /** Throws ERR_CONFIG. */
 export async function openListenerSasl(listener: Listener, parts: SaslParts): Promise<ListenerSasl> {
   const { config } = parts
+  if (listener.name === config.outgoingListener?.name) return await outgoingSasl(listener, parts)
   const enabled = config.ofListener(listener.name, 'sasl.enabled.mechanisms')
   const unsupported = enabled.length === 0 ? '' : enabled.find(each => !MECHANISMS.includes(each))
   if (unsupported !== undefined) throw unsupportedMechanism('sasl.enabled.mechanisms', unsupported)
@@ -61,6 +62,16 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
     mechanisms.set(mechanism, { server, maxSessionMs, module })
   }
   return { mechanisms, plainUsers, validator }
+}
+
+/** For a listener to which this node only connects. Has the login of this node, and accepts no user. */
+async function outgoingSasl({ name }: Listener, parts: SaslParts): Promise<ListenerSasl> {
+  const key = 'sasl.mechanism.controller.protocol'
+  const mechanism = parts.config.get(key)
+  if (!MECHANISMS.includes(mechanism)) throw unsupportedMechanism(key, mechanism)
+  const plainUsers: PlainUsers = new Map()
+  const own = { server: () => plainServer(plainUsers), maxSessionMs: 0, module: await moduleOf(name, mechanism, parts) }
+  return { mechanisms: new Map([[mechanism, own]]), plainUsers, validator: null }
 }
 
 /** Controllers must log in to each other before they can read the users from the metadata. So their listener also

@@ -171,7 +171,7 @@ export class SecureListener {
     const { name, protocol } = this.listener
     if (!usesSasl(protocol) || dynamicSaslSettings(config) === this.#saslSettings) return null
     const sasl = await openListenerSasl(this.listener, { ...this.#o, config })
-    const mustLogIn = config.voters.length > 1 && [config.interBrokerListener, config.controllerListener].includes(name)
+    const mustLogIn = config.hasOtherNodes && [config.interBrokerListener, config.controllerListener].includes(name)
     try {
       if (mustLogIn) credentialsOf(this.clientProperties(config, sasl), this.#o.files, this.#o.clock)
     } catch (error) {

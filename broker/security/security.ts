@@ -48,7 +48,8 @@ export class Security {
       tokenSecret: config.get('delegation.token.secret.key'),
       nowMs: () => clock.nowMs()
     })
-    for (const each of config.listeners.filter(({ protocol }) => protocol !== 'PLAINTEXT')) {
+    for (const each of config.listeners.concat(config.outgoingListener ?? [])) {
+      if (each.protocol === 'PLAINTEXT') continue
       this.#listeners.set(each.name, new SecureListener(each, { ...parts, accounts: this.#accounts }))
     }
   }

@@ -66,6 +66,9 @@ export interface Running {
   readonly stalls: Stalls
 }
 
+/** No replica is assigned to this id. A controller must not open the replicas that it had as a broker. */
+const NO_BROKER = -2
+
 export async function assemble(
   o: AssemblyOptions,
   catalog: Catalogs,
@@ -104,7 +107,7 @@ export async function assemble(
   const channel = openChannel({ controller, network: toControllers, clock, config, settled })
   const measures = new Measures()
   const partitions: Partitions = new Partitions({
-    nodeId,
+    nodeId: config.isBroker ? nodeId : NO_BROKER,
     catalog,
     metadata,
     config,
@@ -165,6 +168,7 @@ function registrationOf(
     clock,
     logger,
     clusterId: () => catalog.clusterId,
+    isBroker: config.isBroker,
     rack: config.get('broker.rack'),
     machine: config.get('moldau.machine'),
     load: recentLoad(measures, clock),

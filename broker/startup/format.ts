@@ -1,33 +1,39 @@
 // `moldau format`: prepares a node's directory before its first start, as Kafka's storage tool does
-// (StorageTool.scala). moldau also starts without this command. It is only needed to choose the cluster id or the first
-// users, or to start Apache Kafka on the directory.
+// (StorageTool.scala). moldau also starts without this command. It is only needed to choose the cluster id, the first
+// users or the first voters, or to start Apache Kafka on the directory.
+
 import { MoldauError } from '../../protocol/failure.ts'
-import { formatAhead } from '../../storage/catalog/log-directory.ts'
+import { formatDirectories } from '../../storage/catalog/directory-set.ts'
+import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { loadConfig } from '../config/config.ts'
 import type { Sources } from '../config/sources.ts'
 import { bootstrapCheckpoint } from '../controller/open.ts'
-import { systemClock, systemRandom } from '../runtime/clock.ts'
+import { type Clock, type Random, systemClock, systemRandom } from '../runtime/clock.ts'
 import { parseFirstUsers } from '../security/first-users.ts'
+import { type FirstVoterFlags, firstVotersOf } from './first-voters.ts'
 
-export interface FormatOptions {
+export interface FormatOptions extends FirstVoterFlags {
   readonly file: NonNullable<Sources['file']>
   readonly clusterId: string
   readonly ignoreFormatted: boolean
-  readonly standalone: boolean
   readonly addScram?: readonly string[]
+}
+
+interface System {
+  readonly files: Files
+  readonly random: Random
+  readonly clock: Clock
 }
 
 const CLUSTER_ID = /^[\w-]{1,64}$/
 
-/** Returns one line that says what was done. Throws MoldauError. */
-export async function format({
-  file,
-  clusterId,
-  ignoreFormatted,
-  standalone,
-  addScram = []
-}: FormatOptions): Promise<string> {
+/** Returns one line for each directory that says what was done. Throws MoldauError. */
+export async function format(
+  options: FormatOptions,
+  system: System = { files: new NodeFiles(), random: systemRandom, clock: systemClock }
+): Promise<string> {
+  const { file, clusterId, ignoreFormatted, addScram = [] } = options
   if (!CLUSTER_ID.test(clusterId)) {
     throw new MoldauError(
       'ERR_CONFIG',
@@ -35,28 +41,21 @@ export async function format({
     )
   }
   const { config } = loadConfig({ file })
-  if (standalone && config.voters.length > 0) {
-    throw new MoldauError('ERR_CONFIG', '--standalone: controller.quorum.voters names the controllers already')
-  }
+  const voters = firstVotersOf(options, config, system.random)
   const own = config.get('moldau.cluster.id')
   if (own !== null && own !== clusterId) {
     throw new MoldauError('ERR_CONFIG', `--cluster-id ${clusterId}: moldau.cluster.id is ${own}`)
   }
   const users = await parseFirstUsers(addScram, '--add-scram')
-  const directory = config.dataDirectory
-  const isNew = await formatAhead({
-    directory,
+  const lines = await formatDirectories({
+    directory: config.dataDirectory,
+    logDirectories: config.logDirectories,
+    ignoreFormatted,
     clusterId,
     nodeId: config.nodeId,
-    files: new NodeFiles(),
-    random: systemRandom,
-    clock: systemClock,
-    bootstrapCheckpoint: () => bootstrapCheckpoint(systemClock.nowMs(), users)
+    directoryId: voters?.find(each => each.nodeId === config.nodeId)?.directoryId,
+    ...system,
+    bootstrapCheckpoint: () => bootstrapCheckpoint(system.clock.nowMs(), users, voters)
   })
-  if (isNew) return `formatted log directory ${directory} for node ${config.nodeId} of cluster ${clusterId}`
-  if (ignoreFormatted) return `log directory ${directory} is formatted already`
-  throw new MoldauError(
-    'ERR_WRONG_DIRECTORY',
-    `log directory ${directory}: it is formatted already; --ignore-formatted accepts that`
-  )
+  return lines.join('\n')
 }

@@ -21,6 +21,14 @@ export function greetingOf(
   container: string | null = null
 ): string {
   const addresses = broker.listeners.map(({ host, port }) => `${shownHost(host)}:${port}`)
+  if (!config.isBroker) {
+    return (
+      `moldau ${VERSION} is ready as controller ${config.nodeId} on ${addresses.join(', ')}\n` +
+      `  data    ${resolve(broker.dataDirectory)}\n` +
+      '  clients connect to the brokers, not to this node\n' +
+      '  stop    Ctrl-C\n'
+    )
+  }
   const isOpen = ({ name }: BoundListener): boolean =>
     config.listeners.some(each => each.name === name && each.protocol === 'PLAINTEXT')
   const open = addresses[broker.listeners.findIndex(isOpen)]
@@ -62,9 +70,9 @@ export function firstSteps(
 
 /** In a container: the address that clients get, and the setting to change if they cannot reach it. Empty if the
  *  settings already name an address for clients. */
-export function addressHelp({ advertisedListeners, listeners, voters }: BrokerConfig): string {
+export function addressHelp({ advertisedListeners, listeners, hasOtherNodes }: BrokerConfig): string {
   const [first] = advertisedListeners
-  if (first === undefined || first.host !== null || voters.length > 1) return ''
+  if (first === undefined || first.host !== null || hasOtherNodes) return ''
   const port = first.port || listeners.find(each => each.name === first.name)?.port
   return (
     `  clients on this machine get localhost:${port}, other containers get this one's address\n` +

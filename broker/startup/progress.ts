@@ -1,16 +1,20 @@
 // The state of a broker, for probes, metrics and the messages during the start. Reading the state changes nothing.
 
+import type { Quorum } from '../../replication/quorum/state.ts'
 import type { Services } from '../handlers/services.ts'
 import type { Registration } from '../membership/registration.ts'
 import type { QuorumFacts } from '../quorum/facts.ts'
 import { type Stage, waitingFor } from './waiting.ts'
 
-/** `ready` means registered, unfenced, and in contact with a controller within the session time-out. */
+/** `ready` means registered, unfenced, and in contact with a controller within the session time-out. A node that is
+ *  only a controller is ready while it leads the quorum or its leader responds. */
 export type Readiness = 'ready' | 'starting' | 'fenced' | 'no-controller' | 'storage-failed' | 'stopping'
 
 interface Assembled {
   readonly services: Pick<Services, 'nodeId' | 'config' | 'clock' | 'catalog' | 'metadata'> & {
-    readonly controller: { readonly metadataLog: { readonly quorumFacts: QuorumFacts } }
+    readonly controller: {
+      readonly metadataLog: { readonly quorumFacts: QuorumFacts; readonly quorum: Pick<Quorum, 'role'> }
+    }
   }
   readonly registration: Pick<Registration, 'brokerEpoch' | 'heardMs'>
 }
@@ -25,6 +29,10 @@ export class Progress<T extends Assembled = Assembled> {
     const { services, registration } = this.assembled
     const { nodeId, config, clock, catalog, metadata } = services
     if (catalog.isOffline) return 'storage-failed'
+    if (!config.isBroker) {
+      const { role } = services.controller.metadataLog.quorum
+      return role.kind === 'leader' || (role.kind === 'follower' && role.lastFetchMs !== -1) ? 'ready' : 'no-controller'
+    }
     const self = metadata.image.brokers.get(nodeId)
     // The metadata does not contain the current registration, or the broker is fenced.
     if (self === undefined || self.fenced || self.brokerEpoch !== registration.brokerEpoch) return 'fenced'

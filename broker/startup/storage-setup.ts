@@ -43,7 +43,7 @@ export async function openCatalog({
     logDirectories: config.logDirectories,
     nodeId: config.nodeId,
     clusterId: config.get('moldau.cluster.id'),
-    isOneOfSeveral: config.voters.length > 1,
+    isOneOfSeveral: config.hasOtherNodes,
     clock,
     random,
     openKeyStore,

@@ -1,6 +1,8 @@
 // Logs what the start of a broker is waiting for, first after some seconds and then repeatedly. A node of a cluster
 // cannot start without other nodes. If the address of one is mistyped, these lines are the only output.
+
 import type { VoterAddress } from '../config/config.ts'
+import { addressText } from '../config/endpoints.ts'
 import type { QuorumFacts } from '../quorum/facts.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -14,8 +16,8 @@ export function waitingFor(stage: Stage, quorum: QuorumFacts | null): string | n
   if (stage === 'entered' || stage === 'stopping') return null
   if (stage === 'storage' || quorum === null) return 'waiting for the log directory to be opened'
   if (stage === 'logs') return 'waiting for the logs of partitions to be opened'
-  const leader = quorum.voters.find(({ nodeId }) => nodeId === quorum.leaderId)
-  if (leader === undefined) return waitingForLeader(quorum)
+  const { leader, searched } = quorum
+  if (leader === null) return searched === null ? waitingForLeader(quorum) : searchingForLeader(searched)
   const trouble = quorum.troubles.get(leader.nodeId)
   const who = shown(leader) + (trouble === undefined ? '' : `: ${trouble}`)
   if (stage === 'quorum') return `waiting for the metadata of the quorum's leader, ${who}`
@@ -37,8 +39,14 @@ function waitingForLeader({ voters, isFresh, troubles }: QuorumFacts): string {
   return `waiting for the metadata quorum: ${missing.join('; ')}; ${needed}`
 }
 
-function shown({ nodeId, host, port }: VoterAddress): string {
-  return `voter ${nodeId} at ${host.includes(':') ? `[${host}]` : host}:${port}`
+function searchingForLeader(searched: ReadonlyMap<string, string>): string {
+  const results = [...searched].map(([address, result]) => `${address}: ${result}`)
+  const advice = "this node is not a voter; 'moldau format' names the first voters of a new cluster"
+  return `waiting for the metadata quorum: ${[...results, advice].join('; ')}`
+}
+
+function shown(voter: VoterAddress): string {
+  return `voter ${voter.nodeId} at ${addressText(voter)}`
 }
 
 /** The time until the first message. An ordinary start of three nodes takes one or two seconds, and requests time out

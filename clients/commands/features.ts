@@ -25,7 +25,9 @@ export function define(command: Command): void {
     .description('Show the level of each feature, and the newest level that the broker supports.')
     .action(list)
   withConnection(command.command('upgrade'))
-    .description('Raise all features to the newest level. Older versions cannot join the cluster afterwards.')
+    .description(
+      'Raise all features but kraft.version to the newest level. Older versions cannot join the cluster afterwards.'
+    )
     .option('--dry-run', 'only check whether all brokers support it')
     .action(upgrade)
 }
@@ -53,7 +55,10 @@ async function featuresOf(remote: Remote): Promise<readonly Feature[]> {
 
 async function upgrade(flags: ConnectionFlags & { dryRun?: boolean }): Promise<void> {
   await withRemote(flags, async remote => {
-    const behind = (await featuresOf(remote)).filter(each => each.level < each.newest)
+    // kraft.version changes how an operator replaces a disk, so only 'moldau quorum' raises it.
+    const behind = (await featuresOf(remote)).filter(
+      each => each.level < each.newest && each.feature !== 'kraft.version'
+    )
     if (behind.length === 0) return printLine('All features have their newest level.')
     const featureUpdates = behind.map(({ feature, newest }) => {
       return { feature, maxVersionLevel: newest, upgradeType: UPGRADE }

@@ -33,6 +33,7 @@ export const COMMANDS: readonly Definition[] = [
     description: 'Show the brokers and the state of the partitions.',
     load: () => import('./cluster.ts')
   },
+  { name: 'quorum', description: 'Show, add or remove the voters of a cluster.', load: () => import('./quorum.ts') },
   { name: 'features', description: 'List or upgrade the features of a cluster.', load: () => import('./features.ts') },
   {
     name: 'doctor',

@@ -33,6 +33,4 @@ function parseAddress(text: string, origin: string): Address {
   return number >= 1 && number <= 65_535 ? { host, port: number } : refuse('has an invalid port')
 }
 
-export function addressText({ host, port }: Address): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-}
+export { addressText } from '../../broker/config/endpoints.ts'

@@ -1,14 +1,133 @@
-// The metadata quorum of a cluster. The controller in Metadata and DescribeCluster responses is not used, because
-// Apache Kafka names a random broker there.
-import { describeQuorum } from '../../protocol/messages/describe-quorum.ts'
-import type { ResponseOf } from '../../protocol/schema.ts'
-import type { Remote, SendOptions } from './remote.ts'
+// The metadata quorum of a cluster: its state, and changes of its voters (KIP-853). The controller in Metadata and
+// DescribeCluster responses is not used, because Apache Kafka names a random broker there.
 
-export type MetadataQuorum = ResponseOf<typeof describeQuorum>['topics'][number]['partitions'][number]
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
+import { describeQuorum as describeApi } from '../../protocol/messages/describe-quorum.ts'
+import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
+import { updateFeatures } from '../../protocol/messages/update-features.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
+import { type BrokerId, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type Remote, ResponseError, type SendOptions } from './remote.ts'
+
+type Described = ResponseOf<typeof describeApi>
+export type MetadataQuorum = Described['topics'][number]['partitions'][number]
+
+export interface QuorumMember {
+  readonly nodeId: BrokerId
+  /** ZERO_UUID for a voter at kraft.version 0. */
+  readonly directoryId: Uuid
+  readonly logEndOffset: Offset
+  /** The number of the leader's records that the node lacks. */
+  readonly lag: number
+  /** By the leader's clock; -1 for never. */
+  readonly lastFetchTimestamp: TimestampMs
+  readonly lastCaughtUpTimestamp: TimestampMs
+  /** The controller listeners. Empty for a node that is only a broker. */
+  readonly listeners: Described['nodes'][number]['listeners']
+}
+
+export interface QuorumDescription {
+  readonly leaderId: BrokerId
+  readonly leaderEpoch: number
+  readonly highWatermark: Offset
+  readonly kraftVersion: number
+  readonly voters: readonly QuorumMember[]
+  readonly observers: readonly QuorumMember[]
+}
+
+const REQUEST = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
+const TIMEOUT_MS = 20_000
+const UPGRADE = 1
 
 /** Returns the state of the quorum from its leader, the active controller. */
 export async function metadataQuorum(remote: Remote, options?: SendOptions): Promise<MetadataQuorum | undefined> {
-  const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
-  const response = await remote.any(describeQuorum, { topics }, options)
+  const response = await remote.any(describeApi, REQUEST, options)
   return response.topics[0]?.partitions[0]
+}
+
+/** Like `metadataQuorum`, with addresses and lags. Throws ResponseError if the request is refused. */
+export async function describeQuorum(remote: Remote): Promise<QuorumDescription> {
+  const { errorCode, errorMessage, nodes, topics } = await remote.any(describeApi, REQUEST)
+  const found = topics[0]?.partitions[0]
+  if (found?.errorCode !== ErrorCode.NONE) {
+    throw new ResponseError(found?.errorCode ?? errorCode, 'the metadata quorum', errorMessage, 'DESCRIBE')
+  }
+  const { leaderId, leaderEpoch, highWatermark, currentVoters, observers } = found
+  const endOffset = Math.max(...[...currentVoters, ...observers].map(each => each.logEndOffset))
+  const membersOf = (replicas: MetadataQuorum['observers']): QuorumMember[] =>
+    replicas
+      .map(({ replicaId, replicaDirectoryId, ...progress }) => ({
+        nodeId: replicaId,
+        directoryId: replicaDirectoryId,
+        ...progress,
+        lag: endOffset - Math.max(0, progress.logEndOffset),
+        listeners: nodes.find(each => each.nodeId === replicaId)?.listeners ?? []
+      }))
+      .sort((a, b) => a.nodeId - b.nodeId || b.lastFetchTimestamp - a.lastFetchTimestamp)
+  const kraftVersion = currentVoters.some(each => each.replicaDirectoryId === ZERO_UUID) ? 0 : 1
+  return {
+    leaderId,
+    leaderEpoch,
+    highWatermark,
+    kraftVersion,
+    voters: membersOf(currentVoters),
+    observers: membersOf(observers)
+  }
+}
+
+/** Raises kraft.version to 1, at which the voters can change. */
+export async function upgradeQuorum(remote: Remote): Promise<void> {
+  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: UPGRADE }]
+  check(await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 }), 'kraft.version')
+}
+
+/** Makes a running controller a voter. A voter with the same id and an earlier directory is removed first. Raises
+ *  kraft.version if necessary. Returns false if the node is a voter already. */
+export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
+  const { kraftVersion, voters, observers } = await describeQuorum(remote)
+  const voter = voters.find(each => each.nodeId === nodeId)
+  const observer = observers.find(each => each.nodeId === nodeId)
+  if (voter && voter.lastFetchTimestamp >= (observer?.lastFetchTimestamp ?? -1)) return false
+  if (!observer) fail(`node ${nodeId} does not fetch the metadata; start it with controller.quorum.bootstrap.servers`)
+  const { directoryId, listeners } = observer
+  if (listeners.length === 0) fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
+  if (kraftVersion === 0) await upgradeQuorum(remote)
+  if (voter) await removeVoter(remote, nodeId)
+  const request = { clusterId: null, timeoutMs: TIMEOUT_MS, voterId: nodeId, voterDirectoryId: directoryId, listeners }
+  const response = await remote.any(addRaftVoter, request)
+  // A request is repeated if the leader changes. The first attempt may then have made the change.
+  if (response.errorCode !== ErrorCode.DUPLICATE_VOTER) check(response, `node ${nodeId}`)
+  return true
+}
+
+/** Makes a voter an observer. Raises kraft.version if necessary. Returns false if the node is not a voter. */
+export async function removeVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
+  const { kraftVersion, voters } = await describeQuorum(remote)
+  const voter = voters.find(each => each.nodeId === nodeId)
+  if (!voter) return false
+  if (voters.length === 1) fail(`node ${nodeId} is the only voter; add another one first`)
+  if (kraftVersion === 0) {
+    await upgradeQuorum(remote)
+    return await removeVoter(remote, nodeId)
+  }
+  const response = await remote.any(removeRaftVoter, {
+    clusterId: null,
+    voterId: nodeId,
+    voterDirectoryId: voter.directoryId
+  })
+  const isGone =
+    response.errorCode === ErrorCode.VOTER_NOT_FOUND &&
+    (await describeQuorum(remote)).voters.every(each => each.nodeId !== nodeId)
+  if (!isGone) check(response, `node ${nodeId}`)
+  return true
+}
+
+function check({ errorCode, errorMessage }: Pick<Described, 'errorCode' | 'errorMessage'>, what: string): void {
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, errorMessage, 'ALTER')
+}
+
+function fail(message: string): never {
+  throw new MoldauError('ERR_REQUEST_FAILED', message)
 }

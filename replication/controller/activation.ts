@@ -26,6 +26,7 @@ export interface Endpoint {
 export interface ControllerFacts {
   readonly nodeId: BrokerId
   readonly incarnationId: Uuid
+  readonly isBroker: boolean
   readonly controllerEndPoints: readonly Endpoint[]
 }
 
@@ -72,7 +73,7 @@ export function decideActivation(image: MetadataImage, facts: ActivationFacts): 
   if (clusterIdOf(image) === null) setForAll(CLUSTER_ID, facts.newClusterId())
   const { nodeId, incarnationId, controllerEndPoints } = facts
   if (image.controllers.get(nodeId)?.incarnationId !== incarnationId) {
-    records.push(registered(level, nodeId, incarnationId, controllerEndPoints, OWN_FEATURES))
+    records.push(registered(level, nodeId, incarnationId, controllerEndPoints, controllerFeatures(facts.isBroker)))
   }
   return { records, response: null }
 }
@@ -115,6 +116,18 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
   minSupportedVersion: minVersion,
   maxSupportedVersion: maxVersion
 }))
+
+/** Kafka's registration has no field for the roles of a node, and ignores features that it does not know. */
+const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
+
+export function controllerFeatures(isBroker: boolean): Registration['features'] {
+  return isBroker ? OWN_FEATURES : [...OWN_FEATURES, WITHOUT_BROKER]
+}
+
+/** Whether the node of a controller is also a broker. Null if the controller is not registered. */
+export function hasBrokerRole(image: MetadataImage, controllerId: BrokerId): boolean | null {
+  return image.controllers.get(controllerId)?.features.every(({ name }) => name !== WITHOUT_BROKER.name) ?? null
+}
 
 function registered(
   level: number,

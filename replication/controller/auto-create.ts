@@ -20,7 +20,7 @@ export interface AutoCreation {
   readonly shareReplicationFactor: number
   readonly shareMinIsr: number
   readonly shareSegmentBytes: number
-  /** The number of configured quorum voters. The cluster is expected to get at least as many brokers. */
+  /** The cluster is expected to get at least this number of brokers. */
   readonly brokersMeant: number
 }
 

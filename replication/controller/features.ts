@@ -1,9 +1,11 @@
 // Features of the cluster (KIP-584, KIP-1022): the levels that this broker supports, the initial levels of a new
 // cluster, and the check whether this broker supports the finalised levels of its cluster. Clients choose protocols by
 // the finalised levels, so only levels that moldau implements are offered.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
+import { KRAFT_VERSION, KRAFT_VERSIONS } from '../quorum/voters.ts'
 
 export interface Feature {
   readonly name: string
@@ -29,7 +31,7 @@ export const FEATURES: readonly Feature[] = [
     maxVersion: METADATA_VERSION,
     initial: METADATA_VERSION
   },
-  { name: 'kraft.version', minVersion: 0, maxVersion: 0, initial: 0 },
+  { name: KRAFT_VERSION, minVersion: 0, maxVersion: KRAFT_VERSIONS.maxSupportedVersion, initial: 0 },
   { name: 'eligible.leader.replicas.version', minVersion: 0, maxVersion: 1, initial: 1 },
   { name: 'group.version', minVersion: 0, maxVersion: 1, initial: 1 },
   { name: TRANSACTION_VERSION, minVersion: 0, maxVersion: 2, initial: 2 },

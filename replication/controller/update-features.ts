@@ -1,6 +1,7 @@
 // UpdateFeatures: changes the finalised levels of the cluster (KIP-584, KIP-778;
 // metadata/.../FeatureControlManager.java). All updates of a request are made, or none. A level is accepted only if
 // every registered broker and every voter supports it, and the levels are compatible with each other.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { updateFeatures } from '../../protocol/messages/update-features.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
@@ -8,6 +9,7 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { KRAFT_VERSION } from '../quorum/voters.ts'
 import { type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
 import { FEATURES } from './features.ts'
 import { dropElr } from './partition-change.ts'
@@ -33,6 +35,8 @@ const LEVELS_OF_CHANGE: readonly number[] = [7, 8, 11, 13, 14, 15, 17, 23, 30, 3
 interface Cluster {
   /** All nodes that may become the controller: each must have reported its supported levels. */
   readonly voters: readonly BrokerId[]
+  /** The quorum stores this level in control records. So an update of it is checked here, but yields no record. */
+  readonly kraftVersion: number
 }
 
 /** The response always contains a result for each feature. From version 2 on, the codec omits these results. */
@@ -75,7 +79,8 @@ function faultOf(
   if (level < 0) return 'A feature version cannot be less than 0.'
   const unsupported = unsupportedBy(image, feature, level, cluster)
   if (unsupported !== null) return unsupported
-  const present = image.features.get(feature) ?? 0
+  const present = feature === KRAFT_VERSION ? cluster.kraftVersion : (image.features.get(feature) ?? 0)
+  if (level < present && feature === KRAFT_VERSION) return `${KRAFT_VERSION} cannot be downgraded.`
   if (level < present && kind === UPGRADE) {
     return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
   }
@@ -123,7 +128,7 @@ function recordsOf(image: MetadataImage, updates: readonly Update[], rules: Rule
   const make = recordFor(image)
   return updates.flatMap(({ feature, maxVersionLevel }) => {
     const present = image.features.get(feature) ?? 0
-    if (maxVersionLevel === present) return []
+    if (maxVersionLevel === present || feature === KRAFT_VERSION) return []
     const level = make('FeatureLevelRecord', { name: feature, featureLevel: maxVersionLevel })
     if (feature !== ELR_NAME) return [level]
     return [level, ...(maxVersionLevel > 0 ? oneMinIsr(image, rules) : dropElr(image))]

@@ -2,11 +2,9 @@
 // snapshots. A snapshot is a file of such batches between a header and a footer control record (KIP-630;
 // raft/.../RecordsSnapshotWriter.java). Kafka's tools can read both.
 
-import { leaderChangeMessage, snapshotFooterRecord, snapshotHeaderRecord } from '../../protocol/cluster/control.ts'
+import { type ControlDraft, decodeControlRecord, encodeControlRecord } from '../../protocol/cluster/control.ts'
 import { decodeMetadataRecord, encodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
-import { codecOf } from '../../protocol/compile.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { encodeBody } from '../../protocol/frame.ts'
 import {
   baseOffset,
   batchesOf,
@@ -20,12 +18,11 @@ import {
 } from '../../protocol/records/batch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import type { Message, RecordDraft } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
+import { KRAFT_VERSIONS, type Voter } from '../quorum/voters.ts'
 import type { MetadataRecord } from './records.ts'
 
 /** ControlRecordType.java */
-const LEADER_CHANGE = 2
 const SNAPSHOT_HEADER = 3
 const SNAPSHOT_FOOTER = 4
 const KRAFT_VERSION = 5
@@ -44,6 +41,8 @@ export interface MetadataBatch {
   readonly sizeInBytes: number
   /** Empty for a control batch. */
   readonly records: readonly MetadataRecord[]
+  /** The new voters, if the batch changes them. */
+  readonly voters: readonly Voter[] | null
 }
 
 /** Encodes records as one atomic batch. The log assigns the offsets later. */
@@ -61,6 +60,8 @@ export function leaderChangeBatch(
     readonly leaderId: BrokerId
     readonly voters: readonly BrokerId[]
     readonly grantingVoters: readonly BrokerId[]
+    /** The voters with which the directory was formatted, if the log does not contain them yet. */
+    readonly firstVoters?: readonly Voter[] | null
   },
   leaderEpoch: LeaderEpoch,
   nowMs: TimestampMs
@@ -68,7 +69,18 @@ export function leaderChangeBatch(
   const named = (ids: readonly BrokerId[]) => ids.map(voterId => ({ voterId }))
   const { leaderId } = o
   const change = { version: 0, leaderId, voters: named(o.voters), grantingVoters: named(o.grantingVoters) }
-  return controlBatch(LEADER_CHANGE, leaderChangeMessage, change, 0, leaderEpoch, nowMs)
+  const first = o.firstVoters ? votersRecords(o.firstVoters, true) : []
+  return controlBatch([{ type: 'LEADER_CHANGE', record: change }, ...first], 0, leaderEpoch, nowMs)
+}
+
+/** A new set of voters (KIP-853). The first set of a log also raises kraft.version to 1. */
+export function votersBatch(
+  voters: readonly Voter[],
+  isFirst: boolean,
+  leaderEpoch: LeaderEpoch,
+  nowMs: TimestampMs
+): Buffer {
+  return controlBatch(votersRecords(voters, isFirst), 0, leaderEpoch, nowMs)
 }
 
 /** Decodes all complete batches. Throws ERR_CORRUPT_BATCH for an invalid batch, and ignores an incomplete one at the
@@ -77,14 +89,14 @@ export function* metadataBatches(bytes: Buffer): Generator<MetadataBatch> {
   for (const position of batchesOf(bytes)) {
     checkBatch(bytes, position)
     const isData = !isControl(bytes, position)
-    if (!isData) refuseDynamicVoters(bytes, position)
     yield {
       baseOffset: baseOffset(bytes, position),
       endOffset: lastOffset(bytes, position) + 1,
       leaderEpoch: partitionLeaderEpoch(bytes, position),
       maxTimestamp: maxTimestamp(bytes, position),
       sizeInBytes: sizeInBytes(bytes, position),
-      records: isData ? [...decodeRecords(bytes, position)].map(one => decodeMetadataRecord(presentValue(one))) : []
+      records: isData ? [...decodeRecords(bytes, position)].map(one => decodeMetadataRecord(presentValue(one))) : [],
+      voters: isData ? null : votersIn(bytes, position)
     }
   }
 }
@@ -110,11 +122,19 @@ export function parseSnapshotName(name: string): SnapshotId | null {
 /** Yields a snapshot in parts. While a large snapshot is written, the event loop can run between two parts. */
 export function* snapshotBatches(
   records: Iterable<MetadataRecord>,
-  o: { readonly epoch: LeaderEpoch; readonly lastContainedLogTimestamp: TimestampMs; readonly nowMs: TimestampMs }
+  o: {
+    readonly epoch: LeaderEpoch
+    readonly lastContainedLogTimestamp: TimestampMs
+    readonly nowMs: TimestampMs
+    /** Null at kraft.version 0. */
+    readonly voters?: readonly Voter[] | null
+  }
 ): Generator<Buffer> {
   const { epoch, lastContainedLogTimestamp, nowMs } = o
-  yield controlBatch(SNAPSHOT_HEADER, snapshotHeaderRecord, { version: 0, lastContainedLogTimestamp }, 0, epoch, nowMs)
-  let offset = 1
+  const header: ControlDraft[] = [{ type: 'SNAPSHOT_HEADER', record: { version: 0, lastContainedLogTimestamp } }]
+  if (o.voters) header.push(...votersRecords(o.voters, true))
+  yield controlBatch(header, 0, epoch, nowMs)
+  let offset = header.length
   let slice: MetadataRecord[] = []
   for (const record of records) {
     slice.push(record)
@@ -124,7 +144,7 @@ export function* snapshotBatches(
     slice = []
   }
   if (slice.length > 0) yield dataBatch(slice, offset, epoch, nowMs)
-  yield controlBatch(SNAPSHOT_FOOTER, snapshotFooterRecord, { version: 0 }, offset + slice.length, epoch, nowMs)
+  yield controlBatch([{ type: 'SNAPSHOT_FOOTER', record: { version: 0 } }], offset + slice.length, epoch, nowMs)
 }
 
 /** The records of a snapshot. If the footer is missing, the snapshot is incomplete, and ERR_LOG_CORRUPT is thrown. */
@@ -134,6 +154,15 @@ export function snapshotRecords(bytes: Buffer, name: string): MetadataRecord[] {
     for (const record of decodeRecords(bytes, position)) records.push(decodeMetadataRecord(presentValue(record)))
   }
   return records
+}
+
+/** The voters in a snapshot that has been checked; null at kraft.version 0. */
+export function snapshotVoters(bytes: Buffer): readonly Voter[] | null {
+  for (const position of batchesOf(bytes)) {
+    const voters = isControl(bytes, position) ? votersIn(bytes, position) : null
+    if (voters !== null) return voters
+  }
+  return null
 }
 
 /** Like `snapshotRecords`, without decoding the records. This is cheap enough to run each time before the snapshot is
@@ -154,7 +183,6 @@ function* dataOfSnapshot(bytes: Buffer, name: string): Generator<number> {
       yield position
       continue
     }
-    refuseDynamicVoters(bytes, position)
     for (const { key } of decodeRecords(bytes, position)) kinds.push(controlType(key))
   }
   if (kinds[0] !== SNAPSHOT_HEADER || kinds.at(-1) !== SNAPSHOT_FOOTER || end !== bytes.length) {
@@ -170,33 +198,48 @@ function dataBatch(records: readonly MetadataRecord[], offset: Offset, epoch: Le
   })
 }
 
-function controlBatch<M extends Message>(
-  type: number,
-  of: M,
-  draft: RecordDraft<M>,
-  offset: Offset,
-  epoch: LeaderEpoch,
-  nowMs: TimestampMs
-): Buffer {
-  const key = Buffer.alloc(4)
-  key.writeInt16BE(type, 2)
-  const value = encodeBody(codecOf(of as Message, 0), draft)
-  const records = [{ timestamp: nowMs, key, value }]
+function controlBatch(drafts: readonly ControlDraft[], offset: Offset, epoch: LeaderEpoch, nowMs: TimestampMs): Buffer {
+  const records = drafts.map(draft => ({ timestamp: nowMs, ...encodeControlRecord(draft) }))
   return buildBatch({ baseOffset: offset, partitionLeaderEpoch: epoch, control: true, records })
 }
 
-/** Throws ERR_WRONG_DIRECTORY if the quorum has dynamic voters (KIP-853). They are not supported, because outdated
- *  voters could lead to two leaders. */
-function refuseDynamicVoters(bytes: Buffer, position: number): void {
-  for (const { key, value } of decodeRecords(bytes, position)) {
-    const type = controlType(key)
-    const isBeginning = type === KRAFT_VERSION && (value?.readInt16BE(2) ?? 0) === 0
-    if ((type !== KRAFT_VERSION && type !== VOTERS) || isBeginning) continue
-    throw new MoldauError(
-      'ERR_WRONG_DIRECTORY',
-      'the cluster has kraft.version at 1 (KIP-853), outside of the supported range 0-0: this data needs a later moldau'
-    )
+function votersRecords(voters: readonly Voter[], withVersion: boolean): ControlDraft[] {
+  const entries = voters.map(({ nodeId, directoryId, endpoints, kraftVersions }) => ({
+    voterId: nodeId,
+    voterDirectoryId: directoryId,
+    endpoints,
+    kRaftVersionFeature: kraftVersions
+  }))
+  const set: ControlDraft = { type: 'KRAFT_VOTERS', record: { version: 0, voters: entries } }
+  return withVersion ? [{ type: 'KRAFT_VERSION', record: { version: 0, kRaftVersion: 1 } }, set] : [set]
+}
+
+/** The last set of voters in a control batch, or null. Throws ERR_WRONG_DIRECTORY for an unknown kraft.version. */
+function votersIn(bytes: Buffer, position: number): Voter[] | null {
+  let voters: Voter[] | null = null
+  for (const each of decodeRecords(bytes, position)) {
+    const type = controlType(each.key)
+    if (type !== KRAFT_VERSION && type !== VOTERS) continue
+    const control = decodeControlRecord(each.key as Buffer, presentValue(each))
+    if (control?.type === 'KRAFT_VERSION') checkKraftVersion(control.record.kRaftVersion)
+    if (control?.type !== 'KRAFT_VOTERS') continue
+    voters = control.record.voters.map(({ voterId, voterDirectoryId, endpoints, kRaftVersionFeature }) => ({
+      nodeId: voterId,
+      directoryId: voterDirectoryId,
+      endpoints,
+      kraftVersions: kRaftVersionFeature
+    }))
   }
+  return voters
+}
+
+function checkKraftVersion(level: number): void {
+  const highest = KRAFT_VERSIONS.maxSupportedVersion
+  if (level <= highest) return
+  throw new MoldauError(
+    'ERR_WRONG_DIRECTORY',
+    `the cluster has kraft.version at ${level}, outside of the supported range 0-${highest}: this data needs a later moldau`
+  )
 }
 
 function controlType(key: Buffer | null): number {

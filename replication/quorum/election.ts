@@ -1,8 +1,10 @@
 // Requesting and granting votes (KIP-595, KIP-996). Invariants: a node votes only once in an epoch, never for a
-// candidate with a shorter log, and never while its directory is empty, because an earlier process may have voted.
+// candidate with a shorter log, and never while its directory is empty, because an earlier process may have voted. At
+// kraft.version 1 a node votes even if its own log does not name it or the candidate as a voter, because that log may
+// be behind. The candidate counts only the votes of its own set of voters.
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { BrokerId } from '../../protocol/types.ts'
-import { heardOf } from './follower.ts'
+import { type BrokerId, ZERO_UUID } from '../../protocol/types.ts'
+import { addressingError, heardOf } from './follower.ts'
 import type { Input } from './inputs.ts'
 import {
   askForVotes,
@@ -17,7 +19,8 @@ import {
   stand,
   vote
 } from './roles.ts'
-import { type Election, majority, type Quorum } from './state.ts'
+import { type Election, isSelfVoter, majority, type Quorum } from './state.ts'
+import { isDirectory } from './voters.ts'
 
 type VoteRequested = Input & { kind: 'vote-requested' }
 type VoteAnswered = Input & { kind: 'vote-answered' }
@@ -30,31 +33,38 @@ export function onVoteRequested(context: StepContext, input: VoteRequested): voi
   const { quorum, effects } = context
   const errorCode = voteError(quorum, input)
   if (errorCode === ErrorCode.NONE && input.epoch > quorum.epoch) enterEpoch(context, input.epoch)
+  // A candidate at kraft.version 0 would take this node for the voter with the same id, whatever its directory is.
+  const mayVote = input.voterDirectoryId !== ZERO_UUID || isSelfVoter(quorum)
   const isGranted =
-    errorCode === ErrorCode.NONE && (input.isPreVote ? grantsPreVote(context, input) : grants(context, input))
+    errorCode === ErrorCode.NONE &&
+    mayVote &&
+    (input.isPreVote ? grantsPreVote(context, input) : grants(context, input))
   const { epoch, leaderId } = quorum
   effects.push({ kind: 'response', token: input.token, errorCode, epoch, leaderId, isGranted })
 }
 
 function voteError(
   quorum: Quorum,
-  { candidateId, epoch, isPreVote, lastOffset, lastOffsetEpoch }: VoteRequested
+  { candidateId, epoch, isPreVote, lastOffset, lastOffsetEpoch, voterDirectoryId }: VoteRequested
 ): number {
   if (quorum.role.kind === 'absent') return ErrorCode.BROKER_NOT_AVAILABLE
   if (candidateId === quorum.nodeId || lastOffset < 0 || lastOffsetEpoch < 0) return ErrorCode.INVALID_REQUEST
   // A vote request contains a new epoch, so the candidate's log cannot have records of that epoch. A pre-vote request
   // contains the current epoch, and the log may have records of it.
   if (lastOffsetEpoch > epoch || (lastOffsetEpoch === epoch && !isPreVote)) return ErrorCode.INVALID_REQUEST
-  if (!isVoter(quorum, candidateId)) return ErrorCode.INCONSISTENT_VOTER_SET
+  const errorCode = addressingError(quorum, candidateId, voterDirectoryId)
+  if (errorCode !== ErrorCode.NONE) return errorCode
   return epoch < quorum.epoch ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.NONE
 }
 
 function grants(context: StepContext, input: VoteRequested): boolean {
   const { quorum } = context
   if (quorum.isFresh || quorum.role.kind === 'leader' || quorum.role.kind === 'resigned') return false
+  const isOtherDirectory = !isDirectory(quorum.votedDirectoryId, input.candidateDirectoryId)
+  if (quorum.votedId === input.candidateId && isOtherDirectory) return false
   if (quorum.votedId !== -1) return quorum.votedId === input.candidateId
   if (quorum.leaderId !== -1 || !isUpToDate(quorum, input)) return false
-  vote(context, input.candidateId)
+  vote(context, input.candidateId, input.candidateDirectoryId)
   return true
 }
 
@@ -97,7 +107,7 @@ function onGranted(context: StepContext, role: Election & { kind: string }, from
   role.granting.add(from)
   role.rejecting.delete(from)
   if (role.kind === 'fresh') {
-    if (role.granting.size === quorum.voters.length) becomeVoter(context)
+    if (role.granting.size === quorum.voterSet.voters.length) becomeVoter(context)
   } else if (role.granting.size >= majority(quorum)) {
     if (role.kind === 'prospective') becomeCandidate(context)
     else becomeLeader(context)
@@ -121,7 +131,7 @@ function onRejected(context: StepContext, role: Election & { kind: string }, fro
     // The missing votes will probably not arrive: the votes are split, or the third voter is down. So the candidate
     // does not wait until its deadline.
     role.deadlineMs = Math.min(role.deadlineMs, at.nowMs + backoffMs(context, quorum.losses))
-  } else if (role.kind === 'prospective' && role.rejecting.size > quorum.voters.length - majority(quorum)) {
+  } else if (role.kind === 'prospective' && role.rejecting.size > quorum.voterSet.voters.length - majority(quorum)) {
     quorum.losses++
     role.rejecting.clear()
     // A majority is no longer possible. The voters that refuse are probably in contact with the leader, so this node

@@ -2,10 +2,20 @@
 // leader, takes over the leader's high watermark, and notices that the leadership ends. Also how a node with an empty
 // directory becomes a voter. Invariant: only synced records count as committed here.
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
+import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Input } from './inputs.ts'
-import { becomeFollower, enterEpoch, HINT_SPREAD_MS, isVoter, type StepContext, stand } from './roles.ts'
-import { majority, type Quorum } from './state.ts'
+import {
+  askForVotes,
+  becomeFollower,
+  enterEpoch,
+  HINT_SPREAD_MS,
+  isStaticVoter,
+  isVoter,
+  type StepContext,
+  stand
+} from './roles.ts'
+import { CHECK_QUORUM_FACTOR, isSelfVoter, majority, type Quorum } from './state.ts'
+import { isDirectory } from './voters.ts'
 
 /** The delay before the second preferred successor starts its candidacy. The delay doubles for each further
  *  successor. */
@@ -19,35 +29,48 @@ export function heardOf(context: StepContext, epoch: LeaderEpoch, leaderId: Brok
   // This node is or was the leader of this epoch, so the epoch cannot have another leader.
   const { kind } = quorum.role
   if (kind === 'leader' || kind === 'resigned' || kind === 'absent') return
-  if (quorum.leaderId === -1 && leaderId !== quorum.nodeId && isVoter(quorum, leaderId)) quorum.leaderId = leaderId
+  // The leader need not be among the voters that this node knows, because this node's log may be behind.
+  if (quorum.leaderId === -1 && leaderId !== quorum.nodeId && leaderId >= 0) quorum.leaderId = leaderId
   else if (kind !== 'fresh') return
-  if (quorum.leaderId !== -1 && mayJoin(quorum)) becomeFollower(context, quorum.leaderId)
+  if (quorum.leaderId !== -1 && mayJoin(context)) becomeFollower(context, quorum.leaderId)
 }
 
 /** Whether this node may follow the leader. A node with an empty directory may have voted in an earlier process, and
  *  this vote may have elected another leader in a later epoch. The candidate that received the vote knows that epoch.
  *  So the node waits for responses from all other voters. After some time, the election with that vote has certainly
  *  ended. From then on, responses from fewer nodes are enough (`heardLate`): every majority of the voters must include
- *  one of these nodes. */
-function mayJoin(quorum: Quorum): boolean {
-  const { heard, heardLate, isFresh, voters } = quorum
-  return !isFresh || heard.size === voters.length - 1 || heardLate.size > voters.length - majority(quorum)
+ *  one of these nodes. If the voters are not static, the node does not know which nodes to ask. It then waits until
+ *  that election has ended and a leader without a majority has resigned. */
+function mayJoin({ quorum, at }: StepContext): boolean {
+  const { heard, heardLate, isFresh, startedMs, timeouts } = quorum
+  const { voters } = quorum.voterSet
+  if (!isFresh) return true
+  if (isStaticVoter(quorum))
+    return heard.size === voters.length - 1 || heardLate.size > voters.length - majority(quorum)
+  return at.nowMs >= startedMs + 2 * timeouts.electionMs + CHECK_QUORUM_FACTOR * timeouts.fetchMs
 }
 
 /** Handles what another node says about the leader. If the leader itself says that it does not lead, the leader is
  *  gone. */
 export function onLeaderTold(context: StepContext, { from, epoch, leaderId }: Input & { kind: 'leader-told' }): void {
   const { quorum } = context
-  if (epoch === quorum.epoch && from === quorum.leaderId && leaderId !== from) onHinted(context, from)
-  else heardOf(context, epoch, leaderId)
+  const isFromLeader = epoch === quorum.epoch && from === quorum.leaderId && from !== -1
+  if (isFromLeader && leaderId !== from) onHinted(context, from)
+  else if (isFromLeader && quorum.role.kind === 'unattached' && mayJoin(context)) becomeFollower(context, from)
+  else if (epoch >= quorum.epoch) heardOf(context, epoch, leaderId)
+  else if (quorum.isController && quorum.leaderId === -1 && leaderId !== -1 && quorum.role.kind !== 'candidate') {
+    // A failed election has left this node in a later epoch than the leader's, and an epoch never decreases. If this
+    // node is not a voter, the leader would never learn of that epoch. A request for a pre-vote tells it.
+    askForVotes(context, [leaderId])
+  }
 }
 
 export function onBeginRequested(
   context: StepContext,
-  { token, leaderId, epoch }: Input & { kind: 'begin-requested' }
+  { token, leaderId, epoch, voterDirectoryId }: Input & { kind: 'begin-requested' }
 ): void {
   const { quorum, effects } = context
-  const errorCode = leaderError(quorum, leaderId, epoch)
+  const errorCode = leaderError(quorum, leaderId, epoch, voterDirectoryId)
   if (errorCode === ErrorCode.NONE) {
     heardOf(context, epoch, leaderId)
     // The leader has sent a request, so it is alive.
@@ -61,7 +84,7 @@ export function onBeginRequested(
 export function onEndRequested(context: StepContext, input: Input & { kind: 'end-requested' }): void {
   const { quorum, at, effects } = context
   const { token, leaderId, epoch, preferredSuccessors } = input
-  const errorCode = leaderError(quorum, leaderId, epoch)
+  const errorCode = leaderError(quorum, leaderId, epoch, ZERO_UUID)
   if (errorCode === ErrorCode.NONE) {
     if (epoch > quorum.epoch) enterEpoch(context, epoch)
     const { role } = quorum
@@ -76,11 +99,21 @@ export function onEndRequested(context: StepContext, input: Input & { kind: 'end
   effects.push({ kind: 'response', token, errorCode, epoch: quorum.epoch, leaderId: quorum.leaderId, isGranted: false })
 }
 
-function leaderError(quorum: Quorum, leaderId: BrokerId, epoch: LeaderEpoch): number {
+/** Checks that a request is meant for this node. The sender must be a known voter only if both nodes are at
+ *  kraft.version 0, where all nodes have the same list. */
+export function addressingError(quorum: Quorum, senderId: BrokerId, voterDirectoryId: Uuid): number {
+  if (!isDirectory(voterDirectoryId, quorum.directoryId)) return ErrorCode.INVALID_VOTER_KEY
+  const isStatic = quorum.voterSet.kraftVersion === 0 && voterDirectoryId === ZERO_UUID
+  const isAccepted = isStatic ? isVoter(quorum, senderId) && isSelfVoter(quorum) : senderId >= 0
+  return isAccepted ? ErrorCode.NONE : ErrorCode.INCONSISTENT_VOTER_SET
+}
+
+function leaderError(quorum: Quorum, leaderId: BrokerId, epoch: LeaderEpoch, voterDirectoryId: Uuid): number {
   if (quorum.role.kind === 'absent') return ErrorCode.BROKER_NOT_AVAILABLE
   if (epoch < quorum.epoch) return ErrorCode.FENCED_LEADER_EPOCH
   if (leaderId === quorum.nodeId) return ErrorCode.INVALID_REQUEST
-  if (!isVoter(quorum, leaderId)) return ErrorCode.INCONSISTENT_VOTER_SET
+  const errorCode = addressingError(quorum, leaderId, voterDirectoryId)
+  if (errorCode !== ErrorCode.NONE) return errorCode
   const { kind } = quorum.role
   const isOther = quorum.leaderId !== -1 ? quorum.leaderId !== leaderId : kind === 'resigned'
   return epoch === quorum.epoch && isOther ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE

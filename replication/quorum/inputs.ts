@@ -1,7 +1,8 @@
 // Inputs and effects of the metadata quorum's step function. The caller of step() passes one input at a time. Before
 // the next input, it performs all effects of the previous one, in order. A `store` must be on the disk before the next
 // effect begins, because all later effects depend on the stored state.
-import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
+import type { VoterSet } from './voters.ts'
 
 /** The monotonic time of an input, and one random number for it. */
 export interface At {
@@ -28,6 +29,9 @@ export type Input =
       readonly kind: 'vote-requested'
       readonly token: number
       readonly candidateId: BrokerId
+      readonly candidateDirectoryId: Uuid
+      /** The directory that the sender expects this node to have. ZERO_UUID if the sender is at kraft.version 0. */
+      readonly voterDirectoryId: Uuid
       readonly epoch: LeaderEpoch
       readonly lastOffset: Offset
       readonly lastOffsetEpoch: LeaderEpoch
@@ -46,6 +50,7 @@ export type Input =
   | {
       readonly kind: 'begin-requested'
       readonly token: number
+      readonly voterDirectoryId: Uuid
       readonly leaderId: BrokerId
       readonly epoch: LeaderEpoch
     }
@@ -63,7 +68,8 @@ export type Input =
       readonly epoch: LeaderEpoch
       readonly preferredSuccessors: readonly BrokerId[]
     }
-  /** Another node has reported an epoch and the leader of that epoch; -1 if it knows no leader. */
+  /** Another node has reported an epoch and the leader of that epoch; -1 if it knows no leader. `from` is -1
+   *  if only the address of that node is known. */
   | { readonly kind: 'leader-told'; readonly from: BrokerId; readonly epoch: LeaderEpoch; readonly leaderId: BrokerId }
   /** The leader has responded to a Fetch or FetchSnapshot. `highWatermark` is the value in the response. It is -1 if
    *  the response has no high watermark, or if it contains a diverging epoch or a snapshot. */
@@ -78,6 +84,7 @@ export type Input =
   | {
       readonly kind: 'fetched'
       readonly by: BrokerId
+      readonly directoryId: Uuid
       readonly from: Offset
       /** The high watermark that the node reports (Fetch v18, KIP-1166), -1 without one. */
       readonly highWatermark: Offset
@@ -87,6 +94,8 @@ export type Input =
   | { readonly kind: 'synced'; readonly syncedEndOffset: Offset }
   /** This log was truncated, or starts again at a snapshot. */
   | ({ readonly kind: 'truncated'; readonly syncedEndOffset: Offset } & LogEnd)
+  /** The newest set of voters in this log, after an append, a truncation or a snapshot. */
+  | { readonly kind: 'voters-read'; readonly voterSet: VoterSet }
   /** The address of this leader refuses connections, so the leader's process is dead. */
   | { readonly kind: 'hinted'; readonly leaderId: BrokerId }
   /** This node stops: it hands over its leadership and starts no more candidacies. */
@@ -96,7 +105,13 @@ export type Input =
 
 export type Effect =
   /** Write the quorum-state file and sync it. */
-  | { readonly kind: 'store'; readonly epoch: LeaderEpoch; readonly leaderId: BrokerId; readonly votedId: BrokerId }
+  | {
+      readonly kind: 'store'
+      readonly epoch: LeaderEpoch
+      readonly leaderId: BrokerId
+      readonly votedId: BrokerId
+      readonly votedDirectoryId: Uuid
+    }
   | {
       readonly kind: 'response'
       readonly token: number
@@ -121,6 +136,8 @@ export type Effect =
       readonly epoch: LeaderEpoch
       readonly preferredSuccessors: readonly BrokerId[]
     }
+  /** Ask all known controllers for the leader, and pass each answer that names one as `leader-told`. */
+  | { readonly kind: 'search'; readonly epoch: LeaderEpoch }
   /** This node is the leader now. Append the LeaderChange record of this epoch before any other record. */
   | { readonly kind: 'lead'; readonly epoch: LeaderEpoch; readonly grantingVoters: readonly BrokerId[] }
   /** Fetch from this leader in this epoch. */

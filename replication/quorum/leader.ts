@@ -1,27 +1,40 @@
 // The leader's side of the quorum: the synced end of each replica, the offset that a majority has reached, and when to
 // resign (raft/.../LeaderState.java). Invariants: (1) Records of earlier epochs are committed only once a majority has
 // a record of the leader's own epoch (KIP-595). (2) Only the last fetch of a replica shows what the replica has synced.
+// (3) Only the voters of the newest set count. A leader that has removed itself leads until the removal is committed.
 import type { Offset } from '../../protocol/types.ts'
 import type { Input } from './inputs.ts'
-import { backoffMs, isVoter, others, type StepContext } from './roles.ts'
-import { majority, type Quorum, type Replica, type Role } from './state.ts'
+import { backoffMs, others, type StepContext } from './roles.ts'
+import {
+  CHECK_QUORUM_FACTOR,
+  isSelfVoter,
+  majority,
+  newReplica,
+  type Quorum,
+  type Replica,
+  type Role
+} from './state.ts'
+import { findVoter, isOnlyVoter, type ReplicaKey, type VoterSet } from './voters.ts'
 
-type Leader = Role & { kind: 'leader' }
+export type Leader = Role & { kind: 'leader' }
 
 /** How long an observer is remembered after its last fetch (LeaderState.OBSERVER_SESSION_TIMEOUT_MS). */
 export const OBSERVER_SESSION_MS = 300_000
 const OBSERVERS_MAX = 1000
 
-/** If no majority fetches for this multiple of the followers' time-out, the leader resigns. The factor allows for
- *  network delays (LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR). */
-const CHECK_QUORUM_FACTOR = 1.5
+/** A removed leader resigns this long after the commit of its removal, so that its response and the new high watermark
+ *  arrive first. */
+const HAND_OVER_MS = 20
 
-export function onFetched(context: StepContext, { by, from, highWatermark }: Input & { kind: 'fetched' }): void {
+export function onFetched(context: StepContext, input: Input & { kind: 'fetched' }): void {
+  const { by, directoryId, from, highWatermark } = input
   const { quorum, at } = context
   const { role } = quorum
   if (role.kind !== 'leader' || by < 0 || by === quorum.nodeId) return
-  const replica = role.replicas.get(by) ?? observer(context, role, by)
+  const key = { nodeId: by, directoryId }
+  const replica = replicaOf(quorum, role, key) ?? newObserver(context, role, key)
   if (replica === null) return
+  replica.directoryId = directoryId
   if (from >= quorum.logEndOffset) replica.lastCaughtUpMs = at.nowMs
   else if (from >= replica.leaderLogEndOffset) {
     replica.lastCaughtUpMs = Math.max(replica.lastFetchMs, replica.lastCaughtUpMs)
@@ -34,48 +47,75 @@ export function onFetched(context: StepContext, { by, from, highWatermark }: Inp
   advance(context)
 }
 
-/** Returns the state of an observer: a node that fetches and is not a voter. Requests may contain any node id, so the
+export function replicaOf(quorum: Quorum, role: Leader, key: ReplicaKey): Replica | undefined {
+  return findVoter(quorum.voterSet.voters, key) ? role.replicas.get(key.nodeId) : role.observers.get(textOf(key))
+}
+
+function textOf({ nodeId, directoryId }: ReplicaKey): string {
+  return `${nodeId} ${directoryId}`
+}
+
+/** Creates the state of an observer: a node that fetches and is not a voter. Requests may contain any node id, so the
  *  leader remembers only a limited number of observers, for a limited time. Returns null above the limit. */
-function observer({ quorum, at }: StepContext, role: Leader, id: number): Replica | null {
-  for (const [known, { lastFetchMs }] of role.replicas) {
-    if (!isVoter(quorum, known) && at.nowMs - lastFetchMs > OBSERVER_SESSION_MS) role.replicas.delete(known)
+function newObserver({ at }: StepContext, { observers }: Leader, key: ReplicaKey): Replica | null {
+  for (const [known, { lastFetchMs }] of observers) {
+    if (at.nowMs - lastFetchMs > OBSERVER_SESSION_MS) observers.delete(known)
   }
-  if (role.replicas.size >= quorum.voters.length + OBSERVERS_MAX) return null
-  const replica = { logEndOffset: -1, lastFetchMs: -1, lastCaughtUpMs: -1, leaderLogEndOffset: -1, highWatermark: -1 }
-  role.replicas.set(id, replica)
+  if (observers.size >= OBSERVERS_MAX) return null
+  const replica = newReplica(key)
+  observers.set(textOf(key), replica)
   return replica
 }
 
+/** Uses the set from now on. A leader keeps what it knows about a node that becomes a voter or an observer. */
+export function onVotersRead({ quorum }: StepContext, voterSet: VoterSet): void {
+  const { role } = quorum
+  if (voterSet === quorum.voterSet) return
+  quorum.voterSet = voterSet
+  if (role.kind !== 'leader') return
+  const { observers, replicas } = role
+  for (const replica of replicas.values()) if (replica.lastFetchMs !== -1) observers.set(textOf(replica), replica)
+  replicas.clear()
+  for (const voter of voterSet.voters) {
+    if (voter.nodeId !== quorum.nodeId) replicas.set(voter.nodeId, observers.get(textOf(voter)) ?? newReplica(voter))
+    observers.delete(textOf(voter))
+  }
+}
+
 /** Advances the high watermark to the offset that a majority has synced. */
-export function advance({ quorum, effects }: StepContext): void {
+export function advance({ quorum, at, effects }: StepContext): void {
   const { role } = quorum
   if (role.kind !== 'leader') return
   const ends: Offset[] = others(quorum).map(id => role.replicas.get(id)?.logEndOffset ?? -1)
-  ends.push(quorum.syncedEndOffset)
+  if (isSelfVoter(quorum)) ends.push(quorum.syncedEndOffset)
   ends.sort((left, right) => right - left)
   const to = ends[majority(quorum) - 1] as Offset
   if (to <= role.epochStartOffset || to <= role.highWatermark) return
   role.highWatermark = to
+  const isRemoved = !isSelfVoter(quorum) && to >= quorum.voterSet.endOffset
+  if (isRemoved) role.handOverMs = Math.min(role.handOverMs, at.nowMs + HAND_OVER_MS)
   if (to <= quorum.highWatermark) return
   quorum.highWatermark = to
   effects.push({ kind: 'advance-high-watermark', to })
 }
 
 export function leaderDeadlineMs(quorum: Quorum, role: Leader): number {
-  return quorum.voters.length === 1 ? Infinity : Math.min(role.beginMs, checkQuorumMs(quorum, role))
+  if (isOnlyVoter(quorum.voterSet, quorum)) return Infinity
+  return Math.min(role.beginMs, role.handOverMs, checkQuorumMs(quorum, role))
 }
 
 /** The time at which this leader resigns if no further fetches arrive. Until this time, the leader and the voters that
  *  have fetched recently form a majority. */
 function checkQuorumMs(quorum: Quorum, role: Leader): number {
   const times = others(quorum).map(id => Math.max(role.sinceMs, role.replicas.get(id)?.lastFetchMs ?? -1))
+  if (isSelfVoter(quorum)) times.push(Infinity)
   times.sort((left, right) => right - left)
-  return (times[majority(quorum) - 2] as number) + CHECK_QUORUM_FACTOR * quorum.timeouts.fetchMs
+  return (times[majority(quorum) - 1] as number) + CHECK_QUORUM_FACTOR * quorum.timeouts.fetchMs
 }
 
 export function onLeaderTicked(context: StepContext, role: Leader): void {
   const { quorum, at } = context
-  if (at.nowMs >= checkQuorumMs(quorum, role)) resign(context)
+  if (at.nowMs >= Math.min(role.handOverMs, checkQuorumMs(quorum, role))) resign(context)
   else if (at.nowMs >= role.beginMs) beginAgain(context, role)
 }
 
@@ -103,6 +143,8 @@ export function resign({ quorum, at, effects }: StepContext): void {
   const preferredSuccessors = others(quorum).sort((left, right) => endOf(right) - endOf(left))
   quorum.leaderId = -1
   quorum.votedId = nodeId
-  quorum.role = { kind: 'resigned', deadlineMs: at.nowMs + quorum.timeouts.electionMs * (1 + at.chance) }
+  // The next leader does not announce itself to a removed voter, so that node begins its search at once.
+  const pauseMs = role.handOverMs === Infinity ? quorum.timeouts.electionMs * (1 + at.chance) : 0
+  quorum.role = { kind: 'resigned', deadlineMs: at.nowMs + pauseMs }
   for (const to of others(quorum)) effects.push({ kind: 'send-end', to, epoch, preferredSuccessors })
 }

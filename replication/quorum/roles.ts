@@ -2,9 +2,10 @@
 // KafkaRaftClient.java). These functions change the state. After each step, step.ts compares the new state with the old
 // one, and derives what to do: end a leadership, write the quorum-state file, or follow a leader. Invariant: a process
 // leads an epoch only if it was a candidate in that epoch. So a restarted node does not continue its old leadership.
-import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
+import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { At, Effect } from './inputs.ts'
-import { type Election, majority, type Quorum, type Role } from './state.ts'
+import { type Election, isSelfVoter, newReplica, type Quorum, type Role } from './state.ts'
+import { findVoter, isOnlyVoter } from './voters.ts'
 
 /** One step in progress, with its effects so far. */
 export interface StepContext {
@@ -21,13 +22,30 @@ const START_SPREAD_MS = 100
 /** After a hint that the leader is dead, each follower starts its candidacy at a random time within this period, so
  *  that they do not all start at the same time. */
 export const HINT_SPREAD_MS = 30
+/** The pause between two searches for the leader grows by this time. It grows slowly, because a new leader announces
+ *  itself only to voters, and a broker learns no new partition leaders until it has found the leader. */
+const SEARCH_STEP_MS = 5
+const SEARCH_MAX_MS = 500
 
 export function isVoter(quorum: Quorum, id: BrokerId): boolean {
-  return quorum.voters.includes(id)
+  return quorum.voterSet.voters.some(voter => voter.nodeId === id)
 }
 
 export function others(quorum: Quorum): BrokerId[] {
-  return quorum.voters.filter(id => id !== quorum.nodeId)
+  return quorum.voterSet.voters.map(voter => voter.nodeId).filter(id => id !== quorum.nodeId)
+}
+
+export function isStaticVoter(quorum: Quorum): boolean {
+  return quorum.voterSet.kraftVersion === 0 && isSelfVoter(quorum)
+}
+
+/** Whether this node may be a candidate. A removed voter may be one until it knows that its removal is committed. The
+ *  other voters may lack that record. They could then need this node's vote, which their shorter logs do not get. */
+function mayStand(quorum: Quorum): boolean {
+  const { highWatermark, isController, isFresh, voterSet } = quorum
+  if (isFresh || !isController) return false
+  const isBeingRemoved = highWatermark < voterSet.endOffset && findVoter(voterSet.previous, quorum) !== undefined
+  return isSelfVoter(quorum) || isBeingRemoved
 }
 
 /** A random time up to a limit that doubles with each attempt, so that two candidates soon start at different times. */
@@ -51,8 +69,7 @@ export function startUp(context: StepContext): void {
     quorum.votedId = quorum.nodeId
   }
   const deadlineMs = at.nowMs + at.chance * START_SPREAD_MS
-  if (quorum.voters.length === 1) becomeCandidate(context)
-  else if (quorum.isFresh) askAll(context)
+  if (!mayStand(quorum) || isOnlyVoter(quorum.voterSet, quorum)) stand(context)
   else if (quorum.leaderId === quorum.nodeId) {
     quorum.leaderId = -1
     quorum.votedId = quorum.nodeId
@@ -72,8 +89,10 @@ export function enterEpoch(context: StepContext, epoch: LeaderEpoch): void {
   quorum.epoch = epoch
   quorum.leaderId = -1
   quorum.votedId = -1
+  quorum.votedDirectoryId = ZERO_UUID
   quorum.isLeaderGone = false
-  if (quorum.isFresh) askAll(context)
+  if (quorum.isFresh && isStaticVoter(quorum)) askAll(context)
+  else if (!mayStand(quorum)) quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + BACKOFF_MS }
   else quorum.role = { kind: 'unattached', deadlineMs: standsAtMs(role) ?? at.nowMs + electionMs(context) }
 }
 
@@ -84,9 +103,10 @@ function standsAtMs(role: Role): number | null {
 }
 
 /** Votes in this epoch, and gives the candidate time to win. */
-export function vote(context: StepContext, candidateId: BrokerId): void {
+export function vote(context: StepContext, candidateId: BrokerId, directoryId: Uuid): void {
   const { quorum, at } = context
   quorum.votedId = candidateId
+  quorum.votedDirectoryId = directoryId
   quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + electionMs(context) }
 }
 
@@ -102,18 +122,29 @@ export function becomeFollower({ quorum, at }: StepContext, leaderId: BrokerId):
   }
 }
 
-/** Called when the time-out of the current role has passed. A voter requests pre-votes. A node with an empty directory
- *  asks all others again. */
+/** Called when the time-out of the current role has passed. A voter requests pre-votes. A static voter with an empty
+ *  directory asks all others again. An observer searches for the leader. */
 export function stand(context: StepContext): void {
-  const { quorum } = context
+  const { quorum, effects } = context
   if (quorum.isStopping) return
-  if (quorum.isFresh) {
+  if (quorum.isFresh && isStaticVoter(quorum)) {
     quorum.leaderId = -1
     askAll(context)
-  } else {
+  } else if (!mayStand(quorum)) search(context)
+  else if (isOnlyVoter(quorum.voterSet, quorum)) becomeCandidate(context)
+  else {
     quorum.role = { kind: 'prospective', ...election(context, quorum.losses) }
     askForVotes(context, others(quorum))
+    // The voters that this node knows may all have been replaced.
+    if (quorum.voterSet.kraftVersion === 1) effects.push({ kind: 'search', epoch: quorum.epoch })
   }
+}
+
+/** `leaderId` stays, so that reports of other nodes do not make this node follow a dead leader again. */
+function search({ quorum, at, effects }: StepContext): void {
+  const pauseMs = Math.min(SEARCH_MAX_MS, BACKOFF_MS + SEARCH_STEP_MS * quorum.losses++)
+  quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + pauseMs }
+  effects.push({ kind: 'search', epoch: quorum.epoch })
 }
 
 /** Asks all voters, repeatedly, whether their logs are empty. Used only if this node's directory was empty at its
@@ -131,26 +162,30 @@ export function becomeCandidate(context: StepContext): void {
   quorum.epoch++
   quorum.leaderId = -1
   quorum.votedId = quorum.nodeId
+  quorum.votedDirectoryId = quorum.directoryId
   quorum.isLeaderGone = false
   quorum.role = { kind: 'candidate', ...election(context, quorum.losses) }
-  if (majority(quorum) === 1) becomeLeader(context)
+  if (isOnlyVoter(quorum.voterSet, quorum)) becomeLeader(context)
   else askForVotes(context, others(quorum))
 }
 
 export function becomeLeader(context: StepContext): void {
   const { quorum, at, effects } = context
   const { epoch, nodeId, role } = quorum
-  const replica = { logEndOffset: -1, lastFetchMs: -1, lastCaughtUpMs: -1, leaderLogEndOffset: -1, highWatermark: -1 }
+  const followers = quorum.voterSet.voters.filter(voter => voter.nodeId !== nodeId)
   quorum.leaderId = nodeId
   // Kafka does not store a leader's vote for itself either (LeaderState).
   quorum.votedId = -1
+  quorum.votedDirectoryId = ZERO_UUID
   quorum.losses = 0
   quorum.role = {
     kind: 'leader',
     grantingVoters: role.kind === 'candidate' ? [...role.granting] : [nodeId],
     epochStartOffset: quorum.logEndOffset,
     sinceMs: at.nowMs,
-    replicas: new Map(others(quorum).map(id => [id, { ...replica }])),
+    replicas: new Map(followers.map(voter => [voter.nodeId, newReplica(voter)])),
+    observers: new Map(),
+    handOverMs: Infinity,
     highWatermark: -1,
     beginMs: at.nowMs + BACKOFF_MS,
     begins: 0
@@ -161,7 +196,7 @@ export function becomeLeader(context: StepContext): void {
 function election(context: StepContext, losses: number): Election {
   const { quorum, at } = context
   return {
-    granting: new Set([quorum.nodeId]),
+    granting: new Set(isSelfVoter(quorum) ? [quorum.nodeId] : []),
     rejecting: new Set(),
     resendMs: at.nowMs + backoffMs(context, losses),
     resends: losses,

@@ -1,8 +1,12 @@
 // The state of the metadata quorum on one node: epoch, leader, vote, role, and the end of the log. Only step() changes
 // it. The state changes before the effects are performed. For example, a node has a new role before the role is on the
 // disk. So the caller of step() must act on the effects, and may read this state only to report it.
-import assert from 'node:assert/strict'
-import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
+import { type BrokerId, type LeaderEpoch, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { findVoter, isOnlyVoter, type ReplicaKey, type VoterSet } from './voters.ts'
+
+/** If no majority fetches for this multiple of the followers' time-out, the leader resigns. The factor allows for
+ *  network delays (LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR). */
+export const CHECK_QUORUM_FACTOR = 1.5
 
 export interface QuorumTimeouts {
   /** controller.quorum.election.timeout.ms: how long a voter without a leader waits before it starts an election. A
@@ -19,11 +23,15 @@ export interface StoredVote {
   readonly leaderEpoch: LeaderEpoch
   readonly leaderId: BrokerId
   readonly votedId: BrokerId
+  readonly votedDirectoryId: Uuid
 }
 
 /** What the leader knows about a node that fetches from it, whether the node is a voter or not. Times are monotonic, -1
  *  for never. */
 export interface Replica {
+  readonly nodeId: BrokerId
+  /** ZERO_UUID if it is unknown. */
+  directoryId: Uuid
   /** The replica's synced end, -1 if it is unknown. */
   logEndOffset: Offset
   lastFetchMs: number
@@ -47,7 +55,7 @@ export interface Election {
 }
 
 export type Role =
-  /** Knows no leader, and may have voted. */
+  /** Follows no leader, and may have voted. An observer has this role while it searches for the leader. */
   | { readonly kind: 'unattached'; deadlineMs: number }
   /** Asks every voter whether its log is empty, and does not vote (see Quorum.isFresh). */
   | ({ readonly kind: 'fresh' } & Election)
@@ -73,8 +81,12 @@ export type Role =
       /** The first offset of the leader's epoch. The LeaderChange record has this offset. */
       readonly epochStartOffset: Offset
       sinceMs: number
-      /** All nodes that have fetched in this epoch, and all other voters. */
+      /** All other voters. */
       readonly replicas: Map<BrokerId, Replica>
+      /** The nodes that have fetched in this epoch and are not voters, by node id and directory id. */
+      readonly observers: Map<string, Replica>
+      /** When this leader resigns because its removal from the voters is committed. Infinity before that commit. */
+      handOverMs: number
       /** The high watermark in responses to fetches. -1 until a record of this epoch is committed. */
       highWatermark: Offset
       /** When to repeat BeginQuorumEpoch to voters that do not fetch. */
@@ -87,9 +99,11 @@ export type Role =
    *  its log is known, because it could vote for a candidate with a shorter log. */
   | { readonly kind: 'absent' }
 
-export interface Quorum {
-  readonly nodeId: BrokerId
-  readonly voters: readonly BrokerId[]
+export interface Quorum extends ReplicaKey {
+  /** False for a node that is only a broker. Such a node is always an observer. */
+  readonly isController: boolean
+  /** The newest set in this node's log, committed or not. */
+  voterSet: VoterSet
   readonly timeouts: QuorumTimeouts
   epoch: LeaderEpoch
   /** -1 if the leader of this epoch is unknown. */
@@ -97,6 +111,8 @@ export interface Quorum {
   /** The candidate that this node has voted for in this epoch, -1 for none. If the node may have voted but does not
    *  know for whom, this is its own id. So it votes for no other candidate. */
   votedId: BrokerId
+  /** The directory of that candidate, ZERO_UUID if it is unknown. */
+  votedDirectoryId: Uuid
   role: Role
   /** True if this node's directory was empty at its start. An earlier process of this node may have voted and
    *  acknowledged records, but nothing of that is left. So this node neither votes nor starts a candidacy until its
@@ -116,7 +132,7 @@ export interface Quorum {
   isLeaderGone: boolean
   /** The content that the quorum-state file has once all effects are performed. */
   stored: StoredVote | null
-  /** Consecutive lost elections. */
+  /** Consecutive lost elections, or searches that have found no leader. */
   losses: number
   /** This node's log. */
   logEndOffset: Offset
@@ -127,9 +143,9 @@ export interface Quorum {
   highWatermark: Offset
 }
 
-export interface QuorumOptions {
-  readonly nodeId: BrokerId
-  readonly voters: readonly BrokerId[]
+export interface QuorumOptions extends ReplicaKey {
+  readonly isController: boolean
+  readonly voterSet: VoterSet
   readonly timeouts: QuorumTimeouts
   /** Null if there is no quorum-state file. */
   readonly stored: StoredVote | null
@@ -138,17 +154,21 @@ export interface QuorumOptions {
   readonly isFormatted: boolean
 }
 
-export function createQuorum({ nodeId, voters, timeouts, stored, isFormatted }: QuorumOptions): Quorum {
-  assert(voters.includes(nodeId), 'this node is a voter')
+export function createQuorum(options: QuorumOptions): Quorum {
+  const { nodeId, directoryId, isController, voterSet, timeouts, stored, isFormatted } = options
+  const mayHaveVoted = isController && !isOnlyVoter(voterSet, options)
   return {
     nodeId,
-    voters,
+    directoryId,
+    isController,
+    voterSet,
     timeouts,
     epoch: stored?.leaderEpoch ?? 0,
     leaderId: stored?.leaderId ?? -1,
     votedId: stored?.votedId ?? -1,
+    votedDirectoryId: stored?.votedDirectoryId ?? ZERO_UUID,
     role: { kind: 'absent' },
-    isFresh: stored === null && !isFormatted && voters.length > 1,
+    isFresh: stored === null && !isFormatted && mayHaveVoted,
     heard: new Set(),
     heardLate: new Set(),
     startedMs: 0,
@@ -164,7 +184,21 @@ export function createQuorum({ nodeId, voters, timeouts, stored, isFormatted }: 
 }
 
 export function majority(quorum: Quorum): number {
-  return Math.floor(quorum.voters.length / 2) + 1
+  return Math.floor(quorum.voterSet.voters.length / 2) + 1
+}
+
+export function isSelfVoter(quorum: Quorum): boolean {
+  return quorum.isController && findVoter(quorum.voterSet.voters, quorum) !== undefined
+}
+
+export function newReplica({ nodeId, directoryId }: ReplicaKey): Replica {
+  const unknown = { logEndOffset: -1, lastFetchMs: -1, lastCaughtUpMs: -1, leaderLogEndOffset: -1, highWatermark: -1 }
+  return { nodeId, directoryId, ...unknown }
+}
+
+/** The high watermark of the present leader as far as this node knows it, otherwise -1. */
+export function leaderHighWatermark(quorum: Quorum): Offset {
+  return quorum.role.kind === 'follower' ? quorum.role.leaderHighWatermark : toldHighWatermark(quorum)
 }
 
 /** The high watermark for a Fetch response, -1 if it is unknown. A new leader sends -1 until a record of its own epoch

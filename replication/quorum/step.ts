@@ -1,7 +1,7 @@
 // The step function of the metadata quorum. It takes one input, changes the state of this node and returns effects
-// (raft/.../KafkaRaftClient.java, QuorumState.java with the table of transitions, KIP-595, KIP-996). The set of voters
-// is static (kraft.version 0). Invariant: votes and epochs are durable before they are used or sent, so `store` comes
-// before all effects that depend on it.
+// (raft/.../KafkaRaftClient.java, QuorumState.java with the table of transitions, KIP-595, KIP-853, KIP-996).
+// Invariant: votes and epochs are durable before they are used or sent, so `store` comes before all effects that depend
+// on it.
 import { onElectionTicked, onVoteAnswered, onVoteRequested } from './election.ts'
 import {
   follow,
@@ -13,7 +13,7 @@ import {
   onLeaderTold
 } from './follower.ts'
 import type { At, Effect, Input, LogEnd } from './inputs.ts'
-import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, resign } from './leader.ts'
+import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, onVotersRead, resign } from './leader.ts'
 import { type StepContext, stand, startUp } from './roles.ts'
 import type { Quorum, Role } from './state.ts'
 
@@ -98,6 +98,9 @@ function take(context: StepContext, input: Input): void {
       onLog(quorum, input, input.syncedEndOffset)
       follow(context)
       break
+    case 'voters-read':
+      onVotersRead(context, input.voterSet)
+      break
     case 'hinted':
       onHinted(context, input.leaderId)
       break
@@ -157,14 +160,14 @@ type Before = Pick<Quorum, 'epoch' | 'leaderId' | 'role'>
  *  `store`, the new role. */
 function announcements(quorum: Quorum, before: Before, isStart: boolean): Effect[] {
   const effects: Effect[] = []
-  const { epoch, leaderId, role, votedId } = quorum
+  const { epoch, leaderId, role, votedId, votedDirectoryId } = quorum
   const isNewEpoch = epoch !== before.epoch
   if (before.role.kind === 'leader' && (role.kind !== 'leader' || isNewEpoch)) {
     effects.push({ kind: 'resigned', epoch: before.epoch })
   }
   if (mustStore(quorum)) {
-    quorum.stored = { leaderEpoch: epoch, leaderId, votedId }
-    effects.push({ kind: 'store', epoch, leaderId, votedId })
+    quorum.stored = { leaderEpoch: epoch, leaderId, votedId, votedDirectoryId }
+    effects.push({ kind: 'store', epoch, leaderId, votedId, votedDirectoryId })
   }
   const isNew = isStart || isNewEpoch || leaderId !== before.leaderId
   if (role.kind === 'leader') {

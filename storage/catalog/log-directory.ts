@@ -118,7 +118,10 @@ function pending(o: LogDirectoryOptions, directory: string, directoryId: Uuid, s
  *  metadata snapshot, and nothing else. Returns false if the directory is already formatted for this node and
  *  cluster. */
 export async function formatAhead(
-  o: Omit<LogDirectoryOptions, 'openKeyStore' | 'clusterId'> & { readonly clusterId: Uuid }
+  o: Omit<LogDirectoryOptions, 'openKeyStore' | 'clusterId'> & {
+    readonly clusterId: Uuid
+    readonly directoryId?: Uuid | undefined
+  }
 ): Promise<boolean> {
   const directory = path.resolve(o.directory)
   try {
@@ -131,7 +134,8 @@ export async function formatAhead(
     if (found === null) await refuseForeignContent(o.files, directory, false)
     else refuseForeignOwner(o, directory, found)
     if (found?.directoryId) return false
-    await format(o, directory, { found, directoryId: o.random.uuid() })
+    const chosenId = o.isWithoutMetadata ? undefined : o.directoryId
+    await format(o, directory, { found, directoryId: chosenId ?? o.random.uuid() })
     return true
   } catch (error) {
     throw explained(error, directory)

@@ -243,6 +243,8 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
   AlterReplicaLogDirs: onCluster('ALTER', refuseLogDirMoves),
   ElectLeaders: onCluster('ALTER'),
   UpdateFeatures: onCluster('ALTER'),
+  AddRaftVoter: onCluster('ALTER'),
+  RemoveRaftVoter: onCluster('ALTER'),
   UnregisterBroker: onCluster('ALTER'),
   UnregisterController: onCluster('ALTER'),
 
@@ -250,6 +252,7 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
   Vote: OF_NODES,
   BeginQuorumEpoch: OF_NODES,
   EndQuorumEpoch: OF_NODES,
+  UpdateRaftVoter: OF_NODES,
   FetchSnapshot: OF_NODES,
   BrokerRegistration: OF_NODES,
   BrokerHeartbeat: OF_NODES,

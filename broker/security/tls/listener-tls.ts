@@ -40,7 +40,8 @@ export class ListenerTls {
 
   /** Throws ERR_CONFIG. */
   static async open(listener: Listener, parts: TlsParts): Promise<ListenerTls> {
-    return new ListenerTls(listener, parts, await load(await sourcesOf(listener, parts.config, parts.files)))
+    const sources = await sourcesOf(listener, parts.config, parts.files)
+    return new ListenerTls(listener, parts, await load(sources, listener === parts.config.outgoingListener))
   }
 
   get current(): Loaded {
@@ -87,11 +88,13 @@ export class ListenerTls {
     const sources = await sourcesOf(this.#listener, config, this.#o.files)
     const { fingerprint, properties } = sources
     if (fingerprint === this.#current.sources.fingerprint) return this.#current
-    if (this.#candidate?.fingerprint !== fingerprint) this.#candidate = { fingerprint, loaded: load(sources) }
+    const isOutgoing = this.#listener === this.#o.config.outgoingListener
+    if (this.#candidate?.fingerprint !== fingerprint)
+      this.#candidate = { fingerprint, loaded: load(sources, isOutgoing) }
     const next = await this.#candidate.loaded
-    if (!isServing) return next
+    if (!isServing || (isOutgoing && sources.keyStore === null)) return next
     const { name, controller } = this.#listener
-    const isBetweenNodes = config.voters.length > 1 && (controller || name === config.interBrokerListener)
+    const isBetweenNodes = config.hasOtherNodes && (controller || name === config.interBrokerListener)
     const fault = replacementFault(this.#current, next, { properties, isBetweenNodes, nowMs: this.#o.clock.nowMs() })
     return fault === null ? next : failSetting(fault)
   }
@@ -106,8 +109,9 @@ function sourcesOf({ name, protocol }: Listener, config: BrokerConfig, files: Fi
   return readTlsSources(properties, files)
 }
 
-async function load(sources: TlsSources): Promise<Loaded> {
-  if (sources.keyStore === null) {
+/** A node needs no certificate of its own for a listener to which it only connects. */
+async function load(sources: TlsSources, isOutgoing: boolean): Promise<Loaded> {
+  if (sources.keyStore === null && !isOutgoing) {
     failSetting("TLS needs ssl.keystore.location or ssl.keystore.key; 'moldau secure' makes certificates")
   }
   return { ...(await loadTlsMaterial(sources)), sources, clientAuth: valueIn(sources.properties, 'ssl.client.auth') }

@@ -112,6 +112,7 @@ export class Life {
     const endpoint = { name: 'PLAINTEXT', host: 'localhost', port: 9092, securityProtocol: 0 }
     this.channel = openChannel({ ...surroundings, settled: () => Promise.resolve() })
     this.registration = new Registration({
+      isBroker: true,
       channel: this.channel,
       nodeId: 1,
       clusterId: () => catalog.clusterId,

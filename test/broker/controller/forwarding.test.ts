@@ -49,7 +49,7 @@ async function three(t: Test, settings: Record<string, string | number> = {}): P
   const services = cluster.node(1).broker?.services
   const controllerId = services?.controller.activeControllerId ?? -1
   const controllerOf = (nodeId: number) => {
-    const address = services?.controller.metadataLog.controllerAddress(nodeId)
+    const address = services?.controller.metadataLog.addresses.of(nodeId)
     return open(`${address?.host}:${address?.port}`)
   }
   const controller = await controllerOf(controllerId)

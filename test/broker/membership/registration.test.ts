@@ -35,6 +35,7 @@ class Story {
   readonly offline: string[] = []
   looks = 0
   readonly registration = new Registration({
+    isBroker: true,
     channel: {
       registerBroker: ({ previousBrokerEpoch }) => {
         this.asked.push(`r${previousBrokerEpoch}`)

@@ -1,9 +1,11 @@
 // One node has lost files, or some of its files are damaged. This delays only that node. With its complete log, the
 // node would refuse some candidates. It must not vote for these candidates after the loss either. Its damaged files
 // must not stop another node.
+
 import { test } from 'tap'
 import type { MetadataSnapshots } from '../../../broker/quorum/metadata-snapshots.ts'
 import { QuorumLog } from '../../../broker/quorum/quorum-log.ts'
+import { staticVoters, VoterHistory } from '../../../replication/quorum/voters.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { formed, leaderOf, METADATA, type QuorumNode, type QuorumWorld, SMALL } from './quorum-world.ts'
 
@@ -112,7 +114,11 @@ test('a leader without an intact snapshot never makes a follower truncate its lo
     { logStartOffset: 10, logEndOffset: 20, epochs }
   ]
   const quorumLog = (latest?: typeof id) =>
-    new QuorumLog(ofLog as unknown as Log, { latest, earliest: latest } as unknown as MetadataSnapshots)
+    new QuorumLog(
+      ofLog as unknown as Log,
+      { latest, earliest: latest } as unknown as MetadataSnapshots,
+      new VoterHistory(staticVoters([]))
+    )
   for (const [offset, epoch] of [
     [0, 0],
     [7, 2],

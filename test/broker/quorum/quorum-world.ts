@@ -1,6 +1,7 @@
 // The metadata logs of several nodes on a simulated network and simulated disks. Listeners and file formats are the
 // real ones. Time is simulated too, and a seed determines the run. Each node has a minimal controller. It starts a new
 // cluster, and remembers when the node has become the leader and when it has stopped leading.
+import { advertisedControllers } from '../../../broker/config/broker-settings.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { bootstrapCheckpoint, hasLived, metadataLogConfig } from '../../../broker/controller/open.ts'
 import { onBeginQuorumEpoch } from '../../../broker/handlers/begin-quorum-epoch.ts'
@@ -15,6 +16,7 @@ import { onVote } from '../../../broker/handlers/vote.ts'
 import { MemoryBudget } from '../../../broker/memory/budget.ts'
 import { Listeners } from '../../../broker/net/listener.ts'
 import { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
+import { quorumSetupOf } from '../../../broker/quorum/setup.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Agenda } from '../../../clients/simulate/agenda.ts'
 import { Dice } from '../../../clients/simulate/dice.ts'
@@ -243,7 +245,7 @@ export class QuorumNode {
       logger,
       onFatal,
       nodeId: this.id,
-      voters: config.voters,
+      setup: quorumSetupOf(config, catalog.directoryId, advertisedControllers(config, [])),
       stalls: startedStalls(clock),
       isFormatted: catalog.clusterId !== null,
       hasLived: () => hasLived(files, DIRECTORY),

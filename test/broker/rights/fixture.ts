@@ -23,7 +23,7 @@ export async function securedCluster(t: Test, brokers = 1) {
   const nodes = cluster.nodes.map(each => each.broker?.services as Services)
   const active = nodes.find(each => each.controller.isActive) as Services
   const { port } = cluster.node((active.nodeId % brokers) + 1)
-  const controllerPort = active.controller.metadataLog.controllerAddress(active.nodeId)?.port as number
+  const controllerPort = active.controller.metadataLog.addresses.of(active.nodeId)?.port as number
   const onEachBroker = (user: string) => Promise.all(cluster.nodes.map(each => open(each.port, user)))
   const onController = (user: string) => open(controllerPort, user)
   return {

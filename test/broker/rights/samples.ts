@@ -5,6 +5,7 @@ import { AclOperation, AclPermission, AclResource } from '../../../protocol/acls
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
+import { addRaftVoter } from '../../../protocol/messages/add-raft-voter.ts'
 import { allocateProducerIds } from '../../../protocol/messages/allocate-producer-ids.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
@@ -58,11 +59,13 @@ import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { removeRaftVoter } from '../../../protocol/messages/remove-raft-voter.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
 import { unregisterBroker } from '../../../protocol/messages/unregister-broker.ts'
 import { unregisterController } from '../../../protocol/messages/unregister-controller.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
+import { updateRaftVoter } from '../../../protocol/messages/update-raft-voter.ts'
 import { vote } from '../../../protocol/messages/vote.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -232,6 +235,8 @@ function ofCluster(name: string): Sample[] {
     sample(alterReplicaLogDirs, ADMIN, { dirs: [{ path: '/other', topics }] }),
     sample(electLeaders, ADMIN, { topicPartitions: topics }),
     sample(updateFeatures, ADMIN, { featureUpdates: [{ feature: 'transaction.version', maxVersionLevel: 2 }] }),
+    sample(addRaftVoter, ADMIN, { voterId: 99 }),
+    sample(removeRaftVoter, ADMIN, { voterId: 99 }),
     sample(unregisterBroker, ADMIN, { brokerId: 99 }),
     sample(unregisterController, ADMIN, { controllerId: 99 })
   ]
@@ -244,6 +249,7 @@ function ofNodes(): Sample[] {
     beginQuorumEpoch,
     endQuorumEpoch,
     fetchSnapshot,
+    updateRaftVoter,
     brokerRegistration,
     brokerHeartbeat,
     controllerRegistration,

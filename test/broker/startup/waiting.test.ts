@@ -12,11 +12,12 @@ const voters = [
   { nodeId: 1, host: 'a', port: 9093 },
   { nodeId: 2, host: 'b', port: 9093 },
   { nodeId: 3, host: '::1', port: 9093 }
-]
+] as const
 const facts = (more: Partial<QuorumFacts>, troubles: [number, string][] = []): QuorumFacts => ({
   voters,
   isFresh: false,
-  leaderId: -1,
+  leader: null,
+  searched: null,
   troubles: new Map(troubles),
   ...more
 })
@@ -41,15 +42,25 @@ test('a starting broker reports the node or the quorum that it waits for', async
         'the quorum needs 2 of 3 voters'
     ],
     ['quorum', facts({}), 'waiting for the metadata quorum: no leader is elected yet; the quorum needs 2 of 3 voters'],
-    ['quorum', { ...refused, leaderId: 2 }, "waiting for the metadata of the quorum's leader, voter 2 at b:9093"],
+    ['quorum', { ...refused, leader: voters[1] }, "waiting for the metadata of the quorum's leader, voter 2 at b:9093"],
     [
       'quorum',
-      { ...refused, leaderId: 3 },
+      { ...refused, leader: voters[2] },
       "waiting for the metadata of the quorum's leader, voter 3 at [::1]:9093: connection refused"
     ],
+    [
+      'quorum',
+      facts({ searched: new Map([['a:9093', 'it knows no leader']]) }),
+      'waiting for the metadata quorum: a:9093: it knows no leader; ' +
+        "this node is not a voter; 'moldau format' names the first voters of a new cluster"
+    ],
     ['logs', refused, 'waiting for the logs of partitions to be opened'],
-    ['registration', facts({ leaderId: 1 }), 'waiting to be registered by the controller, voter 1 at a:9093'],
-    ['unfencing', facts({ leaderId: 1 }), 'registered, waiting to be unfenced by the controller, voter 1 at a:9093'],
+    ['registration', facts({ leader: voters[0] }), 'waiting to be registered by the controller, voter 1 at a:9093'],
+    [
+      'unfencing',
+      facts({ leader: voters[0] }),
+      'registered, waiting to be unfenced by the controller, voter 1 at a:9093'
+    ],
     [
       'unfencing',
       refused,

@@ -211,7 +211,10 @@ function update(on: Cluster, levels: [string, number, number?][], validateOnly =
     upgradeType,
     allowDowngrade: false
   }))
-  const response = run(on, decideUpdateFeatures(on.image, { featureUpdates, validateOnly }, { voters }, on.rules))
+  const response = run(
+    on,
+    decideUpdateFeatures(on.image, { featureUpdates, validateOnly }, { voters, kraftVersion: 0 }, on.rules)
+  )
   return { ...response, error: errorName(response.errorCode ?? 0) }
 }
 

@@ -52,6 +52,7 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
     decideActivation(made.image, {
       nodeId: 100,
       incarnationId: made.rules.random.uuid(),
+      isBroker: true,
       controllerEndPoints: [],
       minInsyncReplicas: 1,
       newClusterId: () => CLUSTER_ID,

@@ -176,7 +176,7 @@ test('when eligible leader replicas are disabled, the replicas that may lead ret
     const { on, leaderRecoveryState } = leaderless(t, how)
     const level = { feature: 'eligible.leader.replicas.version', maxVersionLevel: 0, upgradeType: 2 }
     const request = { featureUpdates: [{ ...level, allowDowngrade: false }], validateOnly: false }
-    t.equal(run(on, decideUpdateFeatures(on.image, request, { voters: [100] }, on.rules)).errorCode, 0)
+    t.equal(run(on, decideUpdateFeatures(on.image, request, { voters: [100], kraftVersion: 0 }, on.rules)).errorCode, 0)
     const isr = how === 'eligible' ? [1, 2] : [1]
     shows(t, partition(on), { leader: -1, isr, elr: [], lastKnownElr: [], leaderRecoveryState })
     heartbeat(on, 1)
@@ -210,7 +210,7 @@ test('a new controller aborts an unfinished metadata transaction', async t => {
     const on = isNew ? { ...cluster([]), image: new MetadataImage() } : withTopic([1], [1])
     on.image.apply(recordAt(30, 'BeginTransactionRecord', { name: 'Bootstrap records' }))
     on.image.apply(recordAt(30, 'TopicRecord', { name: 'half', topicId: on.rules.random.uuid() }))
-    const self = { nodeId: 101, incarnationId: on.rules.random.uuid(), controllerEndPoints: [] }
+    const self = { nodeId: 101, incarnationId: on.rules.random.uuid(), isBroker: true, controllerEndPoints: [] }
     const facts = {
       ...self,
       minInsyncReplicas: 1,

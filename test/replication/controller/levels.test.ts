@@ -19,7 +19,7 @@ import { type Cluster, cluster, directoryOf, heartbeat, idOf, register, run, wit
 /** Creates a new cluster. All its voters support the levels up to `commonLevel`. */
 function begunAt(commonLevel: number, bootstrap: ReturnType<typeof initialFeatureRecords> = []): Cluster {
   const on = { ...cluster([]), image: new MetadataImage(), endOffset: 0 }
-  const self = { nodeId: 100, incarnationId: idOf('controller'), controllerEndPoints: [] }
+  const self = { nodeId: 100, incarnationId: idOf('controller'), isBroker: true, controllerEndPoints: [] }
   const facts = { ...self, minInsyncReplicas: 1, newClusterId: () => 'cluster-of-this-test-00', bootstrap, commonLevel }
   run(on, decideActivation(on.image, facts))
   return on
@@ -27,7 +27,15 @@ function begunAt(commonLevel: number, bootstrap: ReturnType<typeof initialFeatur
 
 const raise = (on: Cluster, maxVersionLevel: number) => {
   const featureUpdates = [{ feature: 'metadata.version', maxVersionLevel, upgradeType: 1, allowDowngrade: false }]
-  return run(on, decideUpdateFeatures(on.image, { featureUpdates, validateOnly: false }, { voters: [100] }, on.rules))
+  return run(
+    on,
+    decideUpdateFeatures(
+      on.image,
+      { featureUpdates, validateOnly: false },
+      { voters: [100], kraftVersion: 0 },
+      on.rules
+    )
+  )
 }
 
 test('a new cluster, formatted or not, starts with the newest metadata version that all voters support', async t => {

@@ -1,8 +1,19 @@
 // Runs one node of a quorum for tests. The test determines the inputs and the time, and gets every effect.
+import { ZERO_UUID } from '../../../protocol/types.ts'
 import type { QuorumOptions } from '../../../replication/quorum/state.ts'
 import { createQuorum, type Effect, type Input, nextDeadlineMs, step } from '../../../replication/quorum/step.ts'
+import { staticVoters, voterOf } from '../../../replication/quorum/voters.ts'
 
 export const timeouts = { electionMs: 1000, fetchMs: 2000, backoffMaxMs: 1000 }
+
+/** The directory ids in a request of a node at kraft.version 0. */
+export const NO_DIRECTORIES = { candidateDirectoryId: ZERO_UUID, voterDirectoryId: ZERO_UUID }
+
+/** The options of node 1 in a quorum of static voters. */
+export function optionsOf(voters: number): QuorumOptions {
+  const voterSet = staticVoters(Array.from({ length: voters }, (_, index) => voterOf(index + 1, ZERO_UUID, [])))
+  return { nodeId: 1, directoryId: ZERO_UUID, isController: true, voterSet, timeouts, stored: null, isFormatted: true }
+}
 
 /** Node 1 of a quorum with the given number of voters. */
 export class Node {
@@ -12,8 +23,7 @@ export class Node {
   #token = 0
 
   constructor(voters: number, options: Partial<QuorumOptions> = {}, logEndOffset = 0, lastEpoch = 0) {
-    const ids = Array.from({ length: voters }, (_, index) => index + 1)
-    this.quorum = createQuorum({ nodeId: 1, voters: ids, timeouts, stored: null, isFormatted: true, ...options })
+    this.quorum = createQuorum({ ...optionsOf(voters), ...options })
     this.started = this.take({ kind: 'started', logEndOffset, lastEpoch })
   }
 
@@ -31,7 +41,16 @@ export class Node {
 
   asked(candidateId: number, epoch: number, isPreVote: boolean, lastOffset = 0, lastOffsetEpoch = 0): Effect[] {
     const token = this.#token++
-    return this.take({ kind: 'vote-requested', token, candidateId, epoch, lastOffset, lastOffsetEpoch, isPreVote })
+    return this.take({
+      kind: 'vote-requested',
+      ...NO_DIRECTORIES,
+      token,
+      candidateId,
+      epoch,
+      lastOffset,
+      lastOffsetEpoch,
+      isPreVote
+    })
   }
 
   grants(candidateId: number, epoch: number, isPreVote: boolean, lastOffset = 0, lastOffsetEpoch = 0): boolean {
@@ -46,7 +65,7 @@ export class Node {
   }
 
   begun(leaderId: number, epoch: number): Effect[] {
-    return this.take({ kind: 'begin-requested', token: this.#token++, leaderId, epoch })
+    return this.take({ kind: 'begin-requested', ...NO_DIRECTORIES, token: this.#token++, leaderId, epoch })
   }
 
   ended(leaderId: number, epoch: number, preferredSuccessors: number[]): Effect[] {
@@ -58,8 +77,8 @@ export class Node {
     return this.take({ kind: 'fetch-answered', from: leaderId, epoch, highWatermark })
   }
 
-  fetched(by: number, from: number): Effect[] {
-    return this.take({ kind: 'fetched', by, from, highWatermark: -1 })
+  fetched(by: number, from: number, directoryId = ZERO_UUID): Effect[] {
+    return this.take({ kind: 'fetched', by, directoryId, from, highWatermark: -1 })
   }
 
   get role(): string {
@@ -72,6 +91,7 @@ export const store = (epoch: number, leaderId: number, votedId: number): Effect 
   kind: 'store',
   epoch,
   leaderId,
-  votedId
+  votedId,
+  votedDirectoryId: ZERO_UUID
 })
 export const advance = (to: number): Effect => ({ kind: 'advance-high-watermark', to })

@@ -1,10 +1,13 @@
 // The invariants of the quorum. The checks can see the messages, the state and the disks of all nodes.
+
 import assert from 'node:assert/strict'
+import { findVoter, type Voter } from '../../../replication/quorum/voters.ts'
 import type { QuorumNode } from './node.ts'
 
 export interface Entry {
   readonly epoch: number
   readonly value: string
+  readonly voters?: readonly Voter[] | undefined
 }
 
 export class Invariants {
@@ -35,8 +38,8 @@ export class Invariants {
   }
 
   /** Checks that a node votes for only one candidate in an epoch, even if it restarts. */
-  votes(voter: number, epoch: number, candidate: number): void {
-    const key = `${voter}@${epoch}`
+  votes({ id: voter, directoryId, hasList }: QuorumNode, epoch: number, candidate: number): void {
+    const key = `${hasList ? voter : directoryId}@${epoch}`
     const before = this.#votes.get(key) ?? candidate
     assert(before === candidate, `node ${voter} voted for ${before} and for ${candidate} in epoch ${epoch}`)
     this.#votes.set(key, candidate)
@@ -59,16 +62,16 @@ export class Invariants {
         )
     }
     node.checked = to
-    // A node with a wiped disk also counts as a holder of the record. It may have had the record, and it does not vote
+    if (!isLeader) return
+    // A voter with a wiped disk also counts as a holder of the record. It may have had the record, and it does not vote
     // until it has fetched all committed records again.
-    const holders = this.#nodes().filter(({ disk, isWiped }) => {
+    const voters = log.findLast(entry => entry.voters)?.voters ?? node.quorum.voterSet.voters
+    const holders = voters.filter(({ nodeId }) => {
+      const { disk, directoryId, isWiped } = this.#nodes()[nodeId - 1] as QuorumNode
       const isHeld = disk.syncedEndOffset >= to && disk.log[to - 1]?.value === log[to - 1]?.value
-      return isHeld || isWiped
+      return isHeld || isWiped || !findVoter(voters, { nodeId, directoryId })
     })
-    assert(
-      holders.length > this.#nodes().length / 2,
-      `only ${holders.length} nodes have the committed record ${to - 1}`
-    )
+    assert(holders.length > voters.length / 2, `only ${holders.length} voters have the committed record ${to - 1}`)
   }
 
   /** Checks Kafka's invariants MonotonicEpoch and MonotonicHighWatermark: neither value of a node decreases. */

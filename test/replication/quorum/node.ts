@@ -1,6 +1,8 @@
 // One node of the simulated quorum. Its disk can lose data that was not synced. The node calls step() with one input at
 // a time, performs the effects in order, and waits for each `store`.
+
 import assert from 'node:assert/strict'
+import { ZERO_UUID } from '../../../protocol/types.ts'
 import type { StoredVote } from '../../../replication/quorum/state.ts'
 import {
   type At,
@@ -11,6 +13,7 @@ import {
   type Quorum,
   toldHighWatermark
 } from '../../../replication/quorum/step.ts'
+import { staticVoters, type Voter, VoterHistory, type VoterSet, voterOf } from '../../../replication/quorum/voters.ts'
 import type { Entry } from './invariants.ts'
 import type { World } from './world.ts'
 
@@ -19,6 +22,7 @@ export type Step = (quorum: Quorum, input: Input, at: At) => Effect[]
 
 export interface FetchRequest {
   readonly by: number
+  readonly directoryId: string
   readonly epoch: number
   readonly from: number
   readonly lastFetchedEpoch: number
@@ -61,6 +65,9 @@ export class QuorumNode {
   /** The highest epoch in which this node has sent a message as a voter. After a restart, it must not return to a lower
    *  epoch. */
   promised = 0
+  /** Whether the settings of this node have the list of the first voters. */
+  hasList: boolean
+  #voters!: VoterHistory
   #jobs: (() => void)[] = []
   #storing: StoredVote | null = null
   #syncs = 0
@@ -70,11 +77,21 @@ export class QuorumNode {
   constructor(id: number, world: World) {
     this.id = id
     this.#world = world
+    this.hasList = world.voters.includes(id)
+  }
+
+  get directoryId(): string {
+    return `directory ${this.id}.${this.wipes}`
+  }
+
+  /** The directory that this node expects another node to have. */
+  directoryOf(id: number): string {
+    return this.quorum.voterSet.voters.find(each => each.nodeId === id)?.directoryId ?? ZERO_UUID
   }
 
   start(): void {
-    const { id } = this
-    const { voters, timeouts, isFormatted } = this.#world
+    const { id, directoryId } = this
+    const { timeouts } = this.#world
     this.life++
     this.isUp = true
     this.#jobs = []
@@ -83,7 +100,11 @@ export class QuorumNode {
     this.follows = null
     const { stored, log } = this.disk
     this.disk.syncedEndOffset = log.length
-    this.quorum = createQuorum({ nodeId: id, voters, timeouts, stored, isFormatted: isFormatted && !this.isWiped })
+    this.#voters = new VoterHistory(this.#configuredVoters())
+    this.#readVoters(0)
+    const isFormatted = !this.hasList || (this.#world.isFormatted && !this.isWiped)
+    const voterSet = this.#voters.latest
+    this.quorum = createQuorum({ nodeId: id, directoryId, isController: true, voterSet, timeouts, stored, isFormatted })
     this.seen = { epoch: 0, highWatermark: -1 }
     this.checked = 0
     this.give({ kind: 'started', ...this.#logEnd() })
@@ -118,9 +139,11 @@ export class QuorumNode {
     this.#drain()
   }
 
-  append(value: string): void {
+  append(value: string, voters?: readonly Voter[]): void {
     if (this.leads === -1) return
-    this.disk.log.push({ epoch: this.leads, value })
+    this.disk.log.push({ epoch: this.leads, value, voters })
+    this.#readVoters(this.disk.log.length - 1)
+    if (voters) this.#useVoters()
     this.#appended()
   }
 
@@ -132,18 +155,33 @@ export class QuorumNode {
         answer({ kind: 'refused', epoch, leaderId })
         return
       }
-      const { by, from, lastFetchedEpoch, highWatermark } = request
+      const { by, directoryId, from, lastFetchedEpoch, highWatermark } = request
       const endOffset = endOfEpoch(disk.log, lastFetchedEpoch)
       if (from > endOffset || (disk.log[from - 1]?.epoch ?? 0) !== lastFetchedEpoch) {
-        this.#take({ kind: 'fetched', by, from: -1, highWatermark })
+        this.#take({ kind: 'fetched', by, directoryId, from: -1, highWatermark })
         const divergingEpoch = disk.log[endOffset - 1]?.epoch ?? 0
         answer({ kind: 'diverging', epoch, divergingEpoch, endOffset })
         return
       }
-      this.#take({ kind: 'fetched', by, from, highWatermark })
+      this.#take({ kind: 'fetched', by, directoryId, from, highWatermark })
       const entries = disk.log.slice(from, from + this.#world.fetchRecords)
       answer({ kind: 'records', epoch, from, entries, highWatermark: toldHighWatermark(quorum) })
     })
+  }
+
+  #configuredVoters(): VoterSet {
+    const ids = this.hasList ? this.#world.voters : []
+    return staticVoters(ids.map(id => voterOf(id, ZERO_UUID, [{ name: 'CONTROLLER', host: 'node', port: id }])))
+  }
+
+  #readVoters(from: number): void {
+    this.disk.log.slice(from).forEach(({ voters }, index) => {
+      if (voters) this.#voters.append(voters, from + index + 1)
+    })
+  }
+
+  #useVoters(): void {
+    this.#take({ kind: 'voters-read', voterSet: this.#voters.latest })
   }
 
   #take(input: Input): void {
@@ -165,9 +203,9 @@ export class QuorumNode {
     }
   }
 
-  #store({ epoch, leaderId, votedId }: Effect & { kind: 'store' }, then: readonly Effect[]): void {
+  #store({ epoch, leaderId, votedId, votedDirectoryId }: Effect & { kind: 'store' }, then: readonly Effect[]): void {
     const { life } = this
-    this.#storing = { leaderEpoch: epoch, leaderId, votedId }
+    this.#storing = { leaderEpoch: epoch, leaderId, votedId, votedDirectoryId }
     this.#world.after(this.#world.diskMs(), this, () => {
       if (life !== this.life) return
       this.disk.stored = this.#storing
@@ -197,7 +235,7 @@ export class QuorumNode {
         this.#world.response(this, effect)
         break
       case 'send-vote':
-        if (!effect.isPreVote) invariants.votes(id, effect.epoch, id)
+        if (!effect.isPreVote) invariants.votes(this, effect.epoch, id)
         this.#world.sendVote(this, effect)
         break
       case 'send-begin':
@@ -206,10 +244,14 @@ export class QuorumNode {
       case 'send-end':
         this.#world.sendEnd(this, effect)
         break
+      case 'search':
+        this.#world.search(this)
+        break
       case 'lead':
         assert.equal(effect.epoch, this.disk.stored?.leaderEpoch, 'the epoch is stored before the node leads')
         invariants.leads(this, effect.epoch)
         this.leads = effect.epoch
+        this.follows = null
         this.append(`leader ${id} of epoch ${effect.epoch}`)
         break
       case 'follow':
@@ -251,6 +293,8 @@ export class QuorumNode {
   #truncate(endOffset: number): void {
     assert(endOffset >= this.checked, `node ${this.id} truncates committed records`)
     if (endOffset < this.disk.log.length) this.disk.log.length = endOffset
+    this.#voters.truncateTo(this.disk.log.length)
+    this.#useVoters()
     this.#syncs++
     this.disk.syncedEndOffset = this.disk.log.length
     this.give({ kind: 'truncated', ...this.#logEnd(), syncedEndOffset: this.disk.syncedEndOffset })
@@ -265,6 +309,7 @@ export class QuorumNode {
     const lastFetchedEpoch = disk.log[from - 1]?.epoch ?? 0
     const request = {
       by: this.id,
+      directoryId: this.directoryId,
       epoch: follows.epoch,
       from,
       lastFetchedEpoch,
@@ -296,6 +341,8 @@ export class QuorumNode {
     this.give({ kind: 'fetch-answered', from, epoch, highWatermark: answer.highWatermark })
     if (answer.entries.length > 0) {
       this.disk.log.push(...answer.entries)
+      this.#readVoters(answer.from)
+      this.#useVoters()
       this.#appended()
     } else {
       this.#world.after(40, this, () => {

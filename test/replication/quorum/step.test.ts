@@ -1,7 +1,9 @@
 // Tests the rules of the quorum one by one: which answers and requests each role sends, how long it waits, and what it
 // has to store first.
+
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
 import {
   createQuorum,
   type Effect,
@@ -10,7 +12,7 @@ import {
   step,
   toldHighWatermark
 } from '../../../replication/quorum/step.ts'
-import { advance, kinds, Node, store, timeouts } from './driver.ts'
+import { advance, kinds, NO_DIRECTORIES, Node, optionsOf, store, timeouts } from './driver.ts'
 
 /** Creates a leader. Its log contains `logEndOffset` records of earlier epochs, and the LeaderChange record of its own
  *  epoch. */
@@ -30,7 +32,7 @@ function following(leaderId = 2, epoch = 5): Node {
 }
 
 test('after each start a single voter stores a new epoch, and then leads in that epoch', async t => {
-  const stored = { leaderEpoch: 6, leaderId: 1, votedId: -1 }
+  const stored = { leaderEpoch: 6, leaderId: 1, votedId: -1, votedDirectoryId: ZERO_UUID }
   const node = new Node(1, { stored, isFormatted: false }, 40, 6)
   t.strictSame(node.started, [store(7, 1, -1), { kind: 'lead', epoch: 7, grantingVoters: [1] }])
   t.equal(nextDeadlineMs(node.quorum), Infinity)
@@ -46,7 +48,7 @@ test('after each start a single voter stores a new epoch, and then leads in that
 })
 
 test('a node requests pre-votes in the old epoch, and stores the next epoch before it requests votes', async t => {
-  const node = new Node(3, { stored: { leaderEpoch: 4, leaderId: -1, votedId: 3 } }, 10, 4)
+  const node = new Node(3, { stored: { leaderEpoch: 4, leaderId: -1, votedId: 3, votedDirectoryId: ZERO_UUID } }, 10, 4)
   t.strictSame(node.started, [{ kind: 'unattached', epoch: 4 }])
   const sends = (epoch: number, isPreVote: boolean): Effect[] =>
     [2, 3].map(to => ({ kind: 'send-vote', to, epoch, lastOffset: 10, lastOffsetEpoch: 4, isPreVote }))
@@ -91,7 +93,12 @@ test('a voter grants only one vote in an epoch, and stores the vote before it re
     [{ ...response, token: 2, isGranted: true }],
     'a repeated request gets the same response'
   )
-  const restarted = new Node(3, { stored: { leaderEpoch: 5, leaderId: -1, votedId: 2 } }, 10, 4)
+  const restarted = new Node(
+    3,
+    { stored: { leaderEpoch: 5, leaderId: -1, votedId: 2, votedDirectoryId: ZERO_UUID } },
+    10,
+    4
+  )
   t.notOk(restarted.grants(3, 5, false, 99, 4), 'the vote is remembered after a restart')
   t.ok(restarted.grants(3, 6, false, 99, 4))
 })
@@ -104,9 +111,23 @@ test('a voter refuses candidates with a shorter log, and all candidates in an ep
   t.equal(node.quorum.epoch, 5, 'the higher epoch is adopted without a vote')
   t.notOk(following(2, 5).grants(3, 5, false, 99, 4))
   t.notOk(leading(10).grants(3, 5, false, 99, 4))
-  t.notOk(new Node(3, { stored: { leaderEpoch: 5, leaderId: 1, votedId: -1 } }, 10, 4).grants(3, 5, false, 99, 4))
   t.notOk(
-    new Node(3, { stored: { leaderEpoch: 3, leaderId: -1, votedId: -1 } }, 10, 5).grants(3, 5, false, 99, 4),
+    new Node(3, { stored: { leaderEpoch: 5, leaderId: 1, votedId: -1, votedDirectoryId: ZERO_UUID } }, 10, 4).grants(
+      3,
+      5,
+      false,
+      99,
+      4
+    )
+  )
+  t.notOk(
+    new Node(3, { stored: { leaderEpoch: 3, leaderId: -1, votedId: -1, votedDirectoryId: ZERO_UUID } }, 10, 5).grants(
+      3,
+      5,
+      false,
+      99,
+      4
+    ),
     'the stored state is older than the log'
   )
 })
@@ -329,9 +350,19 @@ test('a new quorum leader does not report the high watermark that it had as a fo
 })
 
 test('a restarted voter continues from its stored state, and soon looks for the leader', async t => {
-  const follower = new Node(3, { stored: { leaderEpoch: 5, leaderId: 2, votedId: 3 } }, 10, 4)
+  const follower = new Node(
+    3,
+    { stored: { leaderEpoch: 5, leaderId: 2, votedId: 3, votedDirectoryId: ZERO_UUID } },
+    10,
+    4
+  )
   t.strictSame(follower.started, [{ kind: 'follow', leaderId: 2, epoch: 5 }])
-  const leader = new Node(3, { stored: { leaderEpoch: 5, leaderId: 1, votedId: -1 } }, 10, 5)
+  const leader = new Node(
+    3,
+    { stored: { leaderEpoch: 5, leaderId: 1, votedId: -1, votedDirectoryId: ZERO_UUID } },
+    10,
+    5
+  )
   t.strictSame(leader.started, [{ kind: 'unattached', epoch: 5 }])
   t.equal(leader.role, 'resigned')
   t.equal(leader.quorum.leaderId, -1, 'the restarted leader reports no leader')
@@ -341,9 +372,10 @@ test('a restarted voter continues from its stored state, and soon looks for the 
 })
 
 test('a voter does not vote before its log is loaded', async t => {
-  const quorum = createQuorum({ nodeId: 1, voters: [1, 2, 3], timeouts, stored: null, isFormatted: true })
+  const quorum = createQuorum(optionsOf(3))
   const input = {
     kind: 'vote-requested',
+    ...NO_DIRECTORIES,
     token: 1,
     candidateId: 2,
     epoch: 5,

@@ -2,7 +2,9 @@
 // The network loses, delays and repeats messages, and can block one direction of a connection. Nodes crash, pause,
 // restart and lose their disks. During the faults no invariant may be violated. After the faults the quorum must make
 // progress.
+
 import assert from 'node:assert/strict'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Effect, Input } from '../../../replication/quorum/step.ts'
 import { Invariants } from './invariants.ts'
 import { type FetchAnswer, type FetchRequest, QuorumNode, type Step } from './node.ts'
@@ -10,6 +12,8 @@ import { type FetchAnswer, type FetchRequest, QuorumNode, type Step } from './no
 export interface WorldOptions {
   readonly seed: number
   readonly voters: number
+  /** The number of further nodes, which start without a list of voters. */
+  readonly observers?: number
   readonly isFormatted: boolean
   readonly step: Step
   /** True if the network has no random faults. */
@@ -51,13 +55,13 @@ export class World {
   readonly #agenda: Event[] = []
   readonly #waiting = new Map<number, (answer: Answer) => void>()
 
-  constructor({ seed, voters, isFormatted, step, isCalm }: WorldOptions) {
+  constructor({ seed, voters, observers = 0, isFormatted, step, isCalm }: WorldOptions) {
     this.#state = Math.imul(seed, 0x9e3779b1) >>> 0
     this.voters = Array.from({ length: voters }, (_, index) => index + 1)
     this.isFormatted = isFormatted
     this.step = step
     this.isCalm = isCalm ?? false
-    this.nodes = this.voters.map(id => new QuorumNode(id, this))
+    this.nodes = Array.from({ length: voters + observers }, (_, index) => new QuorumNode(index + 1, this))
   }
 
   /** The random number generator mulberry32. */
@@ -181,16 +185,24 @@ export class World {
 
   sendVote(from: QuorumNode, effect: Effect & { kind: 'send-vote' }): void {
     const { to, epoch, lastOffset, lastOffsetEpoch, isPreVote } = effect
-    const request = { candidateId: from.id, epoch, lastOffset, lastOffsetEpoch, isPreVote }
+    const directories = { candidateDirectoryId: from.directoryId, voterDirectoryId: from.directoryOf(to) }
+    const request = { candidateId: from.id, ...directories, epoch, lastOffset, lastOffsetEpoch, isPreVote }
     const ask = (token: number): Input => ({ kind: 'vote-requested', token, ...request })
     this.#call(from, to, ask, answer => {
-      if (answer.isGranted && !isPreVote) this.invariants.votes(to, epoch, from.id)
+      if (answer.isGranted && !isPreVote) this.invariants.votes(this.nodes[to - 1] as QuorumNode, epoch, from.id)
       return { kind: 'vote-answered', from: to, requestEpoch: epoch, isPreVote, ...outcome(answer) }
     })
   }
 
   sendBegin(from: QuorumNode, { to, epoch }: Effect & { kind: 'send-begin' }): void {
-    const ask = (token: number): Input => ({ kind: 'begin-requested', token, leaderId: from.id, epoch })
+    const voterDirectoryId = from.directoryOf(to)
+    const ask = (token: number): Input => ({
+      kind: 'begin-requested',
+      token,
+      voterDirectoryId,
+      leaderId: from.id,
+      epoch
+    })
     this.#call(from, to, ask, answer => ({ kind: 'begin-answered', from: to, ...outcome(answer) }))
   }
 
@@ -198,6 +210,24 @@ export class World {
     const request = { leaderId: from.id, epoch, preferredSuccessors }
     const ask = (token: number): Input => ({ kind: 'end-requested', token, ...request })
     this.#call(from, to, ask, answer => ({ kind: 'leader-told', from: to, ...outcome(answer) }))
+  }
+
+  search(from: QuorumNode): void {
+    const request = {
+      by: -1,
+      directoryId: '',
+      epoch: from.quorum.epoch,
+      from: 0,
+      lastFetchedEpoch: 0,
+      highWatermark: -1
+    }
+    for (const { id } of this.nodes) {
+      this.sendFetch(from, id, request, answer => {
+        const told = answer.kind === 'refused' ? { from: -1, leaderId: answer.leaderId } : { from: id, leaderId: id }
+        if (told.leaderId !== -1 && told.leaderId !== from.id)
+          from.give({ kind: 'leader-told', epoch: answer.epoch, ...told })
+      })
+    }
   }
 
   sendFetch(from: QuorumNode, to: number, request: FetchRequest, onAnswer: (answer: FetchAnswer) => void): void {
@@ -221,6 +251,7 @@ export class World {
     this.#deliver(from, target, () => {
       const token = this.#tokens++
       this.#waiting.set(token, answer => {
+        if (answer.errorCode !== ErrorCode.NONE && answer.errorCode !== ErrorCode.FENCED_LEADER_EPOCH) return
         const input = told(answer)
         this.#deliver(target, from, () => {
           if (from.life === life) from.give(input)

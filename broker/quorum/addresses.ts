@@ -1,0 +1,82 @@
+// The addresses of the controllers. The set of voters has most of them. But a node whose log is behind may not know the
+// leader or may know an old address of it, so requests and responses also carry the leader's address (KIP-853).
+
+import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
+import type { Quorum } from '../../replication/quorum/state.ts'
+import type { VoterEndpoint } from '../../replication/quorum/voters.ts'
+import type { VoterAddress } from '../config/config.ts'
+import { addressText } from '../config/endpoints.ts'
+import type { Address } from '../net/network.ts'
+import type { QuorumSetup } from './setup.ts'
+
+/** The controllers that are registered in the committed metadata. */
+export type RegisteredControllers = () => Iterable<{ readonly endPoints: readonly VoterEndpoint[] }>
+
+interface Leadership {
+  readonly leaderId: BrokerId
+  readonly leaderEpoch: LeaderEpoch
+}
+
+export class QuorumAddresses {
+  readonly #quorum: Quorum
+  readonly #setup: QuorumSetup
+  readonly #registered: RegisteredControllers
+  #leader: (Leadership & { readonly address: Address; readonly isConfirmed: boolean }) | null = null
+
+  constructor(quorum: Quorum, setup: QuorumSetup, registered: RegisteredControllers) {
+    this.#quorum = quorum
+    this.#setup = setup
+    this.#registered = registered
+  }
+
+  /** The address of a voter or of the leader. Null for any other node. */
+  of(nodeId: BrokerId): Address | null {
+    const { epoch, voterSet } = this.#quorum
+    const listed = this.among(voterSet.voters.find(each => each.nodeId === nodeId)?.endpoints ?? [])
+    const leader = this.#leader
+    if (leader?.leaderId !== nodeId) return listed
+    // An address in the settings is kept, because only that address may be reachable from this node.
+    const isBetter = leader.leaderEpoch >= epoch && (leader.isConfirmed || voterSet.kraftVersion === 1)
+    return isBetter ? leader.address : (listed ?? leader.address)
+  }
+
+  /** The endpoint to which this node connects. */
+  among(endpoints: readonly VoterEndpoint[]): Address | null {
+    const found = endpoints.find(each => each.name === this.#setup.listenerName) ?? endpoints[0]
+    return found ? { host: found.host, port: found.port } : null
+  }
+
+  /** The addresses of those of these nodes whose address is known. */
+  ofNodes(nodeIds: readonly BrokerId[]): VoterAddress[] {
+    return nodeIds.flatMap(nodeId => {
+      const address = this.of(nodeId)
+      return address ? [{ nodeId, ...address }] : []
+    })
+  }
+
+  /** All addresses at which another controller may run, each once. */
+  get all(): Address[] {
+    const { voters } = this.#quorum.voterSet
+    const { bootstrapServers, configuredVoters, self } = this.#setup
+    const lists = [...voters, ...configuredVoters].map(each => each.endpoints)
+    // At kraft.version 0 the log does not name the voters, and the bootstrap servers may be only some of them.
+    if (voters.length === 0) for (const { endPoints } of this.#registered()) lists.push(endPoints)
+    const found = [...lists.map(each => this.among(each)), ...bootstrapServers, this.#leader?.address]
+    const byText = new Map(found.flatMap(each => (each ? [[addressText(each), each] as const] : [])))
+    for (const own of self.endpoints) byText.delete(addressText(own))
+    return [...byText.values()]
+  }
+
+  /** Notes the leader's address if the response of another node contains it. */
+  reportedIn(nodeEndpoints: readonly VoterAddress[], leadership: Leadership): void {
+    this.note(leadership, nodeEndpoints.find(each => each.nodeId === leadership.leaderId) ?? null, false)
+  }
+
+  /** `isConfirmed` means that the leader has responded at this address. */
+  note({ leaderId, leaderEpoch }: Leadership, address: Address | null, isConfirmed: boolean): void {
+    const known = this.#leader
+    if (address === null || leaderEpoch < (known?.leaderEpoch ?? 0)) return
+    if (known?.leaderEpoch === leaderEpoch && known.isConfirmed && !isConfirmed) return
+    this.#leader = { leaderId, leaderEpoch, address: { host: address.host, port: address.port }, isConfirmed }
+  }
+}

@@ -1,0 +1,94 @@
+// Finds the leader for a node to which no leader announces itself: an observer, or a voter with an outdated set of
+// voters. Sends a Fetch request to every known controller, because each response names the leader. All controllers are
+// asked at once, so that a silent one does not delay the search.
+
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import { fetch } from '../../protocol/messages/fetch.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
+import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
+import { METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
+import { addressText } from '../config/endpoints.ts'
+import type { Address } from '../net/network.ts'
+import type { QuorumAddresses } from './addresses.ts'
+import { FETCH_VERSION } from './follower.ts'
+import type { NamedCluster } from './named-cluster.ts'
+import { type QuorumPeers, troubleOf } from './peers.ts'
+import type { QuorumRunner } from './runner.ts'
+
+export interface LeaderSearchOptions {
+  readonly nodeId: BrokerId
+  readonly addresses: QuorumAddresses
+  readonly peers: QuorumPeers
+  readonly cluster: NamedCluster
+  readonly runner: QuorumRunner
+  /** Called with one address when most controllers report another cluster id. */
+  readonly onForeign: (address: string) => void
+}
+
+const FOREIGN = 'it belongs to another cluster'
+
+export class LeaderSearch {
+  readonly #o: LeaderSearchOptions
+  /** The addresses with a request in flight. */
+  readonly #asked = new Set<string>()
+  readonly #results = new Map<string, string>()
+
+  constructor(o: LeaderSearchOptions) {
+    this.#o = o
+  }
+
+  /** The last result for each address, in words. */
+  get results(): ReadonlyMap<string, string> {
+    const texts = this.#o.addresses.all.map(addressText)
+    return new Map(texts.map(text => [text, this.#results.get(text) ?? 'no response yet']))
+  }
+
+  /** Called when a leader has accepted a fetch. Results from before must not count in a later search. */
+  forget(): void {
+    this.#results.clear()
+  }
+
+  async search(epoch: LeaderEpoch): Promise<void> {
+    await Promise.all(this.#o.addresses.all.map(address => this.#ask(address, epoch)))
+  }
+
+  async #ask(address: Address, currentLeaderEpoch: LeaderEpoch): Promise<void> {
+    const { cluster, peers, onForeign } = this.#o
+    const text = addressText(address)
+    if (this.#asked.has(text)) return
+    this.#asked.add(text)
+    // The request names no replica, so the leader does not take its offset for the progress of this node.
+    const partition = { partition: 0, currentLeaderEpoch, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 1 }
+    const request = { clusterId: cluster.own, topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }] }
+    try {
+      this.#results.set(text, this.#take(address, await peers.talkingTo(address).send(fetch, FETCH_VERSION, request)))
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      this.#results.set(text, troubleOf(error))
+    } finally {
+      this.#asked.delete(text)
+    }
+    if (this.#results.get(text) !== FOREIGN) return
+    const results = [...this.results.values()]
+    if (results.filter(each => each === FOREIGN).length > results.length / 2) onForeign(text)
+  }
+
+  /** Passes a reported leader to the quorum, and returns the result in words. */
+  #take(address: Address, { errorCode, responses, nodeEndpoints }: ResponseOf<typeof fetch>): string {
+    const { addresses, nodeId, runner } = this.#o
+    const partition = responses[0]?.partitions[0]
+    if (errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) return FOREIGN
+    if (errorCode !== ErrorCode.NONE || !partition) return `it responds with ${errorName(errorCode)}`
+    const { leaderId, leaderEpoch: epoch } = partition.currentLeader
+    if (epoch < 0) return 'it is not a controller listener'
+    // An epoch without a leader is not passed on, because the election may fail while the previous leader continues.
+    if (leaderId < 0) return 'it knows no leader'
+    if (leaderId === nodeId) return `its leader has the node.id of this node, ${nodeId}`
+    const isLeader = partition.errorCode === ErrorCode.NONE
+    if (isLeader) addresses.note(partition.currentLeader, address, true)
+    else addresses.reportedIn(nodeEndpoints, partition.currentLeader)
+    runner.take({ kind: 'leader-told', from: isLeader ? leaderId : -1, epoch, leaderId })
+    return `it names node ${leaderId} as the leader`
+  }
+}

@@ -1,0 +1,115 @@
+// Loads the voters and this node's vote at the start. Voters in the log or in a snapshot come first, then those with
+// which the directory was formatted, then those of the settings.
+import type { QuorumState } from '../../protocol/cluster/quorum-state.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { ZERO_UUID } from '../../protocol/types.ts'
+import { checkSnapshot, type MetadataBatch, snapshotVoters } from '../../replication/metadata/batches.ts'
+import type { StoredVote } from '../../replication/quorum/state.ts'
+import {
+  dynamicVoters,
+  isOnlyVoter,
+  staticVoters,
+  VoterHistory,
+  type VoterSet
+} from '../../replication/quorum/voters.ts'
+import type { Files } from '../../storage/files/files.ts'
+import type { Log } from '../../storage/log/log.ts'
+import type { Logger } from '../runtime/logger.ts'
+import type { LoadedSnapshot } from './metadata-snapshots.ts'
+import type { QuorumSetup } from './setup.ts'
+import { forgetQuorumState, quorumStateFile } from './state-file.ts'
+
+export interface LoadOptions {
+  readonly log: Log
+  readonly files: Files
+  readonly setup: QuorumSetup
+  /** Files that may contain the first records of a new cluster. The first file that has records is used. Only the first
+   *  file of the list can contain voters. */
+  readonly bootstrapFiles: readonly string[]
+  /** True if the directory has a meta.properties file, written by an operator or by this node earlier. */
+  readonly isFormatted: boolean
+  /** Returns true if a node has used the directory before. */
+  readonly hasLived: () => Promise<boolean>
+  readonly logger: Logger
+}
+
+export interface LoadedVote {
+  readonly stored: StoredVote | null
+  /** False if an earlier process of this voter may have voted or acknowledged records that are lost now. */
+  readonly isFormatted: boolean
+}
+
+/** Throws ERR_WRONG_DIRECTORY if the settings contradict the directory. */
+export async function loadVoters(
+  o: LoadOptions,
+  state: QuorumState | null,
+  snapshot: LoadedSnapshot | null,
+  batches: readonly MetadataBatch[]
+): Promise<VoterHistory> {
+  const { log, setup } = o
+  const isStatic = batches.length > 0 && batches.every(batch => batch.voters === null)
+  const formatted = snapshot || isStatic ? null : await formattedVoters(o)
+  const history = new VoterHistory(formatted ?? configuredVoters(setup, state))
+  if (snapshot) history.restart(snapshot.voters, snapshot.endOffset)
+  for (const { voters, endOffset } of batches) if (voters) history.append(voters, endOffset)
+  if (state !== null && history.latest.kraftVersion === 0) checkStaticVoters(o, state, history.latest)
+  if (!setup.isController && isOnlyVoter(history.latest, setup.self)) {
+    const why = 'this node is the only voter of its cluster, so process.roles must contain controller'
+    throw new MoldauError('ERR_WRONG_DIRECTORY', `${log.state.directory}: ${why}`)
+  }
+  return history
+}
+
+async function formattedVoters({
+  bootstrapFiles: [file],
+  files,
+  hasLived,
+  log
+}: LoadOptions): Promise<VoterSet | null> {
+  const bytes = file === undefined ? null : await files.readFile(file)
+  if (file === undefined || bytes === null) return null
+  checkSnapshot(bytes, file)
+  const voters = snapshotVoters(bytes)
+  // A single first voter that has lost its log would start the cluster again, although other voters may have joined.
+  const isLost = voters?.length === 1 && log.logEndOffset === 0 && (await hasLived())
+  return voters === null || isLost ? null : dynamicVoters(voters, 0)
+}
+
+/** The only voter of a cluster stays the voter when its settings get the bootstrap servers of future voters. */
+function configuredVoters({ configuredVoters, self }: QuorumSetup, state: QuorumState | null): VoterSet {
+  const wasAlone = state?.currentVoters.length === 1 && state.currentVoters[0] === self.nodeId
+  return staticVoters(
+    configuredVoters.length === 0 && wasAlone ? [{ ...self, directoryId: ZERO_UUID }] : configuredVoters
+  )
+}
+
+/** Static voters with different lists could elect two leaders. The list of an observer may change. */
+function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumState, set: VoterSet): void {
+  const configured = set.voters.map(voter => voter.nodeId)
+  const known = state.currentVoters
+  const isSame = known.length === configured.length && configured.every(id => known.includes(id))
+  const isObserver = ![...known, ...configured].includes(self.nodeId)
+  // A file of version 1 has no list. It remains if the upgrade to kraft.version 1 was truncated.
+  if (state.version === 0 ? isSame || isObserver : !isOnlyVoter(set, self)) return
+  const named = state.version === 0 ? `the voters [${known}]` : 'voters that change at run time'
+  throw new MoldauError(
+    'ERR_WRONG_DIRECTORY',
+    `${quorumStateFile(log.state.directory)}: it names ${named}, this node is configured with [${configured}]`
+  )
+}
+
+/** If this node has lost its vote or all of its records and is not the only voter, it counts as a node with an empty
+ *  directory, even if meta.properties exists. Otherwise this node could vote for a leader that lacks records which this
+ *  node had acknowledged. If the records are lost, the vote is deleted too, because the next start may find some of the
+ *  records again. */
+export async function loadVote(o: LoadOptions, stored: StoredVote | null, set: VoterSet): Promise<LoadedVote> {
+  const { files, log, isFormatted, hasLived, logger, setup } = o
+  const hasRecords = log.logEndOffset > 0
+  if (isOnlyVoter(set, setup.self) || (stored !== null && hasRecords)) return { stored, isFormatted }
+  // Without a list of voters, a node can vote only under the id of its directory, and this directory is new.
+  if (!hasRecords && !(await hasLived())) return { stored, isFormatted: isFormatted || set.voters.length === 0 }
+  if (stored !== null) await forgetQuorumState(files, log.state.directory)
+  const lost = hasRecords ? 'vote' : 'records'
+  if (isFormatted) logger.warn({ directory: log.state.directory, lost }, 'metadata-quorum-past-lost')
+  return { stored: null, isFormatted: false }
+}

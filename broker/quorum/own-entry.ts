@@ -1,0 +1,114 @@
+// Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader.
+// With controller.quorum.auto.join.enable, an observer removes the voter with its own node id and an earlier directory,
+// and then adds itself. A process joins only once, so that an operator can remove it while it runs.
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
+import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
+import { updateRaftVoter } from '../../protocol/messages/update-raft-voter.ts'
+import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
+import { findVoter, isSameEntry, type VoterSet } from '../../replication/quorum/voters.ts'
+import type { PeerLink } from '../net/peers.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
+import type { Logger } from '../runtime/logger.ts'
+import type { QuorumAddresses } from './addresses.ts'
+import type { NamedCluster } from './named-cluster.ts'
+import type { QuorumPeers } from './peers.ts'
+import type { QuorumSetup } from './setup.ts'
+import { CHANGE_LIMIT_MS, type VoterRequests } from './voter-requests.ts'
+
+export interface OwnEntryOptions {
+  readonly quorum: Quorum
+  readonly setup: QuorumSetup
+  readonly peers: QuorumPeers
+  readonly addresses: QuorumAddresses
+  readonly cluster: NamedCluster
+  readonly requests: VoterRequests
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly onFailure: (error: unknown) => void
+}
+
+interface Answer {
+  readonly errorCode: number
+  readonly errorMessage?: string | null
+}
+
+const PAUSE_MS = 500
+const REQUEST_MS = 2 * CHANGE_LIMIT_MS
+
+export class OwnEntry {
+  readonly #o: OwnEntryOptions
+  /** The last set that needed no request. */
+  #accepted: VoterSet | null = null
+  #hasJoined = false
+  /** True during a request and the pause after it. */
+  #isBusy = false
+  #isStopped = false
+  #timer: Timer | null = null
+  #link: PeerLink | null = null
+  #lastRefusal = ''
+
+  constructor(o: OwnEntryOptions) {
+    this.#o = o
+  }
+
+  /** Called when the state of the quorum may have changed. */
+  look(): void {
+    const { quorum, setup, onFailure } = this.#o
+    const { highWatermark, voterSet } = quorum
+    if (this.#isBusy || this.#isStopped || voterSet === this.#accepted || quorum.isStopping) return
+    // While this node catches up, its log shows sets that have been replaced.
+    const told = leaderHighWatermark(quorum)
+    if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
+    const entry = findVoter(voterSet.voters, setup.self)
+    this.#hasJoined ||= entry !== undefined
+    const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, setup.self)
+    const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || (setup.isAutoJoining && !this.#hasJoined))
+    if (mustAsk) this.#ask().catch(onFailure)
+    else this.#accepted = voterSet
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#link?.close()
+  }
+
+  async #ask(): Promise<void> {
+    const { clock, logger } = this.#o
+    this.#isBusy = true
+    try {
+      const { errorCode, errorMessage } = await this.#send()
+      const why = errorCode === ErrorCode.NONE ? '' : (errorMessage ?? errorName(errorCode))
+      if (why !== '' && why !== this.#lastRefusal) logger.warn({ why }, 'voter-change-refused')
+      this.#lastRefusal = why
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      logger.debug({ err: error }, 'quorum-request-failed')
+    }
+    this.#link?.close()
+    if (this.#isStopped) return
+    this.#timer = clock.after(PAUSE_MS, () => {
+      this.#isBusy = false
+      this.look()
+    })
+  }
+
+  #send(): Promise<Answer> {
+    const { addresses, cluster, peers, quorum, requests, setup } = this.#o
+    const { nodeId, directoryId, endpoints: listeners, kraftVersions } = setup.self
+    if (quorum.role.kind === 'leader') return requests.change({ kind: 'update', voter: setup.self })
+    // The response may take seconds, and must not delay requests for votes.
+    const link = peers.newLink(addresses.of(quorum.leaderId))
+    this.#link = link
+    const key = { clusterId: cluster.own, voterId: nodeId, voterDirectoryId: directoryId }
+    const listed = quorum.voterSet.voters.find(each => each.nodeId === nodeId)
+    if (!listed) return link.send(addRaftVoter, 1, { ...key, listeners, timeoutMs: CHANGE_LIMIT_MS }, REQUEST_MS)
+    if (listed.directoryId !== directoryId) {
+      return link.send(removeRaftVoter, 0, { ...key, voterDirectoryId: listed.directoryId }, REQUEST_MS)
+    }
+    const update = { listeners, currentLeaderEpoch: quorum.epoch, kRaftVersionFeature: kraftVersions }
+    return link.send(updateRaftVoter, 0, { ...key, ...update })
+  }
+}

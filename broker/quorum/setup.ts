@@ -1,0 +1,40 @@
+// What the settings say about this node's place in the metadata quorum.
+import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type Voter, type VoterEndpoint, voterOf } from '../../replication/quorum/voters.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { Address } from '../net/network.ts'
+
+export interface QuorumSetup {
+  /** The entry that this node has, or would have, in a set of voters. */
+  readonly self: Voter
+  readonly isController: boolean
+  /** The listener of the other controllers to which this node connects. */
+  readonly listenerName: string
+  /** The voters at kraft.version 0. Empty if the settings have only bootstrap servers. */
+  readonly configuredVoters: readonly Voter[]
+  readonly bootstrapServers: readonly Address[]
+  /** controller.quorum.auto.join.enable */
+  readonly isAutoJoining: boolean
+}
+
+/** `advertised` contains the controller listeners of this node. */
+export function quorumSetupOf(
+  config: BrokerConfig,
+  directoryId: Uuid,
+  advertised: readonly VoterEndpoint[]
+): QuorumSetup {
+  const { bootstrapServers, controllerListener: name, hasOtherNodes, isController, nodeId, voters } = config
+  // The other voters are known to reach this node at its address in their list, which may be a forwarded port.
+  const listed = hasOtherNodes ? voters.find(each => each.nodeId === nodeId) : undefined
+  const endpoints = advertised.map(each => (listed && each.name === name ? { ...listed, name } : each))
+  return {
+    self: voterOf(nodeId, directoryId, endpoints),
+    isController,
+    listenerName: name,
+    configuredVoters: hasOtherNodes
+      ? voters.map(each => voterOf(each.nodeId, ZERO_UUID, [{ ...each, name }]))
+      : [voterOf(nodeId, ZERO_UUID, endpoints)],
+    bootstrapServers,
+    isAutoJoining: isController && config.get('controller.quorum.auto.join.enable')
+  }
+}

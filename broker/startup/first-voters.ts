@@ -1,0 +1,73 @@
+// The flags of `moldau format` that name the first voters of a cluster at kraft.version 1 (KIP-853).
+import { MoldauError } from '../../protocol/failure.ts'
+import { ZERO_UUID } from '../../protocol/types.ts'
+import { type Voter, voterOf } from '../../replication/quorum/voters.ts'
+import { advertisedControllers } from '../config/broker-settings.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { checkReachable, votersOf } from '../config/voters.ts'
+import type { Random } from '../runtime/clock.ts'
+
+export interface FirstVoterFlags {
+  readonly standalone: boolean
+  /** `id@host:port:directory-id,...`, or false for --no-initial-controllers. */
+  readonly initialControllers?: string | false | undefined
+}
+
+const INITIAL = '--initial-controllers'
+/** The last character of an id has only two significant bits. Other characters would change when the id is encoded. */
+const WITH_DIRECTORY = /^(.*):([\w-]{21}[AQgw])$/
+
+/** Returns null if the directory gets no voters. Throws ERR_CONFIG. */
+export function firstVotersOf(
+  { standalone, initialControllers }: FirstVoterFlags,
+  config: BrokerConfig,
+  random: Random
+): Voter[] | null {
+  const flags = `--standalone, ${INITIAL} or --no-initial-controllers`
+  if (standalone && initialControllers !== undefined) fail(`give only one of ${flags}`)
+  const isStatic = config.voters.length > 0
+  if (initialControllers === false) {
+    if (config.hasOtherNodes || isStatic) return null
+    fail('--no-initial-controllers: controller.quorum.bootstrap.servers must name a controller of the cluster')
+  }
+  if (!standalone && initialControllers === undefined) {
+    if (isStatic || !config.isController || !config.hasOtherNodes) return null
+    fail(`a controller without controller.quorum.voters needs ${flags}`)
+  }
+  const flag = standalone ? '--standalone' : INITIAL
+  if (isStatic) fail(`${flag}: controller.quorum.voters names the controllers already`)
+  if (initialControllers !== undefined) return listedVoters(initialControllers, config)
+  if (!config.isController) fail(`${flag}: process.roles does not contain controller`)
+  // A voter in the log needs an address. A node without a controller listener stays a single static voter.
+  const endpoints = advertisedControllers(
+    config,
+    config.listeners.map(each => ({ ...each, isController: each.controller }))
+  )
+  return endpoints.length === 0 ? null : [voterOf(config.nodeId, random.uuid(), endpoints)]
+}
+
+function listedVoters(list: string, { controllerListener: name, isController, nodeId }: BrokerConfig): Voter[] | null {
+  const entries = list.split(',').map(text => {
+    const [, address = '', directoryId = ZERO_UUID] = WITH_DIRECTORY.exec(text.trim()) ?? []
+    if (directoryId !== ZERO_UUID) return { address, directoryId }
+    return fail(`${INITIAL}: '${text}' must be id@host:port:directory-id; 'moldau random-uuid' prints a directory id`)
+  })
+  const texts = entries.map(each => each.address)
+  const addresses = votersOf(texts, INITIAL)
+  checkReachable(addresses, texts, INITIAL)
+  if (new Set(entries.map(each => each.directoryId)).size < entries.length)
+    fail(`${INITIAL}: each node needs a directory id of its own`)
+  const isListed = addresses.some(each => each.nodeId === nodeId)
+  if (isListed && !isController)
+    fail(`${INITIAL}: it contains this node, but process.roles does not contain controller`)
+  if (!isController) return null
+  if (!isListed) fail(`${INITIAL}: it must contain this node, whose node.id is ${nodeId}`)
+  if (name === '') fail(`${INITIAL}: controller.listener.names must be set`)
+  return addresses.map((each, index) =>
+    voterOf(each.nodeId, entries[index]?.directoryId ?? ZERO_UUID, [{ ...each, name }])
+  )
+}
+
+function fail(message: string): never {
+  throw new MoldauError('ERR_CONFIG', message)
+}

@@ -1,0 +1,110 @@
+// Decides whether the leader may change the voters, and returns the new set (KIP-853). Invariant: every majority of the
+// new set shares a voter with every majority of any other set that may still count. So a change adds or removes only
+// one voter, the previous change must be committed, and the leader must have committed a record of its own epoch.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { type BrokerId, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type Leader, replicaOf } from './leader.ts'
+import { isSelfVoter, type Quorum } from './state.ts'
+import { findVoter, isSameEntry, type ReplicaKey, type Voter } from './voters.ts'
+
+export type VoterChange =
+  | { readonly kind: 'add'; readonly voter: Voter }
+  | { readonly kind: 'remove'; readonly voter: ReplicaKey }
+  /** New addresses or supported versions of a voter. */
+  | { readonly kind: 'update'; readonly voter: Voter }
+  /** From kraft.version 0 to 1. `registered` has directory ids for voters that have not fetched from this leader. */
+  | { readonly kind: 'upgrade'; readonly registered: ReadonlyMap<BrokerId, Uuid> }
+
+export type ChangeDecision =
+  | { readonly kind: 'append'; readonly voters: readonly Voter[] }
+  | { readonly kind: 'unchanged' }
+  | { readonly kind: 'not-leader' }
+  /** The change may become possible later. */
+  | { readonly kind: 'wait'; readonly why: string }
+  | { readonly kind: 'refused'; readonly errorCode: number; readonly why: string }
+
+/** A node counts as running only if it has fetched at or after `sinceMs`, usually the time of the request. */
+export function decideVoterChange(quorum: Quorum, change: VoterChange, sinceMs: number): ChangeDecision {
+  const { role, voterSet } = quorum
+  if (role.kind !== 'leader') return { kind: 'not-leader' }
+  if (role.highWatermark === -1) return wait('the leader has not committed a record in its epoch')
+  if (quorum.highWatermark < voterSet.endOffset) return wait('the previous change of the voters is not committed')
+  if (!isSelfVoter(quorum)) return wait('the leader was removed from the voters')
+  if (change.kind === 'upgrade') return upgrade(quorum, role, change.registered)
+  if (change.kind === 'update') return update(quorum, change.voter)
+  if (voterSet.kraftVersion === 0) {
+    const why = "the voters can change only at kraft.version 1; 'moldau quorum upgrade' raises the version"
+    return refused(ErrorCode.UNSUPPORTED_VERSION, why)
+  }
+  return change.kind === 'add' ? add(quorum, role, change.voter, sinceMs) : remove(quorum, role, change.voter, sinceMs)
+}
+
+function add(quorum: Quorum, role: Leader, voter: Voter, sinceMs: number): ChangeDecision {
+  const { voters } = quorum.voterSet
+  const existing = voters.find(each => each.nodeId === voter.nodeId)
+  if (existing) return refused(ErrorCode.DUPLICATE_VOTER, `${shown(existing)} is a voter already`)
+  const replica = replicaOf(quorum, role, voter)
+  if (!replica || replica.lastFetchMs < sinceMs) return wait(`${shown(voter)} does not fetch the metadata`)
+  if (replica.lastCaughtUpMs < sinceMs) return wait(`${shown(voter)} has not caught up with the leader`)
+  return ifMajorityRuns(quorum, role, [...voters, voter], sinceMs)
+}
+
+function remove(quorum: Quorum, role: Leader, key: ReplicaKey, sinceMs: number): ChangeDecision {
+  const { voters } = quorum.voterSet
+  const voter = findVoter(voters, key)
+  if (!voter) return notFound(key)
+  // Kafka has the same error code for the last voter.
+  if (voters.length === 1) return refused(ErrorCode.VOTER_NOT_FOUND, `node ${key.nodeId} is the only voter`)
+  const remaining = voters.filter(each => each !== voter)
+  return ifMajorityRuns(quorum, role, remaining, sinceMs)
+}
+
+/** A set without a running majority could commit nothing, not even the change that restores the previous set. */
+function ifMajorityRuns(quorum: Quorum, role: Leader, voters: readonly Voter[], sinceMs: number): ChangeDecision {
+  const silent = voters.filter(
+    voter => voter.nodeId !== quorum.nodeId && (replicaOf(quorum, role, voter)?.lastFetchMs ?? -1) < sinceMs
+  )
+  if (silent.length < voters.length / 2) return { kind: 'append', voters }
+  const ids = silent.map(each => each.nodeId).join(', ')
+  return wait(`the quorum would have no majority after the change, because these voters do not respond: ${ids}`)
+}
+
+function update({ voterSet }: Quorum, voter: Voter): ChangeDecision {
+  const existing = findVoter(voterSet.voters, voter)
+  if (!existing) return notFound(voter)
+  if (voterSet.kraftVersion === 0 || isSameEntry(existing, voter)) return { kind: 'unchanged' }
+  return { kind: 'append', voters: voterSet.voters.map(each => (each === existing ? voter : each)) }
+}
+
+function upgrade(quorum: Quorum, role: Leader, registered: ReadonlyMap<BrokerId, Uuid>): ChangeDecision {
+  if (quorum.voterSet.kraftVersion === 1) return { kind: 'unchanged' }
+  const voters: Voter[] = []
+  for (const voter of quorum.voterSet.voters) {
+    const { nodeId } = voter
+    if (voter.endpoints.length === 0) {
+      const why = `node ${nodeId} has no controller listener; add one to listeners and controller.listener.names`
+      return refused(ErrorCode.INVALID_UPDATE_VERSION, why)
+    }
+    const reported = (role.replicas.get(nodeId) ?? quorum).directoryId
+    const directoryId = reported === ZERO_UUID ? registered.get(nodeId) : reported
+    if (directoryId === undefined) return wait(`voter ${nodeId} has not reported its directory id`)
+    voters.push({ ...voter, directoryId })
+  }
+  return { kind: 'append', voters }
+}
+
+function shown({ nodeId, directoryId }: ReplicaKey): string {
+  return `node ${nodeId} with directory ${directoryId}`
+}
+
+function notFound(key: ReplicaKey): ChangeDecision {
+  return refused(ErrorCode.VOTER_NOT_FOUND, `${shown(key)} is not a voter`)
+}
+
+function wait(why: string): ChangeDecision {
+  return { kind: 'wait', why }
+}
+
+function refused(errorCode: number, why: string): ChangeDecision {
+  return { kind: 'refused', errorCode, why }
+}

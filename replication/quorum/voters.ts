@@ -1,0 +1,111 @@
+// The voters of the metadata quorum, and their history in the log (KIP-853). At kraft.version 0 the settings name the
+// voters, and a node id identifies a voter. At kraft.version 1 the log names them, and a voter is a node id together
+// with a directory id. So a node with a new disk is not the voter that it was before. Invariant: a set of voters counts
+// from its append, not from its commit, and a truncation restores the set before it.
+import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+
+export const KRAFT_VERSION = 'kraft.version'
+export const KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 }
+
+export interface ReplicaKey {
+  readonly nodeId: BrokerId
+  /** The id of the directory with the metadata log; ZERO_UUID if it is unknown. */
+  readonly directoryId: Uuid
+}
+
+export interface VoterEndpoint {
+  /** The name of a controller listener. */
+  readonly name: string
+  readonly host: string
+  readonly port: number
+}
+
+export interface Voter extends ReplicaKey {
+  readonly endpoints: readonly VoterEndpoint[]
+  readonly kraftVersions: Readonly<typeof KRAFT_VERSIONS>
+}
+
+export interface VoterSet {
+  readonly kraftVersion: 0 | 1
+  /** Empty if this node knows only addresses at which it can ask for the leader. */
+  readonly voters: readonly Voter[]
+  /** The voters before the change that made this set. Empty if the set does not come from the log. */
+  readonly previous: readonly Voter[]
+  /** The end of the batch or snapshot that contains the set. 0 if it comes from the settings or from formatting. */
+  readonly endOffset: Offset
+}
+
+export function voterOf(nodeId: BrokerId, directoryId: Uuid, endpoints: readonly VoterEndpoint[]): Voter {
+  const plain = endpoints.map(({ name, host, port }) => ({ name, host, port }))
+  return { nodeId, directoryId, endpoints: plain, kraftVersions: KRAFT_VERSIONS }
+}
+
+export function staticVoters(voters: readonly Voter[]): VoterSet {
+  return { kraftVersion: 0, voters, previous: [], endOffset: 0 }
+}
+
+export function dynamicVoters(voters: readonly Voter[], endOffset: Offset): VoterSet {
+  return { kraftVersion: 1, voters, previous: [], endOffset }
+}
+
+/** Whether a directory is the expected one. ZERO_UUID expects any directory. */
+export function isDirectory(expected: Uuid, directoryId: Uuid): boolean {
+  return expected === ZERO_UUID || expected === directoryId
+}
+
+export function findVoter(voters: readonly Voter[], { nodeId, directoryId }: ReplicaKey): Voter | undefined {
+  return voters.find(voter => voter.nodeId === nodeId && isDirectory(voter.directoryId, directoryId))
+}
+
+export function isOnlyVoter({ voters }: VoterSet, key: ReplicaKey): boolean {
+  return voters.length === 1 && findVoter(voters, key) !== undefined
+}
+
+/** Whether two entries of a voter have the same addresses and supported versions. */
+export function isSameEntry(left: Voter, right: Voter): boolean {
+  const textOf = ({ endpoints, kraftVersions }: Voter): string => {
+    const addresses = endpoints.map(({ name, host, port }) => `${name}://${host}:${port}`).sort()
+    return [...addresses, kraftVersions.minSupportedVersion, kraftVersions.maxSupportedVersion].join()
+  }
+  return textOf(left) === textOf(right)
+}
+
+export class VoterHistory {
+  /** Oldest first. No truncation can remove the first set. */
+  #sets: VoterSet[]
+
+  constructor(first: VoterSet) {
+    this.#sets = [first]
+  }
+
+  get latest(): VoterSet {
+    return this.#sets.at(-1) as VoterSet
+  }
+
+  /** The set of a log that ends at this offset. */
+  at(endOffset: Offset): VoterSet {
+    return this.#sets[this.#indexAt(endOffset)] as VoterSet
+  }
+
+  append(voters: readonly Voter[], endOffset: Offset): void {
+    this.#sets.push({ ...dynamicVoters(voters, endOffset), previous: this.latest.voters })
+  }
+
+  truncateTo(endOffset: Offset): void {
+    this.#sets.length = this.#indexAt(endOffset) + 1
+  }
+
+  /** Forgets the sets that a committed set has replaced. */
+  commit(highWatermark: Offset): void {
+    this.#sets.splice(0, this.#indexAt(highWatermark))
+  }
+
+  /** Called when a snapshot has replaced the log. `voters` is null for a snapshot of kraft.version 0. */
+  restart(voters: readonly Voter[] | null, endOffset: Offset): void {
+    this.#sets = [voters === null ? this.at(0) : dynamicVoters(voters, endOffset)]
+  }
+
+  #indexAt(endOffset: Offset): number {
+    return this.#sets.findLastIndex((set, index) => index === 0 || set.endOffset <= endOffset)
+  }
+}
