@@ -77,10 +77,7 @@ export function describeBroker(config: BrokerConfig): DescribedConfig[] {
   const broker = Object.keys(SCOPES.broker)
     .filter(name => config.isGiven(name) || !(settingOf('broker', name)?.internal || OF_AUTHORIZER.includes(name)))
     .map(name => described('broker', name, config.textOf(name), synonymsIn(config, brokerNames(name))))
-  const throttles = shownKeys('broker quota', config.throttles).flatMap(name => {
-    const own = ownSynonym(name, config.throttles, ConfigSource.DYNAMIC_BROKER)
-    return own.length === 0 ? [] : [described('broker quota', name, config.throttles.get(name) ?? null, own)]
-  })
+  const throttles = [...config.throttles].map(([name, value]) => described('broker', name, value, synonymsIn(config, [name])))
   const { ofBroker, ofCluster } = config.unknown
   const unknown = [...new Set([...ofBroker.keys(), ...ofCluster.keys()])].map(name => {
     const value = ofBroker.get(name) ?? ofCluster.get(name) ?? null
@@ -137,7 +134,7 @@ function described(scope: Scope, name: string, value: string | null, synonyms: r
   return {
     name,
     value: shown(scope, name, value),
-    readOnly: scope === 'broker' && (settingOf(scope, name)?.update ?? 'read-only') === 'read-only',
+    readOnly: scope === 'broker' && ((settingOf(scope, name) ?? settingOf('broker quota', name))?.update ?? 'read-only') === 'read-only',
     configSource: synonyms[0]?.source ?? ConfigSource.DEFAULT,
     isSensitive: isSensitive(setting),
     synonyms,
@@ -152,7 +149,8 @@ function documentation({ doc, ignored }: Setting): string {
 
 /** A listener-specific setting has the type of the general setting (KafkaConfig.configType). */
 function known(scope: Scope, name: string): Setting | undefined {
-  return settingOf(scope, scope === 'broker' ? (keyOfListener(name) ?? name) : name)
+  if (scope !== 'broker') return settingOf(scope, name)
+  return settingOf(scope, keyOfListener(name) ?? name) ?? settingOf('broker quota', name)
 }
 
 /** Whether the value must be hidden. This is true for passwords, and for unknown settings, because they may be

@@ -29,7 +29,7 @@ const TITLES: Readonly<Record<string, string>> = {
   topic: 'Settings of one topic',
   group: 'Settings of one group',
   'client metrics': 'Settings of a client metrics subscription',
-  'broker quota': 'Throttles of one broker'
+  'broker quota': 'Throttles of brokers'
 }
 
 /** All public settings whose name contains `word`. */

@@ -132,7 +132,7 @@ export const brokerQuotaSettings = {
     NEVER,
     'The maximum number of bytes per second that leaders send to throttled replicas.',
     {
-      update: 'per-broker',
+      update: 'cluster-wide',
       min: 0
     }
   ),
@@ -140,7 +140,7 @@ export const brokerQuotaSettings = {
     NEVER,
     'The maximum number of bytes per second that throttled followers fetch.',
     {
-      update: 'per-broker',
+      update: 'cluster-wide',
       min: 0
     }
   ),
@@ -148,7 +148,7 @@ export const brokerQuotaSettings = {
     NEVER,
     'The maximum number of bytes per second that are moved between directories.',
     {
-      update: 'per-broker',
+      update: 'cluster-wide',
       min: 0
     }
   )

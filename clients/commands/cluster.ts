@@ -2,11 +2,13 @@
 import type { Command } from 'commander'
 import { clusterState } from '../operations/brokers.ts'
 import { bytesText, plural } from '../operations/quantities.ts'
+import { defineMoves } from './cluster-moves.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { printJson, printLine, printTable } from './print.ts'
 
 export function define(command: Command): void {
   withOutput(withConnection(command)).action(show)
+  defineMoves(command)
 }
 
 async function show(flags: ConnectionFlags & OutputFlags): Promise<void> {

@@ -30,7 +30,7 @@ export const COMMANDS: readonly Definition[] = [
   { name: 'quota', description: 'List, set or remove the limits of clients.', load: () => import('./quota.ts') },
   {
     name: 'cluster',
-    description: 'Show the brokers and the state of the partitions.',
+    description: 'Show the brokers, or balance, drain or replace them.',
     load: () => import('./cluster.ts')
   },
   { name: 'quorum', description: 'Show, add or remove the voters of a cluster.', load: () => import('./quorum.ts') },

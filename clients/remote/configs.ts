@@ -3,7 +3,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { type Requests, ResponseError } from './remote.ts'
 
 /** ConfigResource.Type in Kafka. */
 const TYPES = { topic: 2, broker: 4, group: 32 } as const
@@ -48,7 +48,7 @@ const DELETE = 1
 
 /** Returns the settings of each resource, ordered by name: all of them, or only those in `names`. */
 export async function settingsOf(
-  remote: Remote,
+  remote: Requests,
   resources: readonly Resource[],
   names: readonly string[] | null = null
 ): Promise<readonly (readonly RemoteSetting[])[]> {
@@ -92,7 +92,7 @@ export async function settingsOf(
 }
 
 export async function alterSettings(
-  remote: Remote,
+  remote: Requests,
   resource: Resource,
   set: readonly { readonly name: string; readonly value: string }[],
   unset: readonly string[],

@@ -289,6 +289,9 @@ export class Remote {
   }
 }
 
+/** The part of a client that sends requests. The simulator can provide it without sockets and timers. */
+export type Requests = Pick<Remote, 'any' | 'to' | 'metadata' | 'persist'>
+
 /** The error codes that deny a right, each with the type of its resource. */
 export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
   [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'topic',

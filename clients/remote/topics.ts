@@ -6,7 +6,7 @@ import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { groupedBy } from './grouped.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { type Remote, type Requests, ResponseError } from './remote.ts'
 
 export interface PartitionInfo {
   readonly partition: number
@@ -36,7 +36,7 @@ export const START = -2
 
 /** Returns the topics with these names, or all topics that the client may see if `names` is null. Rejects for an
  *  unknown name, and suggests a similar name if there is one. */
-export async function topicsOf(remote: Remote, names: readonly string[] | null): Promise<readonly TopicInfo[]> {
+export async function topicsOf(remote: Requests, names: readonly string[] | null): Promise<readonly TopicInfo[]> {
   return await remote.persist(async () => {
     const { topics } = await remote.metadata(names)
     const found: TopicInfo[] = []
@@ -64,7 +64,7 @@ export function checkWritable(name: string): void {
   throw new MoldauError('ERR_REQUEST_FAILED', `only brokers write to the internal topic ${name}; choose another topic`)
 }
 
-async function unknownTopic(remote: Remote, name: string): Promise<MoldauError> {
+async function unknownTopic(remote: Requests, name: string): Promise<MoldauError> {
   const { topics } = await remote.metadata(null)
   const names = topics.filter(each => !each.isInternal).map(each => each.name ?? '')
   const hint = hintFor(name, names) || "; 'moldau topic list' shows all topics"

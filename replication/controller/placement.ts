@@ -170,14 +170,19 @@ export function machineOf({ machine, brokerId }: Pick<UsableBroker, 'machine' | 
   return machine ?? brokerId
 }
 
-/** Validates a list of replicas from a request; returns the error, or null. */
-export function replicasFault(registered: ReadonlyMap<BrokerId, Broker>, replicas: readonly BrokerId[]): string | null {
+/** Validates a list of replicas from a request; returns the error, or null. A cordoned broker may keep a replica
+ *  that is `present`. */
+export function replicasFault(
+  registered: ReadonlyMap<BrokerId, Broker>,
+  replicas: readonly BrokerId[],
+  present: readonly BrokerId[] = []
+): string | null {
   const list = 'The manual partition assignment includes'
   if (replicas.length === 0) return `${list} an empty replica list.`
   for (const [index, broker] of replicas.entries()) {
     const found = registered.get(broker)
     if (!found) return `${list} broker ${broker}, but no such broker is registered.`
-    if (isCordoned(found))
+    if (isCordoned(found) && !present.includes(broker))
       return `${list} broker ${broker}, which accepts no new replicas because its directories are cordoned.`
     if (replicas.indexOf(broker) !== index) return `${list} the broker ${broker} more than once.`
   }

@@ -77,7 +77,7 @@ function moved(
   target: readonly BrokerId[],
   allowReplicationFactorChange: boolean
 ): Outcome | Wish {
-  const fault = replicasFault(image.brokers, target)
+  const fault = replicasFault(image.brokers, target, partition.replicas)
   if (fault !== null) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
   if (!allowReplicationFactorChange) {
     // If another reassignment is in progress, this is the replication factor after its completion.

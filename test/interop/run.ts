@@ -32,6 +32,7 @@ import { nodeRdkafka } from './node-rdkafka.ts'
 import { endAll } from './process.ts'
 import { python } from './python.ts'
 import { queueClient } from './queue.ts'
+import { replicas } from './replicas.ts'
 import { runningGroups } from './running-groups.ts'
 import { securing } from './securing.ts'
 import { security } from './security.ts'
@@ -62,6 +63,7 @@ const suites: Suite[] = [
   javaGroups,
   javaFiles,
   javaCluster,
+  replicas,
   runningGroups,
   groupProtocols,
   groupProtocolsThree,
@@ -88,7 +90,7 @@ const suites: Suite[] = [
 ]
 
 /** The fast run leaves these suites out. */
-const longSuites: Suite[] = [groupProtocols, moveIn, queueClient, securing, librdkafkaConsumer, librdkafkaShare]
+const longSuites: Suite[] = [replicas, groupProtocols, moveIn, queueClient, securing, librdkafkaConsumer, librdkafkaShare]
 
 /** These suites mostly wait for the timers of their clients. The fast run has two of them running at a time, the longest
  *  first, and never beside a suite that keeps the processor busy. */

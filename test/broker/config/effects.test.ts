@@ -20,6 +20,8 @@ const COMPACTION = 'test/broker/config/effects-compaction.test.ts'
 /** For each setting, the test file that observes its effect. If that file does not contain the name of the setting, the
  *  second element is the text to look for. */
 const TOPIC_EFFECTS: Record<string, [path: string, word?: string]> = {
+  'leader.replication.throttled.replicas': ['test/broker/partitions/throttles.test.ts'],
+  'follower.replication.throttled.replicas': ['test/broker/partitions/throttles.test.ts'],
   'cleanup.policy': [TOPICS],
   'retention.ms': [TOPICS],
   'retention.bytes': [TOPICS],
@@ -153,6 +155,9 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'moldau.log.flush.policy': [TOPICS],
   'moldau.http.listener': ['test/clients/cli.test.ts'],
   'moldau.log.level': ['test/clients/cli.test.ts'],
+  'replica.selector.class': ['test/broker/fetch/nearest-replica.test.ts'],
+  'moldau.balance.rate': ['test/broker/partitions/throttles.test.ts'],
+  'moldau.balance.partitions': ['test/broker/partitions/throttles.test.ts'],
   'quota.window.num': ['test/broker/quotas/throttling.test.ts'],
   'quota.window.size.seconds': ['test/broker/quotas/throttling.test.ts'],
   'max.connection.creation.rate': ['test/broker/quotas/throttling.test.ts'],

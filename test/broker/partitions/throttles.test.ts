@@ -45,7 +45,7 @@ const THROTTLES: Record<string, (cluster: Cluster, rate: string | null) => void>
   },
   follower(cluster, rate) {
     configure(cluster, 'a', 'follower.replication.throttled.replicas', '*')
-    configure(cluster, '2', 'follower.replication.throttled.rate', rate)
+    configure(cluster, '', 'follower.replication.throttled.rate', rate)
   },
   balance(cluster, rate) {
     configure(cluster, '', 'moldau.balance.partitions', 'a:0,a:1,a:2')

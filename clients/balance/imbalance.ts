@@ -1,0 +1,119 @@
+// Measures how unevenly a cluster is used. For bytes, load, replicas, leaders, and the leaders of each topic, a broker
+// has a cost that is 0 near the average and grows with the square of its distance from there.
+import type { BrokerId } from '../../protocol/types.ts'
+import { groupedBy } from '../remote/grouped.ts'
+import type { PartitionFacts } from './layout.ts'
+
+/** Bytes and load may differ from the average by this part without a cost. */
+const TOLERANCE = 0.05
+/** Smaller averages count as these amounts, so that little data and little traffic cause no moves. */
+const BYTES_MIN = 16 * 1024 * 1024
+const LOAD_MIN = 256 * 1024
+/** The importance of each quantity, compared with the numbers of replicas and leaders. */
+const WEIGHTS = { load: 8, bytes: 4, topicLeaders: 0.5 }
+/** The cost of a change, per part of an average broker's amount that it moves. A move must gain more than this, so the
+ *  noise in measurements causes no moves. */
+const CHANGE_COSTS = { count: 0.01, bytes: 0.05, load: 0.1 }
+
+/** The amounts of one quantity on all brokers. */
+class Quantity {
+  readonly #amounts = new Map<BrokerId, number>()
+  readonly #low: number
+  readonly #high: number
+  readonly #weight: number
+
+  constructor(low: number, high: number, weight: number) {
+    this.#low = low
+    this.#high = high
+    this.#weight = weight
+  }
+
+  add(id: BrokerId, amount: number): void {
+    this.#amounts.set(id, (this.#amounts.get(id) ?? 0) + amount)
+  }
+
+  costOfAdding(id: BrokerId, amount: number): number {
+    if (amount === 0) return 0
+    const present = this.#amounts.get(id) ?? 0
+    return this.#cost(present + amount) - this.#cost(present)
+  }
+
+  #cost(amount: number): number {
+    const distance = Math.max(0, this.#low - amount, amount - this.#high)
+    return this.#weight * distance * distance
+  }
+}
+
+function counted(average: number, scale: number, weight: number): Quantity {
+  return new Quantity(Math.floor(average), Math.ceil(average), weight / Math.max(1, average) / scale)
+}
+
+function measured(average: number, scale: number, weight: number): Quantity {
+  return new Quantity(average - TOLERANCE * scale, average + TOLERANCE * scale, weight / scale ** 2)
+}
+
+type Amounts = Record<'replicas' | 'leaders' | 'bytes' | 'load', number>
+
+/** What a replica on one broker would add to the cost of the cluster. */
+export interface ReplicaCosts {
+  readonly asLeader: number
+  readonly asFollower: number
+}
+
+export class Imbalance {
+  readonly #scale: Amounts
+  readonly #bytes: Quantity
+  readonly #load: Quantity
+  readonly #replicas: Quantity
+  readonly #leaders: Quantity
+  readonly #topicLeaders = new Map<string, Quantity>()
+
+  /** The averages are those of `brokerCount` brokers, after each partition has got `factorOf` replicas. */
+  constructor(partitions: readonly PartitionFacts[], brokerCount: number, factorOf: (each: PartitionFacts) => number) {
+    const average = (amountOf: (each: PartitionFacts) => number): number => partitions.reduce((sum, each) => sum + amountOf(each), 0) / brokerCount
+    const all: Amounts = {
+      replicas: average(factorOf),
+      leaders: average(() => 1),
+      bytes: average(each => each.bytes * factorOf(each)),
+      load: average(each => each.load + each.bytesIn * (factorOf(each) - 1))
+    }
+    const scale = {
+      replicas: Math.max(1, all.replicas),
+      leaders: Math.max(1, all.leaders),
+      bytes: Math.max(BYTES_MIN, all.bytes),
+      load: Math.max(LOAD_MIN, all.load)
+    }
+    this.#scale = scale
+    this.#bytes = measured(all.bytes, scale.bytes, WEIGHTS.bytes)
+    this.#load = measured(all.load, scale.load, WEIGHTS.load)
+    this.#replicas = counted(all.replicas, scale.replicas, 1)
+    this.#leaders = counted(all.leaders, scale.leaders, 1)
+    for (const [topic, list] of groupedBy(partitions, each => each.topic)) {
+      this.#topicLeaders.set(topic, counted(list.length / brokerCount, scale.leaders, WEIGHTS.topicLeaders))
+    }
+  }
+
+  /** Adds the partition to these brokers, or with -1 removes it from them. */
+  count({ topic, bytes, load, bytesIn }: PartitionFacts, brokers: readonly BrokerId[], sign: 1 | -1): void {
+    for (const [index, id] of brokers.entries()) {
+      this.#bytes.add(id, sign * bytes)
+      this.#load.add(id, sign * (index === 0 ? load : bytesIn))
+      this.#replicas.add(id, sign)
+      if (index > 0) continue
+      this.#leaders.add(id, sign)
+      this.#topicLeaders.get(topic)?.add(id, sign)
+    }
+  }
+
+  /** The partition must not be counted at the moment. Includes the cost of the change from its present replicas. */
+  costsOn(id: BrokerId, { topic, bytes, load, bytesIn, replicas: present }: PartitionFacts): ReplicaCosts {
+    const scale = this.#scale
+    let ofReplica = this.#bytes.costOfAdding(id, bytes) + this.#replicas.costOfAdding(id, 1)
+    let ofLeader = this.#load.costOfAdding(id, load) + this.#leaders.costOfAdding(id, 1)
+    ofLeader += this.#topicLeaders.get(topic)?.costOfAdding(id, 1) ?? 0
+    const ofChange = CHANGE_COSTS.count / scale.leaders + (CHANGE_COSTS.load * load) / scale.load
+    if (!present.includes(id)) ofReplica += ofChange + (CHANGE_COSTS.bytes * bytes) / scale.bytes
+    if (present[0] !== id) ofLeader += ofChange
+    return { asLeader: ofReplica + ofLeader, asFollower: ofReplica + this.#load.costOfAdding(id, bytesIn) }
+  }
+}

@@ -1,0 +1,75 @@
+// The input and the output of the planner: where the replicas of a cluster are, what is wanted, and the moves to it.
+import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
+
+export interface BrokerFacts {
+  readonly id: BrokerId
+  readonly rack: string | null
+  /** Null if the broker is a machine of its own. */
+  readonly machine: string | null
+  readonly isLive: boolean
+  /** The space for new replicas; 0 if the broker accepts none. */
+  readonly freeBytes: number
+}
+
+export interface PartitionFacts extends TopicPartition {
+  /** The preferred leader first. */
+  readonly replicas: readonly BrokerId[]
+  /** -1 if there is no leader. */
+  readonly leader: BrokerId
+  readonly bytes: number
+  /** The load of the leader per second (broker/runtime/load.ts). */
+  readonly load: number
+  /** The bytes that are appended per second, which are the load of each follower. */
+  readonly bytesIn: number
+}
+
+export interface Layout {
+  /** Includes every broker that has a replica. */
+  readonly brokers: readonly BrokerFacts[]
+  readonly partitions: readonly PartitionFacts[]
+}
+
+export type Goal =
+  /** Partitions with fewer replicas than `replicationFactor` get more. */
+  | { readonly kind: 'balance'; readonly replicationFactor?: number | undefined }
+  /** Partitions on these nodes with more replicas than `replicationFactor` do not get all of them replaced. */
+  | { readonly kind: 'drain'; readonly nodes: readonly BrokerId[]; readonly replicationFactor?: number | undefined }
+  | { readonly kind: 'replace'; readonly old: BrokerId; readonly replacement: BrokerId }
+
+/** If `from` and `to` have the same brokers, only the leader changes. */
+export interface Move extends Omit<PartitionFacts, 'replicas' | 'load'> {
+  readonly from: readonly BrokerId[]
+  readonly to: readonly BrokerId[]
+}
+
+export function moveOf(
+  { topic, partition, replicas, leader, bytes, bytesIn }: PartitionFacts,
+  to: readonly BrokerId[]
+): Move {
+  return { topic, partition, leader, bytes, bytesIn, from: replicas, to }
+}
+
+/** The brokers that must end without replicas. */
+export function leavingOf(goal: Goal): readonly BrokerId[] {
+  if (goal.kind === 'balance') return []
+  return goal.kind === 'drain' ? goal.nodes : [goal.old]
+}
+
+export function addedBy({ from, to }: Move): readonly BrokerId[] {
+  return to.filter(id => !from.includes(id))
+}
+
+export function bytesToCopy(moves: readonly Move[]): number {
+  return moves.reduce((sum, move) => sum + move.bytes * addedBy(move).length, 0)
+}
+
+/** The form of a partition in moldau.balance.partitions and in messages. */
+export function nameOf({ topic, partition }: TopicPartition): string {
+  return `${topic}:${partition}`
+}
+
+/** Lists the first few partitions for a message. */
+export function namesText(partitions: readonly TopicPartition[]): string {
+  const names = partitions.slice(0, 5).map(nameOf)
+  return names.join(', ') + (partitions.length > names.length ? ` and ${partitions.length - names.length} more` : '')
+}

@@ -1,0 +1,88 @@
+// The part of drain and replace that concerns nodes and not partitions: their votes and their registrations.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { unregisterBroker } from '../../protocol/messages/unregister-broker.ts'
+import { unregisterController } from '../../protocol/messages/unregister-controller.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+import { addVoter, describeQuorum, removeVoter } from '../remote/quorum.ts'
+import { type Remote, ResponseError } from '../remote/remote.ts'
+import { topicsOf } from '../remote/topics.ts'
+import { type Goal, leavingOf } from './layout.ts'
+
+export interface NodeStep {
+  /** 'stop' is left to the operator: a broker that runs would register again. */
+  readonly action: 'add voter' | 'remove voter' | 'unregister' | 'stop'
+  readonly nodeId: BrokerId
+}
+
+/** With an older metadata.version, the registration of a controller cannot be removed and stays. */
+const UNREGISTERED: readonly number[] = [ErrorCode.NONE, ErrorCode.BROKER_ID_NOT_REGISTERED, ErrorCode.CONTROLLER_ID_NOT_REGISTERED, ErrorCode.UNSUPPORTED_VERSION]
+
+/** Throws if the goal names a node that the cluster does not know, or replaces a node by itself. */
+export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
+  if (goal.kind === 'balance') return
+  if (goal.kind === 'replace' && goal.old === goal.replacement) {
+    throw new MoldauError('ERR_USAGE', 'OLD and NEW must be different nodes')
+  }
+  const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
+  const { voters, observers } = await remote.persist(() => describeQuorum(remote))
+  const replicas = (await topicsOf(remote, null)).flatMap(topic => topic.partitions.flatMap(each => each.replicas))
+  const known = new Set([
+    ...brokers.map(each => each.brokerId),
+    ...[...voters, ...observers].map(each => each.nodeId),
+    ...replicas
+  ])
+  const unknown = (goal.kind === 'drain' ? goal.nodes : [goal.old, goal.replacement]).find(id => !known.has(id))
+  if (unknown === undefined) return
+  const list = [...known].sort((a, b) => a - b).join(', ')
+  throw new MoldauError('ERR_UNKNOWN_NAME', `the cluster has no node ${unknown}; its nodes are ${list}`)
+}
+
+/** The steps that take the leaving nodes of the goal out of the cluster. Throws if they are not possible. */
+export async function removalSteps(remote: Remote, goal: Goal): Promise<readonly NodeStep[]> {
+  const leaving = leavingOf(goal)
+  const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
+  const { voters, observers, leaderId } = await remote.persist(() => describeQuorum(remote))
+  // Dead voters go first, so that the remaining ones always have a majority. The leader goes last, so that there is
+  // only one election.
+  const removed = voters
+    .filter(each => leaving.includes(each.nodeId))
+    .sort(
+      (a, b) =>
+        Number(a.nodeId === leaderId) - Number(b.nodeId === leaderId) || a.lastFetchTimestamp - b.lastFetchTimestamp
+    )
+  const steps: NodeStep[] = []
+  if (goal.kind === 'replace' && removed.length > 0 && !voters.some(each => each.nodeId === goal.replacement)) {
+    if (!observers.some(each => each.nodeId === goal.replacement && each.listeners.length > 0)) {
+      const needs = `node ${goal.replacement} must run with the controller role and a controller listener`
+      throw new MoldauError('ERR_REQUEST_FAILED', `node ${goal.old} is a voter, so ${needs}`)
+    }
+    steps.push({ action: 'add voter', nodeId: goal.replacement })
+  } else if (removed.length === voters.length) {
+    throw new MoldauError('ERR_REQUEST_FAILED', "no voter would remain; use 'moldau cluster replace OLD NEW'")
+  }
+  for (const { nodeId } of removed) steps.push({ action: 'remove voter', nodeId })
+  for (const { brokerId, isFenced } of brokers) {
+    if (leaving.includes(brokerId)) steps.push({ action: isFenced ? 'unregister' : 'stop', nodeId: brokerId })
+  }
+  return steps
+}
+
+export async function performStep(remote: Remote, { action, nodeId }: NodeStep): Promise<void> {
+  await remote.persist(async () => {
+    if (action === 'add voter') await addVoter(remote, nodeId)
+    else if (action === 'remove voter') await removeVoter(remote, nodeId)
+    else if (action === 'unregister') await unregister(remote, nodeId)
+  })
+}
+
+/** The broker is unregistered last, so that a repeated command still finds the node. */
+async function unregister(remote: Remote, nodeId: BrokerId): Promise<void> {
+  const check = ({ errorCode, errorMessage }: ResponseOf<typeof unregisterBroker>): void => {
+    if (!UNREGISTERED.includes(errorCode)) throw new ResponseError(errorCode, `node ${nodeId}`, errorMessage, 'ALTER')
+  }
+  check(await remote.any(unregisterController, { controllerId: nodeId }))
+  check(await remote.any(unregisterBroker, { brokerId: nodeId }))
+}

@@ -1,0 +1,206 @@
+// Plans the moves that reach a goal; pure. Each partition in turn is taken out of the cluster and put on the brokers
+// where it costs least (imbalance.ts), in rounds until the partitions stay. Different machines, and then different
+// racks, take precedence over any cost.
+import { MoldauError } from '../../protocol/failure.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+import { bytesText, plural } from '../operations/quantities.ts'
+import { Imbalance, type ReplicaCosts } from './imbalance.ts'
+import {
+  type BrokerFacts,
+  type Goal,
+  type Layout,
+  leavingOf,
+  type Move,
+  moveOf,
+  nameOf,
+  type PartitionFacts
+} from './layout.ts'
+
+interface Candidate extends ReplicaCosts {
+  readonly broker: BrokerFacts
+}
+
+/** The replicas of one partition, the leader first. */
+type Choice = readonly Candidate[]
+
+const ROUNDS_MAX = 30
+/** The planning ends after a round that changes at most this part of the partitions. In a large cluster, further rounds
+ *  take long and gain almost nothing. */
+const SETTLED_SHARE = 0.005
+/** A smaller gain is a rounding error. */
+const GAIN_MIN = 1e-12
+/** One shared machine counts more than any number of shared racks. */
+const SHARED_MACHINE = 10_000
+/** Lower than the costs of any other broker. */
+const REPLACEMENT_COSTS: ReplicaCosts = { asLeader: -2e6, asFollower: -1e6 }
+
+/** Partitions without a leader are not moved, because their records cannot be copied. Throws a MoldauError if the goal
+ *  cannot be reached. */
+export function planMoves(layout: Layout, goal: Goal): Move[] {
+  checkGoal(layout, goal)
+  const planner = new Planner(layout, goal)
+  const leaving = leavingOf(goal)
+  const movable = layout.partitions.filter(
+    ({ leader, replicas }) => leader >= 0 && (goal.kind === 'balance' || replicas.some(id => leaving.includes(id)))
+  )
+  // The smaller partitions come later, so that they can even out what the large ones leave.
+  const ordered = movable.toSorted((a, b) => b.load - a.load || b.bytes - a.bytes)
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    let changes = 0
+    for (const partition of ordered) if (planner.improve(partition)) changes++
+    if (changes <= ordered.length * SETTLED_SHARE) break
+  }
+  return movable
+    .map(each => moveOf(each, planner.replicasOf(each)))
+    .filter(({ from, to, leader }) => `${from}` !== `${to}` || leader !== to[0])
+}
+
+function checkGoal({ brokers, partitions }: Layout, goal: Goal): void {
+  if (goal.kind === 'replace') {
+    const { old, replacement } = goal
+    // A node that is only a controller has no replicas, so its replacement need not be a broker.
+    const isNeeded = brokers.some(({ id }) => id === old)
+    if (isNeeded && !brokers.some(({ id, isLive }) => id === replacement && isLive)) {
+      throw new MoldauError('ERR_UNKNOWN_NAME', `broker ${replacement} is not running; start it first`)
+    }
+  }
+  if (goal.kind !== 'balance') return
+  const down = brokers.find(({ id, isLive }) => !isLive && partitions.some(each => each.replicas.includes(id)))
+  if (down === undefined) return
+  const advice = `start it, or move its replicas with 'moldau cluster drain ${down.id}'`
+  throw new MoldauError('ERR_REQUEST_FAILED', `broker ${down.id} has replicas and is not running; ${advice}`)
+}
+
+class Planner {
+  readonly #goal: Goal
+  readonly #leaving: readonly BrokerId[]
+  readonly #staying: readonly BrokerFacts[]
+  readonly #imbalance: Imbalance
+  readonly #planned = new Map<PartitionFacts, readonly BrokerId[]>()
+  /** The bytes that each broker receives. Its removed replicas are not subtracted, because they may be removed last. */
+  readonly #incoming = new Map<BrokerId, number>()
+
+  constructor({ brokers, partitions }: Layout, goal: Goal) {
+    this.#goal = goal
+    this.#leaving = leavingOf(goal)
+    // If some brokers have a rack, the others count as one further rack, as in the placement of new partitions.
+    const noRack = brokers.some(each => each.rack !== null) ? '' : null
+    this.#staying = brokers.filter(({ id }) => !this.#leaving.includes(id)).map(each => ({ ...each, rack: each.rack ?? noRack }))
+    const live = this.#staying.filter(each => each.isLive)
+    this.#imbalance = new Imbalance(partitions, Math.max(1, live.length), each => this.#factorOf(each))
+    for (const each of partitions) this.#count(each, 1)
+  }
+
+  replicasOf(partition: PartitionFacts): readonly BrokerId[] {
+    return this.#planned.get(partition) ?? partition.replicas
+  }
+
+  /** Returns true if the partition has got better replicas. */
+  improve(partition: PartitionFacts): boolean {
+    this.#count(partition, -1)
+    const factor = this.#factorOf(partition)
+    const candidates = this.#candidatesFor(partition)
+    if (candidates.length < factor || !candidates.some(each => each.broker.isLive)) {
+      throw this.#tooFewBrokers(partition, candidates)
+    }
+    const among = (ids: readonly BrokerId[]): Choice =>
+      ids.map(id => candidates.find(each => each.broker.id === id)).filter(each => each !== undefined)
+    const present = among(this.replicasOf(partition))
+    const kept = this.#goal.kind === 'balance' ? [] : among(partition.replicas)
+    const keepsLeader = kept[0]?.broker.id === partition.replicas[0] && kept[0]?.broker.isLive === true
+    const best = keepsLeader ? filled(kept, candidates, factor) : bestChoice(kept, present, candidates, factor)
+    const isValid = present.length === factor && this.replicasOf(partition).length === factor
+    const isChanged = !isValid || isBetter(best, present)
+    if (isChanged)
+      this.#planned.set(
+        partition,
+        best.map(each => each.broker.id)
+      )
+    this.#count(partition, 1)
+    return isChanged
+  }
+
+  #factorOf({ replicas }: PartitionFacts): number {
+    const goal = this.#goal
+    if (goal.kind === 'replace' || goal.replicationFactor === undefined) return replicas.length
+    if (goal.kind === 'balance') return Math.max(replicas.length, goal.replicationFactor)
+    const kept = replicas.filter(id => !this.#leaving.includes(id))
+    return Math.max(kept.length, Math.min(replicas.length, goal.replicationFactor))
+  }
+
+  #candidatesFor(partition: PartitionFacts): Candidate[] {
+    const replacement = this.#goal.kind === 'replace' ? this.#goal.replacement : null
+    const hasRoom = ({ id, freeBytes }: BrokerFacts): boolean =>
+      (this.#incoming.get(id) ?? 0) + partition.bytes < freeBytes
+    return this.#staying
+      .filter(broker => partition.replicas.includes(broker.id) || (broker.isLive && hasRoom(broker)))
+      .map(broker => {
+        const { asLeader, asFollower } =
+          broker.id === replacement ? REPLACEMENT_COSTS : this.#imbalance.costsOn(broker.id, partition)
+        return { broker, asFollower, asLeader: broker.isLive ? asLeader : Number.POSITIVE_INFINITY }
+      })
+  }
+
+  #count(partition: PartitionFacts, sign: 1 | -1): void {
+    const replicas = this.replicasOf(partition)
+    this.#imbalance.count(partition, replicas, sign)
+    for (const id of replicas) {
+      if (!partition.replicas.includes(id))
+        this.#incoming.set(id, (this.#incoming.get(id) ?? 0) + sign * partition.bytes)
+    }
+  }
+
+  #tooFewBrokers(partition: PartitionFacts, candidates: readonly Candidate[]): MoldauError {
+    const usable = candidates.filter(each => each.broker.isLive).length
+    const needs = `partition ${nameOf(partition)} needs ${plural(this.#factorOf(partition), 'replica')}`
+    const found = `${plural(usable, 'running broker')} with room for its ${bytesText(partition.bytes)}`
+    const fewer = usable > 0 && this.#goal.kind !== 'replace' ? `, or use --replication-factor ${usable}` : ''
+    return new MoldauError('ERR_REQUEST_FAILED', `${needs}, but would have ${found}; add a broker${fewer}`)
+  }
+}
+
+/** Tries a few leaders: the present replicas, the cheapest followers, and the cheapest leader. */
+function bestChoice(kept: Choice, present: Choice, candidates: Choice, factor: number): Choice {
+  const cheapest = candidates.reduce((a, b) => (b.asLeader < a.asLeader ? b : a))
+  return [...new Set([...present, ...filled(kept, candidates, factor), cheapest])]
+    .map(leader => filled([leader, ...kept.filter(each => each !== leader)], candidates, factor))
+    .filter(choice => choice.length === factor)
+    .reduce((a, b) => (isBetter(b, a) ? b : a))
+}
+
+/** Adds the best followers until there are `factor` replicas. */
+function filled(begun: Choice, candidates: Choice, factor: number): Choice {
+  const chosen = [...begun]
+  while (chosen.length < factor) {
+    let best = candidates[0] as Candidate
+    let least = Number.POSITIVE_INFINITY
+    for (const each of candidates) {
+      // No candidate shares fewer than 0 domains, so only a cheaper one has to be examined then.
+      if ((least === 0 && each.asFollower >= best.asFollower) || chosen.includes(each)) continue
+      const shared = sharedDomains(each, chosen)
+      if (shared > least || (shared === least && each.asFollower >= best.asFollower)) continue
+      best = each
+      least = shared
+    }
+    chosen.push(best)
+  }
+  return chosen
+}
+
+/** Counts the machines and racks that a replica shares with the other replicas. */
+function sharedDomains({ broker }: Candidate, choice: Choice): number {
+  let shared = 0
+  for (const { broker: other } of choice) {
+    if (other === broker) continue
+    if (other.machine !== null && other.machine === broker.machine) shared += SHARED_MACHINE
+    if (other.rack !== null && other.rack === broker.rack) shared++
+  }
+  return shared
+}
+
+function isBetter(choice: Choice, other: Choice): boolean {
+  const sharedIn = (list: Choice): number => list.reduce((sum, each) => sum + sharedDomains(each, list), 0)
+  const costOf = (list: Choice): number =>
+    list.reduce((sum, each, index) => sum + (index === 0 ? each.asLeader : each.asFollower), 0)
+  return (sharedIn(other) - sharedIn(choice) || costOf(other) - costOf(choice)) > GAIN_MIN
+}

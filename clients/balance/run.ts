@@ -1,0 +1,164 @@
+// One run of balance, drain or replace: measures the cluster, plans the moves, and carries them out. No plan is stored.
+// A later run continues by planning again, and takes over the reassignments that are still in progress.
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { type Reassignment, reassignmentsOf } from '../remote/reassignments.ts'
+import type { Requests } from '../remote/remote.ts'
+import { Execution, type MoveProgress } from './execution.ts'
+import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf, namesText } from './layout.ts'
+import { planMoves } from './plan.ts'
+import { beginRun, endRun, runStateOf } from './run-state.ts'
+import { type ClusterAccess, type Loads, measureLoads, pause, surveyLayout } from './survey.ts'
+
+export interface Plan {
+  readonly layout: Layout
+  readonly moves: readonly Move[]
+  /** Those of the moves whose partitions an earlier run is already moving. */
+  readonly resumed: readonly Move[]
+}
+
+export interface RebalanceOptions {
+  readonly goal: Goal
+  /** Different for each run. */
+  readonly runId: string
+  /** The bytes per second that each broker sends, and that it receives, for moves; Infinity for no limit. */
+  readonly rate: number
+  readonly measureMs: number
+  readonly dryRun?: boolean | undefined
+  /** Stops the run, and cancels its unfinished moves. */
+  readonly signal?: AbortSignal
+  readonly onPlan?: (plan: Plan) => void
+  /** Called when the goal is known to be reachable, unless this is a dry run. */
+  readonly beforeMoves?: () => Promise<void>
+  readonly onProgress?: (progress: MoveProgress) => void
+}
+
+/** 'taken over': another run has begun, and continues the unfinished moves. */
+export type Outcome = 'planned' | 'done' | 'stopped' | 'taken over'
+
+export interface Rebalanced {
+  readonly outcome: Outcome
+  readonly plan: Plan
+  readonly finished: readonly Move[]
+  readonly notElected: readonly Move[]
+}
+
+const POLL_MS = 100
+const PROGRESS_MS = 1000
+/** How long a broker may take to show a changed setting. */
+const VISIBLE_MS = 10_000
+
+export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Promise<Rebalanced> {
+  const { remote } = access
+  // Fails before the measurement if a right is missing or another tool is moving partitions.
+  await ownReassignments(remote)
+  const loads = await measureLoads(access, o.measureMs, o.signal)
+  // A goal that cannot be reached fails here, before an earlier run is disturbed.
+  let plan = await planOf(remote, o.goal, loads)
+  if (o.dryRun || o.signal?.aborted) {
+    o.onPlan?.(plan)
+    checkNothingIsLeft(plan, o.goal)
+    return { outcome: o.dryRun ? 'planned' : 'stopped', plan, finished: [], notElected: [] }
+  }
+  const earlier = await runStateOf(remote)
+  await begin(access, o)
+  const executions: Execution[] = []
+  const running = (): readonly string[] => executions.at(-1)?.running.map(nameOf) ?? earlier.partitions
+  let outcome: Outcome = 'done'
+  try {
+    // The earlier run may have begun further moves before it saw this one.
+    if (earlier.runId !== null) plan = await planOf(remote, o.goal, loads)
+    o.onPlan?.(plan)
+    await o.beforeMoves?.()
+    let rest = plan
+    while (rest.moves.length > 0) {
+      const execution = new Execution(access, rest.moves, rest.resumed)
+      executions.push(execution)
+      outcome = await execute(access, execution, o)
+      if (outcome !== 'done' || o.goal.kind === 'balance') break
+      // Topics that were created meanwhile may have replicas on the brokers that must become empty.
+      rest = await planOf(remote, o.goal, loads)
+    }
+    if (outcome === 'done') checkNothingIsLeft(rest, o.goal)
+  } catch (error) {
+    await endAfter(error, remote, running())
+  }
+  if (outcome !== 'taken over') await endRun(remote, running())
+  const finished = executions.flatMap(each => each.finished)
+  return { outcome, plan, finished, notElected: executions.flatMap(each => each.notElected) }
+}
+
+async function begin({ remote, clock }: ClusterAccess, { runId, rate }: RebalanceOptions): Promise<void> {
+  await beginRun(remote, runId, rate)
+  const untilMs = clock.monotonicMs() + VISIBLE_MS
+  while ((await runStateOf(remote)).runId !== runId && clock.monotonicMs() < untilMs) await pause(clock, POLL_MS)
+}
+
+async function execute({ remote, clock }: ClusterAccess, execution: Execution, o: RebalanceOptions): Promise<Outcome> {
+  let reportedMs = Number.NEGATIVE_INFINITY
+  for (;;) {
+    const { runId, rate } = await runStateOf(remote)
+    if (runId !== null && runId !== o.runId) return 'taken over'
+    if (runId === null || o.signal?.aborted) return 'stopped'
+    await execution.advance(rate)
+    if (execution.isDone) return 'done'
+    if (o.onProgress !== undefined && clock.monotonicMs() - reportedMs >= PROGRESS_MS) {
+      o.onProgress(await execution.progress())
+      reportedMs = clock.monotonicMs()
+    }
+    await pause(clock, POLL_MS, o.signal)
+  }
+}
+
+/** Ends the run after a failure, and throws that failure. */
+async function endAfter(error: unknown, remote: Requests, running: readonly string[]): Promise<never> {
+  await endRun(remote, running).catch(cause => {
+    if (!isFailure(error)) return
+    const advice = 'moves may still be running: repeat the command to continue, or add --stop'
+    throw new MoldauError(error.code, `${error.message}; ${advice}`, { cause })
+  })
+  throw error
+}
+
+/** Returns the reassignments of an earlier run by `nameOf`. Throws if there are other reassignments. */
+async function ownReassignments(remote: Requests): Promise<ReadonlyMap<string, Reassignment>> {
+  // The state is read twice, because a running command may change it at any time.
+  const before = await runStateOf(remote)
+  const all = await reassignmentsOf(remote)
+  const own = [...before.partitions, ...(await runStateOf(remote)).partitions]
+  const foreign = all.filter(each => !own.includes(nameOf(each)))
+  if (foreign.length === 0) return new Map(all.map(each => [nameOf(each), each]))
+  const advice = 'wait until it has finished, or cancel its reassignments'
+  throw new MoldauError('ERR_REQUEST_FAILED', `another tool is moving ${namesText(foreign)}; ${advice}`)
+}
+
+/** Plans as if the reassignments in progress were complete. */
+async function planOf(remote: Requests, goal: Goal, loads: Loads): Promise<Plan> {
+  // While a partition moves, the metadata lists its old and its new replicas together. A move may end or begin during
+  // the survey, so the reassignments are read before and after it.
+  const before = await ownReassignments(remote)
+  const { brokers, partitions } = await surveyLayout(remote, loads)
+  const begun = new Map([...before, ...(await ownReassignments(remote))])
+  const layoutAt = (end: 'from' | 'to'): Layout => ({
+    brokers,
+    partitions: partitions.map(each => ({ ...each, replicas: begun.get(nameOf(each))?.[end] ?? each.replicas }))
+  })
+  const targets = new Map([...begun.values(), ...planMoves(layoutAt('to'), goal)].map(each => [nameOf(each), each.to]))
+  const layout = layoutAt('from')
+  const moves = layout.partitions.flatMap(each => {
+    const to = targets.get(nameOf(each))
+    return to === undefined ? [] : moveOf(each, to)
+  })
+  return { layout, moves, resumed: moves.filter(each => begun.has(nameOf(each))) }
+}
+
+/** Throws if the plan leaves replicas on a broker that must become empty. */
+function checkNothingIsLeft({ layout }: Plan, goal: Goal): void {
+  const leaving = leavingOf(goal)
+  const left = layout.partitions.filter(each => each.leader < 0 && each.replicas.some(id => leaving.includes(id)))
+  if (left.length === 0) return
+  const advice = 'start a broker that has their records, or delete their topics, and repeat the command'
+  throw new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `partitions without a leader cannot be moved: ${namesText(left)}; ${advice}`
+  )
+}

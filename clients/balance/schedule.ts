@@ -1,0 +1,36 @@
+// Decides which moves run at the same time; pure. Few large moves run at once, so that each finishes soon and a stop
+// discards little.
+import type { BrokerId } from '../../protocol/types.ts'
+import { addedBy, type Move } from './layout.ts'
+
+/** Limits the logs that brokers open at once, and the length of moldau.balance.partitions. */
+const MOVES_MAX = 50
+/** The copies that one broker sends and receives together take this long at the given rate, within the bounds below. A
+ *  single copy may be larger. */
+const TOGETHER_SECONDS = 3
+const TOGETHER_BYTES_MIN = 1024 ** 2
+const TOGETHER_BYTES_MAX = 1024 ** 3
+/** New records may use this part of the rate. If they used all of it, no replica would ever catch up. */
+const NEW_RECORDS_SHARE = 0.5
+
+/** Returns the waiting moves that begin now. */
+export function nextMoves(waiting: Iterable<Move>, running: readonly Move[], rate: number): Move[] {
+  const bytesMax = Math.min(TOGETHER_BYTES_MAX, Math.max(TOGETHER_BYTES_MIN, rate * TOGETHER_SECONDS))
+  const used = new Map<BrokerId, number>()
+  const shareOf = (move: Move): number =>
+    Math.max(move.bytes / bytesMax, move.bytesIn / Math.max(1, rate * NEW_RECORDS_SHARE))
+  const brokersOf = (move: Move): BrokerId[] => addedBy(move).flatMap(id => [id, move.leader])
+  const count = (move: Move): void => {
+    for (const id of brokersOf(move)) used.set(id, (used.get(id) ?? 0) + shareOf(move))
+  }
+  for (const move of running) count(move)
+  const next: Move[] = []
+  for (const move of waiting) {
+    if (running.length + next.length >= MOVES_MAX) break
+    const share = shareOf(move) * addedBy(move).length
+    if (brokersOf(move).some(id => used.has(id) && (used.get(id) ?? 0) + share > 1)) continue
+    count(move)
+    next.push(move)
+  }
+  return next
+}

@@ -1,0 +1,73 @@
+// Begins, cancels and lists reassignments of partitions (KIP-455), and elects preferred leaders.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { alterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
+import { electLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { listPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
+import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
+import { groupedBy } from './grouped.ts'
+import { type Requests, ResponseError } from './remote.ts'
+
+export interface Reassignment extends TopicPartition {
+  readonly from: readonly BrokerId[]
+  readonly to: readonly BrokerId[]
+}
+
+/** A topic may be deleted, and a reassignment may complete, at any time. */
+const HARMLESS: readonly number[] = [
+  ErrorCode.NONE,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.NO_REASSIGNMENT_IN_PROGRESS
+]
+
+export async function reassignmentsOf(remote: Requests): Promise<readonly Reassignment[]> {
+  return await remote.persist(async () => {
+    const { errorCode, errorMessage, topics } = await remote.any(listPartitionReassignments, { topics: null })
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'DESCRIBE')
+    return topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
+        topic: name,
+        partition: partitionIndex,
+        from: replicas.filter(id => !addingReplicas.includes(id)),
+        to: replicas.filter(id => !removingReplicas.includes(id))
+      }))
+    )
+  })
+}
+
+/** `to` is null to cancel the reassignment of a partition. */
+export async function reassign(
+  remote: Requests,
+  changes: readonly (TopicPartition & { readonly to: readonly BrokerId[] | null })[]
+): Promise<void> {
+  if (changes.length === 0) return
+  const topics = [...groupedBy(changes, each => each.topic)].map(([name, list]) => ({
+    name,
+    partitions: list.map(({ partition, to }) => ({ partitionIndex: partition, replicas: to }))
+  }))
+  await remote.persist(async () => {
+    const { errorCode, errorMessage, responses } = await remote.any(alterPartitionReassignments, { topics })
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'ALTER')
+    for (const { name, partitions } of responses) {
+      const failed = partitions.find(each => !HARMLESS.includes(each.errorCode))
+      if (failed === undefined) continue
+      throw new ResponseError(
+        failed.errorCode,
+        `topic ${name}, partition ${failed.partitionIndex}`,
+        failed.errorMessage
+      )
+    }
+  })
+}
+
+/** A partition whose preferred leader is not in sync keeps its leader. */
+export async function electPreferred(remote: Requests, partitions: readonly TopicPartition[]): Promise<void> {
+  if (partitions.length === 0) return
+  const topicPartitions = [...groupedBy(partitions, each => each.topic)].map(([topic, list]) => ({
+    topic,
+    partitions: list.map(each => each.partition)
+  }))
+  await remote.persist(async () => {
+    const { errorCode } = await remote.any(electLeaders, { topicPartitions })
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'elections', null, 'ALTER')
+  })
+}
