@@ -231,7 +231,9 @@ export class BrokerConfig {
       const why = underlyingKey(key) === null ? unknownReason(key) : `${key}: one value applies to all listeners`
       complaints.push(`${why}; the setting is kept, without effect`)
     }
-    this.#throttles = new Map([...this.#ofCluster, ...this.#ofBroker].filter(([key]) => settingOf('broker quota', key) !== undefined))
+    this.#throttles = new Map(
+      [...this.#ofCluster, ...this.#ofBroker].filter(([key]) => settingOf('broker quota', key) !== undefined)
+    )
     const before = this.#texts
     this.#texts = this.#effectiveTexts()
     this.#values = this.#parsed()
@@ -323,7 +325,8 @@ function unknownIn(overrides: ReadonlyMap<string, string>): ReadonlyMap<string, 
 function usable(overrides: ReadonlyMap<string, string>, complaints: string[]): ReadonlyMap<string, string> {
   const kept = new Map<string, string>()
   for (const [key, text] of overrides) {
-    const setting = settingOf('broker', isPrefixed(key) ? (keyOfListener(key) as string) : key) ?? settingOf('broker quota', key)
+    const setting =
+      settingOf('broker', isPrefixed(key) ? (keyOfListener(key) as string) : key) ?? settingOf('broker quota', key)
     if (setting === undefined || setting.update === 'read-only') continue
     try {
       parseSetting(key, setting, text)

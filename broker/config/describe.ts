@@ -77,7 +77,9 @@ export function describeBroker(config: BrokerConfig): DescribedConfig[] {
   const broker = Object.keys(SCOPES.broker)
     .filter(name => config.isGiven(name) || !(settingOf('broker', name)?.internal || OF_AUTHORIZER.includes(name)))
     .map(name => described('broker', name, config.textOf(name), synonymsIn(config, brokerNames(name))))
-  const throttles = [...config.throttles].map(([name, value]) => described('broker', name, value, synonymsIn(config, [name])))
+  const throttles = [...config.throttles].map(([name, value]) =>
+    described('broker', name, value, synonymsIn(config, [name]))
+  )
   const { ofBroker, ofCluster } = config.unknown
   const unknown = [...new Set([...ofBroker.keys(), ...ofCluster.keys()])].map(name => {
     const value = ofBroker.get(name) ?? ofCluster.get(name) ?? null
@@ -134,7 +136,9 @@ function described(scope: Scope, name: string, value: string | null, synonyms: r
   return {
     name,
     value: shown(scope, name, value),
-    readOnly: scope === 'broker' && ((settingOf(scope, name) ?? settingOf('broker quota', name))?.update ?? 'read-only') === 'read-only',
+    readOnly:
+      scope === 'broker' &&
+      ((settingOf(scope, name) ?? settingOf('broker quota', name))?.update ?? 'read-only') === 'read-only',
     configSource: synonyms[0]?.source ?? ConfigSource.DEFAULT,
     isSensitive: isSensitive(setting),
     synonyms,

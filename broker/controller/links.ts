@@ -3,6 +3,7 @@
 
 import type { BrokerId } from '../../protocol/types.ts'
 import { hasBrokerRole } from '../../replication/controller/activation.ts'
+import { machineCount } from '../../replication/controller/placement.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { interBrokerAddress } from '../membership/sessions.ts'
@@ -40,22 +41,22 @@ export function openChannel(
       shareReplicationFactor: config.get('share.coordinator.state.topic.replication.factor'),
       shareMinIsr: config.get('share.coordinator.state.topic.min.isr'),
       shareSegmentBytes: config.get('share.coordinator.state.topic.segment.bytes'),
-      brokersMeant: expectedBrokers(o.controller, config)
+      expectedMachines: expectedMachines(o.controller, config)
     }),
     requestTimeoutMs: () => config.get('request.timeout.ms'),
     sessionTimeoutMs: () => config.get('broker.session.timeout.ms')
   })
 }
 
-/** The number of brokers that the cluster will have when all its nodes have started. Voters that are also brokers are
+/** The number of machines with brokers once all nodes of the cluster have started. Voters that are also brokers are
  *  known in advance. If there are none, a configured replication factor is the only sign. */
-function expectedBrokers({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
+function expectedMachines({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
   const { image } = metadata
   const controllers = metadataLog.voters.length > 0 ? metadataLog.voters : [...image.controllers.keys()]
   const combined = controllers.filter(id => hasBrokerRole(image, id) ?? config.isController)
   const key = 'offsets.topic.replication.factor'
   if (combined.length === 0 && config.isGiven(key)) return config.get(key)
-  return new Set([...combined, ...image.brokers.keys()]).size
+  return machineCount(image.brokers, [...combined, ...image.brokers.keys()])
 }
 
 /** Creates a link to the inter-broker listener of another broker. Each new connection uses the address that the

@@ -70,7 +70,8 @@ export class Imbalance {
 
   /** The averages are those of `brokerCount` brokers, after each partition has got `factorOf` replicas. */
   constructor(partitions: readonly PartitionFacts[], brokerCount: number, factorOf: (each: PartitionFacts) => number) {
-    const average = (amountOf: (each: PartitionFacts) => number): number => partitions.reduce((sum, each) => sum + amountOf(each), 0) / brokerCount
+    const average = (amountOf: (each: PartitionFacts) => number): number =>
+      partitions.reduce((sum, each) => sum + amountOf(each), 0) / brokerCount
     const all: Amounts = {
       replicas: average(factorOf),
       leaders: average(() => 1),

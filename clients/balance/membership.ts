@@ -18,7 +18,12 @@ export interface NodeStep {
 }
 
 /** With an older metadata.version, the registration of a controller cannot be removed and stays. */
-const UNREGISTERED: readonly number[] = [ErrorCode.NONE, ErrorCode.BROKER_ID_NOT_REGISTERED, ErrorCode.CONTROLLER_ID_NOT_REGISTERED, ErrorCode.UNSUPPORTED_VERSION]
+const UNREGISTERED: readonly number[] = [
+  ErrorCode.NONE,
+  ErrorCode.BROKER_ID_NOT_REGISTERED,
+  ErrorCode.CONTROLLER_ID_NOT_REGISTERED,
+  ErrorCode.UNSUPPORTED_VERSION
+]
 
 /** Throws if the goal names a node that the cluster does not know, or replaces a node by itself. */
 export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {

@@ -85,7 +85,9 @@ class Planner {
     this.#leaving = leavingOf(goal)
     // If some brokers have a rack, the others count as one further rack, as in the placement of new partitions.
     const noRack = brokers.some(each => each.rack !== null) ? '' : null
-    this.#staying = brokers.filter(({ id }) => !this.#leaving.includes(id)).map(each => ({ ...each, rack: each.rack ?? noRack }))
+    this.#staying = brokers
+      .filter(({ id }) => !this.#leaving.includes(id))
+      .map(each => ({ ...each, rack: each.rack ?? noRack }))
     const live = this.#staying.filter(each => each.isLive)
     this.#imbalance = new Imbalance(partitions, Math.max(1, live.length), each => this.#factorOf(each))
     for (const each of partitions) this.#count(each, 1)

@@ -125,8 +125,13 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
     }
   }
   // A replacement gets its vote first, so that the quorum does not lack a voter for as long as the copying takes.
-  const first = goal.kind === 'replace' ? planned.filter(({ action }) => action === 'add voter' || action === 'remove voter') : []
-  const result = await moveWithProgress(remote, flags, { goal, signal: interrupt.signal, beforeMoves: () => perform(first) })
+  const first =
+    goal.kind === 'replace' ? planned.filter(({ action }) => action === 'add voter' || action === 'remove voter') : []
+  const result = await moveWithProgress(remote, flags, {
+    goal,
+    signal: interrupt.signal,
+    beforeMoves: () => perform(first)
+  })
   const { outcome, plan, finished, notElected } = result
   if (isTable) printOutcome(result)
   if (notElected.length > 0) note(`moldau: the planned leaders of ${namesText(notElected)} could not be elected`)
@@ -137,7 +142,11 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   if (!isComplete) process.exitCode = interrupt.exitCode ?? 1
 }
 
-async function moveWithProgress(remote: Remote, flags: Flags, given: Pick<RebalanceOptions, 'goal' | 'signal' | 'beforeMoves'>): Promise<Rebalanced> {
+async function moveWithProgress(
+  remote: Remote,
+  flags: Flags,
+  given: Pick<RebalanceOptions, 'goal' | 'signal' | 'beforeMoves'>
+): Promise<Rebalanced> {
   const { throttle: rate, measure: measureMs, dryRun } = flags
   let line = new Progress(() => 'measuring the load')
   let latest: MoveProgress | null = null

@@ -1,10 +1,11 @@
 // Topics that are created automatically: those that a client requests in Metadata, and the broker's internal ones. The
-// replication factor of internal topics is at most the number of brokers in the cluster, so that a small cluster can
+// replication factor of internal topics is at most the number of machines in the cluster, so that a small cluster can
 // use consumer groups. Kafka does not create the internal topics in a cluster that is too small, and consumers then
 // wait forever (core/.../AutoTopicCreationManager.scala).
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { RequestDraft } from '../../protocol/schema.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { machineCount } from './placement.ts'
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from './topic-names.ts'
 
 /** The settings of `__consumer_offsets`, `__transaction_state` and `__share_group_state`. */
@@ -20,8 +21,8 @@ export interface AutoCreation {
   readonly shareReplicationFactor: number
   readonly shareMinIsr: number
   readonly shareSegmentBytes: number
-  /** The cluster is expected to get at least this number of brokers. */
-  readonly brokersMeant: number
+  /** The cluster is expected to get at least this number of machines with brokers. */
+  readonly expectedMachines: number
 }
 
 type Creatable = RequestDraft<typeof createTopics>['topics']
@@ -31,11 +32,11 @@ type Creatable = RequestDraft<typeof createTopics>['topics']
 export function autoTopics(image: MetadataImage, names: readonly string[], settings: AutoCreation): Creatable {
   // Brokers that are not running count too. Otherwise the first group of a starting cluster would permanently keep its
   // offsets on a single broker.
-  const brokers = Math.max(1, image.brokers.size, settings.brokersMeant)
+  const machines = Math.max(1, machineCount(image.brokers, image.brokers.keys()), settings.expectedMachines)
   return names.map(name => {
-    if (name === CONSUMER_OFFSETS) return offsetsTopic(brokers, settings)
-    if (name === SHARE_GROUP_STATE) return shareStateTopic(brokers, settings)
-    return name === TRANSACTION_STATE ? transactionsTopic(brokers, settings) : plainTopic(name)
+    if (name === CONSUMER_OFFSETS) return offsetsTopic(machines, settings)
+    if (name === SHARE_GROUP_STATE) return shareStateTopic(machines, settings)
+    return name === TRANSACTION_STATE ? transactionsTopic(machines, settings) : plainTopic(name)
   })
 }
 
@@ -43,11 +44,11 @@ function plainTopic(name: string) {
   return { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
 }
 
-function offsetsTopic(brokers: number, settings: AutoCreation) {
+function offsetsTopic(machines: number, settings: AutoCreation) {
   return {
     ...plainTopic(CONSUMER_OFFSETS),
     numPartitions: settings.offsetsPartitions,
-    replicationFactor: Math.min(settings.offsetsReplicationFactor, brokers),
+    replicationFactor: Math.min(settings.offsetsReplicationFactor, machines),
     configs: [
       { name: 'compression.type', value: 'producer' },
       { name: 'cleanup.policy', value: 'compact' },
@@ -56,8 +57,8 @@ function offsetsTopic(brokers: number, settings: AutoCreation) {
   }
 }
 
-function transactionsTopic(brokers: number, settings: AutoCreation) {
-  const replicationFactor = Math.min(settings.transactionReplicationFactor, brokers)
+function transactionsTopic(machines: number, settings: AutoCreation) {
+  const replicationFactor = Math.min(settings.transactionReplicationFactor, machines)
   return {
     ...plainTopic(TRANSACTION_STATE),
     numPartitions: settings.transactionPartitions,
@@ -73,8 +74,8 @@ function transactionsTopic(brokers: number, settings: AutoCreation) {
 }
 
 /** The share coordinator deletes old records itself, so the topic has neither compaction nor retention. */
-function shareStateTopic(brokers: number, settings: AutoCreation) {
-  const replicationFactor = Math.min(settings.shareReplicationFactor, brokers)
+function shareStateTopic(machines: number, settings: AutoCreation) {
+  const replicationFactor = Math.min(settings.shareReplicationFactor, machines)
   return {
     ...plainTopic(SHARE_GROUP_STATE),
     numPartitions: settings.sharePartitions,

@@ -170,6 +170,12 @@ export function machineOf({ machine, brokerId }: Pick<UsableBroker, 'machine' | 
   return machine ?? brokerId
 }
 
+/** The number of machines on which these brokers run. A broker that is not registered counts as a machine of its own. */
+export function machineCount(registered: ReadonlyMap<BrokerId, Broker>, brokerIds: Iterable<BrokerId>): number {
+  return new Set([...brokerIds].map(brokerId => machineOf(registered.get(brokerId) ?? { brokerId, machine: null })))
+    .size
+}
+
 /** Validates a list of replicas from a request; returns the error, or null. A cordoned broker may keep a replica
  *  that is `present`. */
 export function replicasFault(

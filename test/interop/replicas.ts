@@ -19,7 +19,9 @@ export const replicas: Suite = {
     const { tools } = target
     if (tools === undefined) return checks.skip('all', noTools)
     if (target.kind !== 'moldau') return checks.skip('all', 'the checks need the racks and the counters of moldau')
-    await checks.check('reassign-partitions: --throttle holds a move back, and --verify removes it', () => checkThrottle(target, tools))
+    await checks.check('reassign-partitions: --throttle holds a move back, and --verify removes it', () =>
+      checkThrottle(target, tools)
+    )
     await checkNearest(target, tools, checks)
   }
 }
@@ -55,9 +57,22 @@ async function checkNearest(target: Target, tools: Tools, checks: Checks): Promi
   })
   if (which('kcat') === undefined) return checks.skip('kcat', 'kcat is not installed')
   await checks.check('kcat reads only committed records, from the follower in its rack', async () => {
-    const { stdout } = await run('kcat', ['-b', target.bootstrap, '-C', '-t', topic, '-c2', '-J', '-X', 'client.rack=RACK3'])
+    const { stdout } = await run('kcat', [
+      '-b',
+      target.bootstrap,
+      '-C',
+      '-t',
+      topic,
+      '-c2',
+      '-J',
+      '-X',
+      'client.rack=RACK3'
+    ])
     const read = lines(stdout).map(line => JSON.parse(line))
-    assert.deepEqual(read.map(each => `${each.payload} ${each.broker}`), ['first 3', 'last 3'])
+    assert.deepEqual(
+      read.map(each => `${each.payload} ${each.broker}`),
+      ['first 3', 'last 3']
+    )
   })
 }
 

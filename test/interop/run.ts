@@ -90,7 +90,15 @@ const suites: Suite[] = [
 ]
 
 /** The fast run leaves these suites out. */
-const longSuites: Suite[] = [replicas, groupProtocols, moveIn, queueClient, securing, librdkafkaConsumer, librdkafkaShare]
+const longSuites: Suite[] = [
+  replicas,
+  groupProtocols,
+  moveIn,
+  queueClient,
+  securing,
+  librdkafkaConsumer,
+  librdkafkaShare
+]
 
 /** These suites mostly wait for the timers of their clients. The fast run has two of them running at a time, the longest
  *  first, and never beside a suite that keeps the processor busy. */

@@ -62,7 +62,7 @@ test('a slow creation of a topic does not close the connection that other forwar
       return { cancel: () => timers.delete(fn) }
     }
   }
-  const settings = { offsetsPartitions: 1, offsetsReplicationFactor: 1, offsetsSegmentBytes: 1, brokersMeant: 3 }
+  const settings = { offsetsPartitions: 1, offsetsReplicationFactor: 1, offsetsSegmentBytes: 1, expectedMachines: 3 }
   const metadataLog = { hasEnded: false, voters: [1, 2], onLeaderChange: () => () => {} }
   const channel = new Channel({
     network: nodeNetwork,

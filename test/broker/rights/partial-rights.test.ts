@@ -100,8 +100,10 @@ test('lists, cursors and counters omit what the user may not describe', async t 
     await alice.send(describeTransactions, 0, { transactionalIds: ['open'] })
   ]
   t.same((await alice.send(describeCluster, 2, { includeMeasures: true })).measures, [])
+  t.equal((await alice.send(describeCluster, 2, { includePlacement: true })).traffic, null)
   await addAcls(admin, [aclOf('DESCRIBE CLUSTER')])
   responses.push(await alice.send(describeCluster, 2, { includeMeasures: true }))
+  responses.push(await alice.send(describeCluster, 2, { includePlacement: true }))
   for (const text of responses.map(each => JSON.stringify(each))) {
     t.match(text, /"open"/)
     t.notMatch(text, new RegExp(`hidden|__|${ids.hidden}`))

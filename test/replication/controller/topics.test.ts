@@ -10,7 +10,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../replication/controller/topics.ts'
-import { cluster, directoryOf, heartbeat, run, shows } from './cluster.ts'
+import { cluster, directoryOf, heartbeat, register, run, shows } from './cluster.ts'
 
 type Asked = Partial<Parameters<typeof decideCreateTopics>[1]['topics'][number]>
 
@@ -244,7 +244,7 @@ test("the broker's internal topics are created with as many replicas as a small 
     transactionReplicationFactor: 3,
     transactionMinIsr: 2,
     transactionSegmentBytes: 104857600,
-    brokersMeant: 0
+    expectedMachines: 0
   }
   const names = ['__consumer_offsets', 'clicks', 'no way']
   const auto = () => {
@@ -267,6 +267,9 @@ test("the broker's internal topics are created with as many replicas as a small 
     ['TOPIC_ALREADY_EXISTS', 'TOPIC_ALREADY_EXISTS', 'INVALID_TOPIC_EXCEPTION'],
     'the topics are created once'
   )
-  const [meant] = autoTopics(cluster([1]).image, ['__consumer_offsets'], { ...settings, brokersMeant: 3 }) ?? []
+  const [meant] = autoTopics(cluster([1]).image, ['__consumer_offsets'], { ...settings, expectedMachines: 3 }) ?? []
   t.equal(meant?.replicationFactor, 3, 'replicas are planned for brokers that have not started yet')
+  const twoMachines = cluster([1, 2, 3, 4])
+  for (const id of [1, 2, 3]) register(twoMachines, id, { machine: 'large' })
+  t.match(autoTopics(twoMachines.image, ['__consumer_offsets'], settings), [{ replicationFactor: 2 }])
 })
