@@ -60,9 +60,20 @@ export function putUvarint(bytes: Buffer, position: number, limit: number, value
   return position
 }
 
+/** The six bits that each character of base64 stands for. */
+const SEXTETS = Uint8Array.from(
+  { length: 128 },
+  (_, char) => (Buffer.from(`${String.fromCharCode(char)}A`, 'base64url')[0] ?? 0) >> 2
+)
+
+/** For so few bytes, this loop is faster than the native decoder of Buffer. */
 export function putUuid(bytes: Buffer, position: number, value: string): void {
-  assert(value.length === 22, `not a uuid: ${value}`)
-  bytes.write(value, position, 16, 'base64url')
+  if (value.length !== 22) assert.fail(`not a uuid: ${value}`)
+  for (let index = 0, bits = 0; index < 22; index++) {
+    bits = (bits << 6) | (SEXTETS[value.charCodeAt(index)] as number)
+    // Of four characters, each but the first completes a byte.
+    if (index % 4 > 0) bytes[position++] = bits >> (6 - 2 * (index % 4))
+  }
 }
 
 /** Writes bytes without a length prefix. */

@@ -30,7 +30,8 @@ export function batchOf(
   if (first?.kind === 'marker') return buildMarker(first, timestamp)
   const records = changes.map(change => {
     assert(change.kind !== 'marker', 'a marker has its own batch')
-    return { timestamp, ...encodeRecord(change.kind === 'pending-offset' ? change.record : change) }
+    const { key, value } = encodeRecord(change.kind === 'pending-offset' ? change.record : change)
+    return { timestamp, key, value }
   })
   if (first?.kind !== 'pending-offset') return buildBatch({ partitionLeaderEpoch, records })
   const { producerId, producerEpoch } = first

@@ -180,7 +180,10 @@ export function sealBatch(draft: Omit<BatchDraft, 'records'>, header: BatchFrame
     producerId: draft.producerId ?? NO_PRODUCER_ID,
     producerEpoch: draft.producerEpoch ?? -1,
     baseSequence: draft.baseSequence ?? NO_SEQUENCE,
-    ...header
+    lastOffsetDelta: header.lastOffsetDelta,
+    baseTimestamp: header.baseTimestamp,
+    maxTimestamp: header.maxTimestamp,
+    recordCount: header.recordCount
   })
   return batch
 }

@@ -75,20 +75,30 @@ export function* targetsOf(cohorts: readonly Cohort[], pools: readonly Pool[]): 
   const targets = new Map<string, Target>()
   for (const { members } of cohorts) for (const { memberId } of members) targets.set(memberId, { topicPartitions: [] })
   for (const { members, topics } of pools) {
-    for (const { topicId, owners } of topics) {
-      for (let partition = 0; partition < owners.length; partition++) {
-        const { memberId } = members[owners[partition] as number] as Assignee
-        const { topicPartitions } = targets.get(memberId) as Target
-        const last = topicPartitions.at(-1)
-        if (last?.topicId === topicId) last.partitions.push(partition)
-        else topicPartitions.push({ topicId, partitions: [partition] })
-      }
+    const lists = members.map(({ memberId }) => (targets.get(memberId) as Target).topicPartitions)
+    yield members.length
+    for (const { topicId, owners } of topics.toSorted(byTopicId)) {
+      addToOwners(topicId, owners, lists)
       yield 2 * owners.length
     }
   }
+  if (pools.length === 1) return targets
   for (const { topicPartitions } of targets.values()) {
-    topicPartitions.sort((a, b) => (a.topicId < b.topicId ? -1 : 1))
+    topicPartitions.sort(byTopicId)
     yield 2 * topicPartitions.length
   }
   return targets
+}
+
+function addToOwners(topicId: Uuid, owners: Int32Array, lists: readonly TopicPartitions[][]): void {
+  for (let partition = 0; partition < owners.length; partition++) {
+    const list = lists[owners[partition] as number] as TopicPartitions[]
+    const last = list.at(-1)
+    if (last?.topicId === topicId) last.partitions.push(partition)
+    else list.push({ topicId, partitions: [partition] })
+  }
+}
+
+function byTopicId(a: { topicId: Uuid }, b: { topicId: Uuid }): number {
+  return a.topicId < b.topicId ? -1 : 1
 }

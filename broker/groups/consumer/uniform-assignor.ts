@@ -27,12 +27,12 @@ export function* assignUniformly(cohorts: readonly Cohort[]): Work<Map<string, T
   for (let round = 0, hasChanged = true; hasChanged && round < ROUNDS_MAX; round++) {
     hasChanged = false
     for (const [pool, ofPool] of shares) {
-      if (balance(pool, ofPool)) hasChanged = true
+      if (balance(pool, ofPool)) hasChanged = pools.length > 1
       yield 5 * ofPool.length
     }
   }
   for (const [pool, ofPool] of shares) {
-    yield* revokeExcess(pool, ofPool)
+    if (ofPool.some(({ held, quota }) => held > quota)) yield* revokeExcess(pool, ofPool)
     yield* handOut(pool, ofPool)
   }
   return yield* targetsOf(cohorts, pools)
@@ -41,7 +41,8 @@ export function* assignUniformly(cohorts: readonly Cohort[]): Work<Map<string, T
 function* keepPrevious({ members, topics }: Pool, totals: Map<Assignee, Share['total']>): Work<Share[]> {
   const ownersOf = new Map(topics.map(({ topicId, owners }) => [topicId, owners]))
   const shares: Share[] = []
-  for (const [index, member] of members.entries()) {
+  for (const member of members) {
+    const index = shares.length
     let held = 0
     for (const { topicId, partitions } of member.previous) {
       const owners = ownersOf.get(topicId)
