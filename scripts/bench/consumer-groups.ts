@@ -150,6 +150,13 @@ export const CONSUMER_GROUPS: readonly Row[] = [
     setUp: scene => setUpSmall(scene, { kind: 'consumer-heartbeat', connections: 16, depth: 1 })
   },
   {
+    ...common,
+    name: 'consumer-heartbeat-5',
+    what: 'ConsumerGroupHeartbeat, 16 connections, 5 in flight, so that the load process does not limit the rate',
+    goal: { label: 'ConsumerGroupHeartbeat, 5 in flight', atLeast: { rate: 1.5 }, atMost: { cpu: 0.5 } },
+    setUp: scene => setUpSmall(scene, { kind: 'consumer-heartbeat', connections: 16, depth: 5 })
+  },
+  {
     ...timed('joinMs'),
     name: 'join-1000',
     what: 'time until each of 1,000 new members of a consumer group owns one of 1,000 partitions',
