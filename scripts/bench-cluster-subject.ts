@@ -60,7 +60,7 @@ export async function startMoldau(settings: readonly string[]): Promise<Subject>
   const fencings = new FencingCount()
   const cluster = new LocalCluster({
     nodes,
-    command: [process.execPath, resolve(import.meta.dirname, '../clients/moldau.cjs')],
+    command: [process.execPath, resolve(import.meta.dirname, '../bin/moldau.cjs')],
     onLine: fencings.onLine,
     onFailed: (nodeId, reason) => console.error(`node ${nodeId} ended by itself: ${reason}`)
   })

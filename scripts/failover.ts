@@ -16,7 +16,7 @@ const say = console.log
 const directory = mkdtempSync(join(tmpdir(), 'moldau-failover-'))
 const cluster = new LocalCluster({
   nodes: await layOutAnywhere({ directory, brokers: 3 }),
-  command: [process.execPath, fileURLToPath(new URL('../clients/moldau.cjs', import.meta.url))]
+  command: [process.execPath, fileURLToPath(new URL('../bin/moldau.cjs', import.meta.url))]
 })
 const startedAt = performance.now()
 await cluster.start()

@@ -10,7 +10,7 @@ import { VERSION } from '../../broker/version.ts'
 import { freePorts } from '../../clients/free-ports.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
 
-const COMMAND = fileURLToPath(new URL('../../clients/moldau.cjs', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 
 interface Ended {
   readonly code: number | null

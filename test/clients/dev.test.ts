@@ -25,7 +25,7 @@ const EXPORTED = {
   KAFKA_CONTROLLER_QUORUM_VOTERS: '7@localhost:1',
   KAFKA_NUM_PARTITIONS: '9'
 }
-const COMMAND = fileURLToPath(new URL('../../clients/moldau.cjs', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 
 test('moldau dev writes a valid settings file for each node, and all files have the same voters', async t => {
   const shared = ['num.partitions=4', 'log.retention.ms=5', 'broker.rack=a\\b\nc=d']

@@ -7,7 +7,7 @@ import { LocalCluster } from '../../clients/dev/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../clients/dev/layout.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
 
-const CLI = fileURLToPath(new URL('../../clients/moldau.cjs', import.meta.url))
+const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 
 export interface LocalOptions {
   readonly directory: string

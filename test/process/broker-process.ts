@@ -8,7 +8,7 @@ import { type Connection, connect } from '../../clients/connection.ts'
 /** Starts Node.js without NODE_OPTIONS. With this variable, the test runner loads a hook into every Node.js process of
  *  a test. The hook would use the thread pool before the broker has set the size of the pool. */
 export const UNHOOKED = ['env', '-u', 'NODE_OPTIONS', process.execPath] as const
-const CLI = fileURLToPath(new URL('../../clients/moldau.cjs', import.meta.url))
+const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 const START_LIMIT_MS = 30_000
 
 export interface ProcessOptions {
