@@ -7,7 +7,7 @@ import type { Tools } from './tools.ts'
 let jars: Promise<string[]> | undefined
 
 /** Only the program that starts Kafka's tools knows where the libraries are, so its virtual machine is asked. */
-export function kafkaJars({ program }: Tools): Promise<string[]> {
+export function kafkaJars({ program }: Pick<Tools, 'program'>): Promise<string[]> {
   const env = { KAFKA_OPTS: '-XshowSettings:properties --dry-run' }
   jars ??= run(program, ['kafka.Kafka'], { env, limitMs: 600_000 }).then(({ stderr }) => {
     const paths = /java\.class\.path = (.*(?:\n {8}.*)*)/.exec(stderr)?.[1]

@@ -2,6 +2,7 @@
 // not used, because it skips tests and reports them as passed.
 import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { STANDARD_AUTHORIZER } from '../../broker/config/security.ts'
 import { librdkafkaTests } from './cache.ts'
 import { kafkaJars } from './java-program.ts'
 import { type Outcome, run } from './process.ts'
@@ -31,7 +32,15 @@ export const librdkafkaNoAutoCreate: Suite = {
 }
 
 /** Runs the same tests as `librdkafka`, and also the tests that need three brokers. */
-export const librdkafkaThree: Suite = { ...librdkafka, name: 'librdkafka-three', nodes: 3 }
+export const librdkafkaThree: Suite = {
+  ...librdkafka,
+  name: 'librdkafka-three',
+  settings: {
+    ...librdkafka.settings,
+    'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+  },
+  nodes: 3
+}
 export const librdkafkaThreeNoAutoCreate: Suite = {
   ...librdkafkaNoAutoCreate,
   name: 'librdkafka-three-noautocreate',
@@ -51,11 +60,29 @@ export const librdkafkaShare: Suite = {
   run: (target, checks) => runAll(target, checks, 'share')
 }
 
+export const librdkafkaAcls: Suite = {
+  name: 'librdkafka-acls',
+  settings: {
+    ...librdkafka.settings,
+    'authorizer.class.name': STANDARD_AUTHORIZER,
+    'allow.everyone.if.no.acl.found': 'true'
+  },
+  run: (target, checks) => runAll(target, checks, 'acls')
+}
+
+export const librdkafkaConsumerAcls: Suite = {
+  ...librdkafkaAcls,
+  name: 'librdkafka-consumer-acls',
+  run: (target, checks) => runAll(target, checks, 'consumer-acls')
+}
+
 /** The environment of each pass through the list. A pass other than `classic` runs the tests with its name as a flag. */
 const PASSES = {
   classic: {},
   noautocreate: {},
   consumer: { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
+  acls: {},
+  'consumer-acls': { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
   share: { TEST_KAFKA_VERSION: '4.3.0' }
 }
 type Pass = keyof typeof PASSES
@@ -74,7 +101,7 @@ function entriesOf(pass: Pass, { fast, bootstrap }: Target): Entry[] {
   return rowsOf('librdkafka-allow.txt')
     .map(entryOf)
     .filter(({ flags }) =>
-      pass === 'classic' ? !flags.includes('noautocreate') && !flags.includes('share') : flags.includes(pass)
+      pass === 'classic' ? !['noautocreate', 'share', 'acls'].some(flag => flags.includes(flag)) : flags.includes(pass)
     )
     .filter(({ flags }) => !fast || flags.includes(isCluster ? 'cluster' : 'fast'))
     .filter(({ flags }) => isCluster || !flags.includes('three'))

@@ -20,7 +20,9 @@ import { kafkajs } from './kafkajs.ts'
 import { kcat } from './kcat.ts'
 import {
   librdkafka,
+  librdkafkaAcls,
   librdkafkaConsumer,
+  librdkafkaConsumerAcls,
   librdkafkaNoAutoCreate,
   librdkafkaShare,
   librdkafkaThree,
@@ -86,6 +88,8 @@ const suites: Suite[] = [
   librdkafkaThreeNoAutoCreate,
   librdkafkaConsumer,
   librdkafkaShare,
+  librdkafkaAcls,
+  librdkafkaConsumerAcls,
   nodeRdkafka
 ]
 
@@ -97,7 +101,9 @@ const longSuites: Suite[] = [
   queueClient,
   securing,
   librdkafkaConsumer,
-  librdkafkaShare
+  librdkafkaShare,
+  librdkafkaAcls,
+  librdkafkaConsumerAcls
 ]
 
 /** These suites mostly wait for the timers of their clients. The fast run has two of them running at a time, the longest
