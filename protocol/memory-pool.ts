@@ -48,12 +48,15 @@ export class Slab {
   }
 }
 
+/** A slab, or a part of a file that is sent instead of one. */
+export type Holdable = Pick<Slab, 'hold' | 'letGo'>
+
 /** Several slabs that are held separately and released together. */
 export class Holds {
-  #slabs: Slab[] = []
+  #slabs: Holdable[] = []
 
   /** Holds the slab, unless it is the slab that was added last. Consecutive batches are mostly in the same slab. */
-  add(slab: Slab): void {
+  add(slab: Holdable): void {
     if (this.#slabs[this.#slabs.length - 1] === slab) return
     slab.hold()
     this.#slabs.push(slab)

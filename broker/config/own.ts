@@ -23,6 +23,11 @@ export const ownSettings = {
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.tail.cache.bytes': long(67108864, 'The maximum memory for the newest records of all partitions.', { min: 0 }),
+  'moldau.sendfile': boolean(
+    true,
+    'Whether large fetches of consumers go from the page cache to the socket without a copy. This needs 64-bit Linux and a listener without TLS.',
+    { update: 'cluster-wide' }
+  ),
   'moldau.memory.bytes': long(
     268435456,
     'The maximum memory for the newest records and for all requests and responses that the broker is processing.',

@@ -11,6 +11,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import { abortedIn } from '../../storage/log/committed-read.ts'
 import { readForConsumer } from '../../storage/log/consumer-read.ts'
 import type { ReadResult } from '../../storage/log/log.ts'
+import { isLargeRead, readSpan } from '../../storage/log/span-read.ts'
 import type { ResponseMemory } from '../memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
@@ -61,6 +62,8 @@ export interface FetchPlan {
   readonly deadlineMs: number
   /** Whether consumers are sent to the followers in their racks. */
   readonly selectsReplicas: boolean
+  /** Whether large reads for a consumer may go from the file directly to the socket. */
+  readonly sendsFiles: boolean
 }
 
 /** One attempt to read all partitions of a fetch. A fetch that has to wait needs several passes. */
@@ -244,7 +247,7 @@ function readRecords(
 
 function withAborted(result: Result, { log }: Partition, from: Offset): Result {
   const { records, readEnd: endOffset, leaderId, leaderEpoch } = result
-  if (records.length === 0) return result
+  if (records.length === 0 && !result.span) return result
   // Retention may have deleted the segment during the read, and its index of aborted transactions with it.
   if (from < log.logStartOffset) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
   try {
@@ -268,7 +271,7 @@ function isToRest(
 /** Consumers at the end of a log are woken by the same append, and usually ask for the same records. These records are
  *  read once for all of them. */
 function readShared(
-  { services: { wokenFetches }, context: { holds }, replicaId }: FetchPlan,
+  { services: { wokenFetches }, context: { holds }, replicaId, sendsFiles, request }: FetchPlan,
   partition: Partition,
   from: Offset,
   upto: Offset,
@@ -279,6 +282,11 @@ function readShared(
   // Consumers only get batches with records, but followers get every batch. A follower therefore cannot use what was
   // read for a consumer.
   if (replicaId >= 0) return partition.log.read(from, o)
+  if (sendsFiles && holds && isLargeRead(partition.log.state, from, upto, maxBytes)) {
+    const isReadCommitted = request.isolationLevel === READ_COMMITTED
+    const spanRead = readSpan(partition.log.state, from, { upto, maxBytes, holds, isReadCommitted })
+    return spanRead.then(read => read ?? readForConsumer(partition.log, from, o))
+  }
   if (!wokenFetches.isShared) return readForConsumer(partition.log, from, o)
   const { shared } = wokenFetches
   if (shared?.partition === partition && shared.from === from && shared.upto === upto && shared.maxBytes === maxBytes) {

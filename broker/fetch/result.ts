@@ -3,6 +3,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { AbortedTransaction } from '../../storage/log/aborted-index.ts'
+import type { FileSpan } from '../../storage/log/file-span.ts'
 import type { ReadResult } from '../../storage/log/log.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -22,6 +23,8 @@ export interface Result extends FetchedPartition {
   readonly readableEnd: Offset
   readonly readEnd: Offset
   readonly records: readonly Buffer[]
+  /** If set, the records are sent from this part of a file, and `records` is empty. */
+  readonly span: FileSpan | undefined
   /** For read_committed: the transactions whose records the consumer has to drop. */
   readonly aborted: readonly AbortedTransaction[]
   readonly preferredReadReplica: number
@@ -34,7 +37,7 @@ export function resultOf(
   partition: Partition,
   leaderId: number,
   readableEnd: Offset,
-  { records, sizeInBytes, endOffset }: ReadResult | SharedRead,
+  { records, span, sizeInBytes, endOffset }: (ReadResult | SharedRead) & { readonly span?: FileSpan },
   divergingEpoch: Result['divergingEpoch']
 ): Result {
   return {
@@ -47,6 +50,7 @@ export function resultOf(
     readEnd: endOffset,
     sizeInBytes,
     records,
+    span,
     aborted: NONE_ABORTED,
     preferredReadReplica: NO_REPLICA,
     leaderId,
@@ -70,6 +74,7 @@ export function failed(errorCode: number, leaderId: number, leaderEpoch: number)
     readEnd: -1,
     sizeInBytes: 0,
     records: NO_RECORDS,
+    span: undefined,
     aborted: NONE_ABORTED,
     preferredReadReplica: NO_REPLICA,
     leaderId,

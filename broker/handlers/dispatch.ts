@@ -225,6 +225,7 @@ function contextOf(
     isForwarded: false,
     connectionId: connection.id,
     signal: connection.signal,
+    canSendFiles: connection.canSendFiles,
     holds
   }
 }

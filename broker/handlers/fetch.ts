@@ -61,6 +61,7 @@ function answer(
     responseMemory: context.responseMemory ?? WITHOUT_ACCOUNT,
     replicaId: replicaOf(request),
     deadlineMs: nowMs + request.maxWaitMs,
+    sendsFiles: context.canSendFiles === true && services.config.get('moldau.sendfile'),
     selectsReplicas: selectsReplicas(services.config.get('replica.selector.class'))
   }
   const respondWith = (results: readonly Result[]): Response<typeof fetch> =>
@@ -169,7 +170,8 @@ function partitionResponse(
     abortedTransactions:
       request.isolationLevel === READ_COMMITTED || isUnknown(result.errorCode) ? result.aborted : null,
     preferredReadReplica: result.preferredReadReplica,
-    records: result.records
+    // The encoder only reads the length of a large value, and passes it on to net/outlet.ts.
+    records: result.span ? [result.span as unknown as Buffer] : result.records
   }
   if (!hasMoved && result.divergingEpoch === null) return response
   return {

@@ -54,6 +54,7 @@ export class Connection {
   readonly remotePort: number
   readonly localAddress: string
   readonly localPort: number
+  readonly canSendFiles: boolean
   /** A client certificate or a login replaces the anonymous caller. */
   caller: Caller
   readonly #stream: ByteStream
@@ -105,6 +106,7 @@ export class Connection {
       abandon: reason => this.destroy(new MoldauError('ERR_CLOSED', reason))
     })
     this.id = options.id
+    this.canSendFiles = stream.sendDirectly !== undefined
     this.listenerName = options.listenerName
     this.remoteAddress = plainAddress(stream.remoteAddress)
     this.caller = { principal: ANONYMOUS, clientHost: this.remoteAddress }

@@ -2,7 +2,9 @@
 // write. If they are large, they are sent in pieces, each after the operating system has accepted the previous one. All
 // connections together send a limited amount in one turn, because copying into sockets blocks the event loop. The
 // memory of a response is released when the operating system has accepted the whole write or the connection has ended.
+// A large response can contain spans of files between its buffers.
 import type { Holds } from '../../protocol/memory-pool.ts'
+import { FileSpan } from '../../storage/log/file-span.ts'
 import type { ByteStream } from './network.ts'
 import type { TurnWork } from './turn-work.ts'
 
@@ -12,10 +14,14 @@ const PIECE_BYTES = 1024 * 1024
 /** If at most this many bytes are left, they are sent as one piece. Otherwise a response with 1 MiB of records and a
  *  header would need a second, tiny piece. */
 const LAST_PIECE_BYTES = 1.5 * PIECE_BYTES
+/** A socket takes up to 4 MiB by default (net.ipv4.tcp_wmem). */
+const SPAN_PIECE_BYTES = 4 * PIECE_BYTES
+/** Node.js reports that a full socket has room again only by finishing a write. So this much of a span is copied. */
+const COPIED_SPAN_BYTES = 32 * 1024
 
 /** The responses of one call of `flush`, if they are too large for one write and are sent in pieces. */
 interface Parcel {
-  readonly buffers: readonly Buffer[]
+  readonly buffers: readonly (Buffer | FileSpan)[]
   readonly holds: readonly Holds[]
   /** The index of the first buffer that is not sent completely, and the position of the first unsent byte in that
    *  buffer. */
@@ -114,8 +120,14 @@ export class Outlet {
     }
     this.#isSending = true
     const parcel = this.#parcels[0] as Parcel
-    const bytes = parcel.leftBytes <= LAST_PIECE_BYTES ? parcel.leftBytes : PIECE_BYTES
-    const pieces = cut(parcel, bytes)
+    const next = parcel.buffers[parcel.index]
+    if (next instanceof FileSpan) {
+      void this.#sendSpan(parcel, next)
+      return
+    }
+    const { leftBytes } = parcel
+    const pieces = cut(parcel, leftBytes <= LAST_PIECE_BYTES ? leftBytes : PIECE_BYTES)
+    const bytes = leftBytes - parcel.leftBytes
     this.#parcelBytes -= bytes
     turnWork.spend(bytes)
     stream.cork()
@@ -123,6 +135,26 @@ export class Outlet {
     for (let index = 0; index < last; index++) stream.write(pieces[index] as Buffer)
     stream.write(pieces[last] as Buffer, () => this.#taken())
     stream.uncork()
+  }
+
+  async #sendSpan(parcel: Parcel, span: FileSpan): Promise<void> {
+    const { stream } = this.#o
+    const { offset } = parcel
+    const wanted = Math.min(span.length - offset, SPAN_PIECE_BYTES)
+    try {
+      let sent = (await stream.sendDirectly?.(socket => span.send(socket, offset, wanted))) ?? 0
+      if (sent < wanted && !stream.destroyed) {
+        const copy = await span.read(offset + sent, Math.min(wanted - sent, COPIED_SPAN_BYTES))
+        await new Promise(resolve => stream.write(copy, resolve))
+        sent += copy.length
+      }
+      advance(parcel, span, sent)
+      if (!this.#isClosed) this.#parcelBytes -= sent
+    } catch (error) {
+      // The size of the response has been sent, so the client can only be told by the end of the connection.
+      stream.destroy(error as Error)
+    }
+    this.#taken()
   }
 
   #taken(): void {
@@ -138,20 +170,26 @@ export class Outlet {
   }
 }
 
-/** Removes the next piece from the parcel and returns it. */
+/** Removes the next piece from the parcel and returns it. The piece ends before a span. */
 function cut(parcel: Parcel, bytes: number): Buffer[] {
   const piece: Buffer[] = []
-  parcel.leftBytes -= bytes
   for (let left = bytes; left > 0; ) {
-    const buffer = parcel.buffers[parcel.index] as Buffer
-    const isRest = buffer.length - parcel.offset <= left
-    const end = isRest ? buffer.length : parcel.offset + left
-    piece.push(isRest && parcel.offset === 0 ? buffer : buffer.subarray(parcel.offset, end))
-    left -= end - parcel.offset
-    parcel.offset = isRest ? 0 : end
-    if (isRest) parcel.index++
+    const buffer = parcel.buffers[parcel.index] as Buffer | FileSpan
+    if (buffer instanceof FileSpan) break
+    const count = Math.min(left, buffer.length - parcel.offset)
+    piece.push(count === buffer.length ? buffer : buffer.subarray(parcel.offset, parcel.offset + count))
+    advance(parcel, buffer, count)
+    left -= count
   }
   return piece
+}
+
+function advance(parcel: Parcel, current: Buffer | FileSpan, bytes: number): void {
+  parcel.leftBytes -= bytes
+  parcel.offset += bytes
+  if (parcel.offset < current.length) return
+  parcel.index++
+  parcel.offset = 0
 }
 
 function letGo(holds: readonly Holds[]): void {

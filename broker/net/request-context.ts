@@ -37,6 +37,8 @@ export interface RequestContext extends Caller {
   readonly signal: AbortSignal
   /** Keeps the pooled memory of the response's records from being reused until the records are sent. */
   readonly holds?: Holds | undefined
+  /** True if records can go from a file directly to the socket, which is not possible with TLS. */
+  readonly canSendFiles?: boolean
   /** Reserves memory for a large response, before its records are read. */
   responseMemory?: ResponseMemory | undefined
 }

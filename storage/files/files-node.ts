@@ -10,6 +10,7 @@ import { promisify } from 'node:util'
 import { FEW_DESCRIPTORS } from './descriptors.ts'
 import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure } from './files.ts'
 import { Lane } from './lane.ts'
+import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 
 const fsync = promisify(fs.fsync)
@@ -41,10 +42,7 @@ export class NodeFiles implements Files {
   /** Data syncs that wait for a thread, in order of arrival; `#waitingFrom` is the index of the first. */
   #waiting: WaitingSync[] = []
   #waitingFrom = 0
-  readonly #readsMax: number
-  #reads = 0
-  /** Read slices that wait for a thread. */
-  readonly #waitingReads: (() => void)[] = []
+  readonly #reads: Lane
   readonly #directorySyncs: Lane
   /** Path of each descriptor when it was opened, for error messages. */
   readonly #paths = new Map<number, string>()
@@ -56,7 +54,7 @@ export class NodeFiles implements Files {
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
-    this.#readsMax = Math.max(1, Math.floor(threadPoolSize / 2))
+    this.#reads = new Lane(Math.max(1, Math.floor(threadPoolSize / 2)))
     this.#directorySyncs = new Lane(this.#syncsMax)
     if (this.#hasSpares) keepSpares()
   }
@@ -135,37 +133,24 @@ export class NodeFiles implements Files {
     }
   }
 
-  read(fd: number, buffer: Uint8Array, position: number): Promise<number> {
-    return new Promise((resolve, reject) => {
-      let count = 0
-      const more = () => {
+  async read(fd: number, buffer: Uint8Array, position: number): Promise<number> {
+    let count = 0
+    try {
+      while (count < buffer.length) {
         const wanted = Math.min(READ_SLICE_BYTES, buffer.length - count)
-        fs.read(fd, buffer, count, wanted, position + count, (error, read) => {
-          this.#readEnded()
-          if (error) return reject(this.#failure('read', fd, error))
-          count += read
-          if (read === 0 || count === buffer.length) resolve(count)
-          else this.#startRead(more)
-        })
+        const bytesRead = await this.#reads.run(() => readSlice(fd, buffer, count, wanted, position + count))
+        if (bytesRead === 0) break
+        count += bytesRead
       }
-      if (buffer.length === 0) resolve(0)
-      else this.#startRead(more)
-    })
-  }
-
-  #startRead(start: () => void): void {
-    if (this.#reads === this.#readsMax) {
-      this.#waitingReads.push(start)
-      return
+      return count
+    } catch (error) {
+      throw this.#failure('read', fd, error)
     }
-    this.#reads++
-    start()
   }
 
-  #readEnded(): void {
-    this.#reads--
-    const next = this.#waitingReads.shift()
-    if (next) this.#startRead(next)
+  get sendfile(): Sendfile | null {
+    const send = sendfile()
+    return send && ((...call) => this.#reads.run(() => send(...call)))
   }
 
   ftruncate(fd: number, sizeInBytes: number): void {
@@ -306,6 +291,12 @@ export class NodeFiles implements Files {
     const directory = path.dirname(file)
     await (urgent ? this.#syncDirectory(directory) : this.syncDirectory(directory))
   }
+}
+
+function readSlice(fd: number, buffer: Uint8Array, at: number, length: number, position: number): Promise<number> {
+  return new Promise((resolve, reject) => {
+    fs.read(fd, buffer, at, length, position, (error, count) => (error ? reject(error) : resolve(count)))
+  })
 }
 
 /** Writes all buffers, repeating the call when the kernel wrote only a part. Returns the position after the last

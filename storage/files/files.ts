@@ -3,6 +3,7 @@
 // wait for the disk return a promise. Every system error becomes a MoldauError (ERR_STORAGE, ERR_NO_SPACE or
 // ERR_TOO_MANY_FILES) with the original error as its cause. A missing file yields null where the return type allows it.
 import { type FailureCode, MoldauError } from '../../protocol/failure.ts'
+import type { Sendfile } from './sendfile.ts'
 
 /** read: read-only, the file must exist. write: read and write, the file must exist. create: read and write, a missing
  *  file is created. */
@@ -34,6 +35,8 @@ export interface Files {
   /** Fills `buffer` from `position`. Returns the number of bytes read, which is smaller only at the end of the file. */
   readSync(fd: number, buffer: Uint8Array, position: number): number
   read(fd: number, buffer: Uint8Array, position: number): Promise<number>
+  /** Absent or null if the system cannot send from a file to a socket. */
+  readonly sendfile?: Sendfile | null
   ftruncate(fd: number, sizeInBytes: number): void
   /** When the promise resolves, everything written before the call is durable. After a failure, never sync the same
    *  file again: the kernel may have lost the unsynced data, and the next sync would still succeed. `urgent` syncs

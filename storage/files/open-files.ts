@@ -82,6 +82,11 @@ export class OpenFiles {
     return this.#count - this.#idle.size >= this.#limit
   }
 
+  /** Whether a file may stay pinned until a client has read from it. Slow clients must not make syncs wait. */
+  get hasPinsToSpare(): boolean {
+    return this.#count - this.#idle.size < this.#limit / 4
+  }
+
   /** Like `pin`, but waits while too many files are pinned. */
   async pinSoon(file: OpenFile): Promise<number> {
     while (this.isCrowded) await new Promise<void>(resolve => this.#waiting.push(resolve))

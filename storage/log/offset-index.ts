@@ -55,8 +55,8 @@ export class OffsetIndex extends IndexFile {
   }
 
   /** The last index entry at or before the batch that contains `offset`; null if there is no such entry. */
-  entryBefore(offset: Offset): IndexedPosition | null {
-    const index = this.#lastAtOrBelow(offset)
+  entryBefore(offset: Offset, positionMax = Infinity): IndexedPosition | null {
+    const index = this.#lastAtOrBelow(offset, positionMax)
     return index < 0 ? null : { index, ...this.entry(index) }
   }
 
@@ -74,14 +74,15 @@ export class OffsetIndex extends IndexFile {
     this.cutTo(this.#lastAtOrBelow(offset - 1) + 1)
   }
 
-  #lastAtOrBelow(offset: Offset): number {
+  #lastAtOrBelow(offset: Offset, positionMax = Infinity): number {
     const bytes = this.bytes
     const relative = offset - this.baseOffset
     let low = -1
     let high = this.count - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if (bytes.readInt32BE(middle * OFFSET_ENTRY_BYTES) <= relative) low = middle
+      const at = middle * OFFSET_ENTRY_BYTES
+      if (bytes.readInt32BE(at) <= relative && bytes.readInt32BE(at + 4) <= positionMax) low = middle
       else high = middle - 1
     }
     return low

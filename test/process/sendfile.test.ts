@@ -1,0 +1,93 @@
+// Large fetches that go from the file to the socket (moldau.sendfile), with a real process and clients that stop reading.
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { connect, type Socket } from 'node:net'
+import { type Test, test } from 'tap'
+import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
+import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
+import { fetch } from '../../protocol/messages/fetch.ts'
+import { buildBatch } from '../../protocol/records/builder.ts'
+import { until } from '../interop/suite.ts'
+import { BrokerProcess } from './broker-process.ts'
+import { createTopic, send, untilAnswered } from './load.ts'
+
+const skip = process.platform !== 'linux' && 'sendfile is used only on Linux'
+const PARTITIONS = [0, 1]
+const BYTES = 50 << 20
+const request = {
+  maxBytes: BYTES,
+  topics: [
+    { topic: 't', partitions: PARTITIONS.map(partition => ({ partition, fetchOffset: 0, partitionMaxBytes: BYTES })) }
+  ]
+}
+
+/** Two partitions of 7 MB, which is more than the buffers of a socket take. */
+async function filled(t: Test, sendfile: boolean) {
+  const directory = t.testdir()
+  const broker = await BrokerProcess.start({
+    directory,
+    set: { 'moldau.sendfile': String(sendfile), 'log.segment.delete.delay.ms': 0 }
+  })
+  t.teardown(() => void broker.child.kill('SIGKILL'))
+  const connection = await broker.connect()
+  await createTopic(connection, 't', PARTITIONS.length)
+  for (let i = 0; i < 40; i++) {
+    const value = Buffer.alloc(350_000, `record ${i} of 40`)
+    const records = buildBatch({ records: [{ timestamp: Date.now(), key: null, value }] })
+    await untilAnswered(() => send(connection, { topic: 't', partition: i % 2, records }))
+  }
+  const stored = PARTITIONS.map(index => readFileSync(`${directory}/t-${index}/00000000000000000000.log`))
+  return { broker, connection, stored, directory }
+}
+
+/** The number of descriptors of the second partition's segment. */
+function descriptors({ pid }: BrokerProcess): number {
+  return readdirSync(`/proc/${pid}/fd`).filter(fd => {
+    try {
+      return /\/t-1[^/]*\/0+\.log/.test(readlinkSync(`/proc/${pid}/fd/${fd}`))
+    } catch {
+      return false // The broker has closed it meanwhile.
+    }
+  }).length
+}
+
+/** Resolves when the first bytes of the response have arrived. */
+async function stalledFetch({ port }: BrokerProcess): Promise<Socket> {
+  const socket = connect(port, '127.0.0.1').on('error', () => {})
+  socket.end(Buffer.concat(encodeRequest(fetch, 12, 1, 'test', request)))
+  await once(socket, 'readable')
+  return socket
+}
+
+test('a consumer that pauses gets the stored bytes, even if the topic is deleted meanwhile', { skip }, async t => {
+  const { broker, connection, stored, directory } = await filled(t, true)
+  const socket = await stalledFetch(broker)
+  t.equal(descriptors(broker), 2, 'the response has opened the file')
+  await connection.send(deleteTopics, 5, { topicNames: ['t'], timeoutMs: 10_000 })
+  await until('the topic is deleted', 30_000, () => !existsSync(`${directory}/t-1`) || undefined)
+  const { body } = decodeResponse(fetch, 12, Buffer.concat(await socket.toArray()).subarray(4))
+  t.same(
+    body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index] as Buffer)),
+    [true, true]
+  )
+  await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
+})
+
+test('consumers that disconnect during a response leave no descriptor, and harm no other consumer', {
+  skip
+}, async t => {
+  const { broker, connection, stored } = await filled(t, true)
+  for (let round = 0; round < 10; round++) {
+    const disconnects = PARTITIONS.map(async () => (await stalledFetch(broker)).destroy())
+    const [{ responses }] = await Promise.all([connection.send(fetch, 12, request), ...disconnects])
+    t.ok(responses[0]?.partitions.every((each, index) => each.records?.equals(stored[index] as Buffer)))
+  }
+  await until('only the log has the file open', 30_000, () => descriptors(broker) === 1 || undefined)
+})
+
+test('with moldau.sendfile=false, a response opens no file', { skip }, async t => {
+  const { broker } = await filled(t, false)
+  const socket = await stalledFetch(broker)
+  t.equal(descriptors(broker), 1)
+  socket.destroy()
+})

@@ -1,0 +1,80 @@
+// Reads that return a part of a file: they find the same batches as ordinary reads, and notice changes of the file.
+import fc from 'fast-check'
+import { test } from 'tap'
+import { Holds } from '../../../protocol/memory-pool.ts'
+import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { OpenFiles } from '../../../storage/files/open-files.ts'
+import { Log } from '../../../storage/log/log.ts'
+import { readSpan } from '../../../storage/log/span-read.ts'
+import { sampleConfig } from '../sample-config.ts'
+import { batchOf, surroundings } from './fixture.ts'
+
+const MIB = 1 << 20
+const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as const
+
+/** Two segments with batches of three records, from 100 bytes to 90 KB. */
+async function filled() {
+  const files = new MemoryFiles()
+  const openFiles = new OpenFiles(files, 40)
+  const { options } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
+  const log = await Log.open(options)
+  for (let i = 0; i < 300; i++)
+    log.appendAsLeader(batchOf({ count: 3, valueBytes: [5, 30_000, 400, 9, 2000][i % 5] as number }), client)
+  await log.flush()
+  const holds = new Holds()
+  const spanAt = (from: number, maxBytes = MIB, upto = log.logEndOffset) =>
+    readSpan(log.state, from, { maxBytes, upto, holds, isReadCommitted: false })
+  return { log, files, openFiles, holds, spanAt }
+}
+
+test('a span has the bytes and the end offset of an ordinary read', async t => {
+  const { log, holds, spanAt } = await filled()
+  log.state.tail.clear()
+  let spans = 0
+  const [offsets, sizes] = [fc.nat(899), fc.integer({ min: MIB / 2, max: 4 * MIB })]
+  const property = fc.asyncProperty(offsets, offsets, sizes, async (from, count, maxBytes) => {
+    holds.letGo()
+    const upto = Math.min(900, from + count + 1)
+    const found = await spanAt(from, maxBytes, upto)
+    if (found === null) return true
+    spans++
+    log.state.tail.clear()
+    const read = await log.read(from, { maxBytes, upto, minOneMessage: false })
+    const bytes = await found.span.read(0, found.span.length)
+    return (
+      bytes.equals(Buffer.concat(read.records)) &&
+      found.endOffset === read.endOffset &&
+      bytes.readInt32BE(4) === from - (from % 3)
+    )
+  })
+  await fc.assert(property, { numRuns: 200 })
+  t.ok(spans > 50, `${spans} reads gave a span`)
+})
+
+test('a span fails after its log was truncated', async t => {
+  const { log, spanAt } = await filled()
+  const found = await spanAt(0)
+  await log.truncateTo(30)
+  await t.rejects(found?.span.read(0, 100) as Promise<Buffer>, /changed while/)
+  await t.rejects(found?.span.send(-1, 0, 100) as Promise<number>, /changed while/)
+})
+
+test('a file that is too short ends the use of spans, and a damaged header gives no span', async t => {
+  const { log, files, spanAt } = await filled()
+  const found = await spanAt(0)
+  const fd = files.open('/data/t-0/00000000000000000000.log', 'write')
+  files.writev(fd, [Buffer.from([9])], 16)
+  t.equal(await spanAt(0), null)
+  files.ftruncate(fd, 1000)
+  await t.rejects(found?.span.read(900, 200) as Promise<Buffer>, { code: 'ERR_STORAGE' })
+  t.equal(log.state.places.hasUnreadableSpan, true)
+})
+
+test('unsent spans take at most a quarter of the descriptors, and return them', async t => {
+  const { openFiles, holds, spanAt } = await filled()
+  const before = openFiles.count
+  for (let i = 0; i < 30; i++) await spanAt(0)
+  t.equal(openFiles.count - before, 10)
+  holds.letGo()
+  t.equal(openFiles.count, before)
+})
