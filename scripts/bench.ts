@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { KAFKA_PROGRAM } from './bench/launch.ts'
 import { profile } from './bench/profile.ts'
 import { jsonOf, markdownOf, notesOf, type RowResult, tableOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows.ts'
@@ -24,7 +25,7 @@ const { values, positionals } = parseArgs({
     build: { type: 'string' },
     against: { type: 'string' },
     'against-pid': { type: 'string' },
-    kafka: { type: 'string', default: process.env.MOLDAU_KAFKA ?? '../shared/peers/kafka/kafka' },
+    kafka: { type: 'string', default: KAFKA_PROGRAM },
     floor: { type: 'boolean', default: false },
     seconds: { type: 'string' },
     rounds: { type: 'string' },

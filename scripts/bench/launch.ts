@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import type { Lives } from './workload.ts'
+import { CannotRun, type Lives } from './workload.ts'
 
 /** How to start brokers of one kind. */
 export interface Launch {
@@ -17,6 +17,7 @@ export interface Launch {
   readonly flags: readonly string[]
 }
 
+export const KAFKA_PROGRAM: string = process.env.MOLDAU_KAFKA ?? '../shared/peers/kafka/kafka'
 export const SAME_FOR_BOTH = ['group.initial.rebalance.delay.ms=0']
 const lastResorts = new Set<() => void>()
 process.on('exit', () => {
@@ -148,7 +149,8 @@ export function livesOf(launch: Launch): Lives {
         await home.start(port, launch.settings)
         await home.stop()
       },
-      launch: async directory => {
+      launch: async (directory, _port, own = []) => {
+        if (own.length > 0) throw new CannotRun('the row needs settings that only moldau has')
         const home = new KafkaHome(launch.program, directory)
         await home.restart()
         return { pid: home.pid, isRunning: () => home.isRunning, end: signal => home.end(signal) }
@@ -157,8 +159,12 @@ export function livesOf(launch: Launch): Lives {
   }
   return {
     prepare: async () => {},
-    launch: async (directory, port) => {
-      const child = spawnMoldau(launch, [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${directory}`], 'ignore')
+    launch: async (directory, port, own = []) => {
+      const child = spawnMoldau(
+        launch,
+        [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${directory}`, ...own],
+        'ignore'
+      )
       const isRunning = () => child.exitCode === null && child.signalCode === null
       return { pid: child.pid as number, isRunning, end: signal => ended(child, signal) }
     }

@@ -1,13 +1,16 @@
 // All rows of the benchmark with their goals. The table in the documentation contains the rows that have a goal.
 import { CONSUMER_GROUPS } from './consumer-groups.ts'
+import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, livePartitions, liveStart } from './lives.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
 import { QUEUES } from './queues.ts'
+import { REAL_CLIENTS } from './real-clients.ts'
 import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
 import { setUpCatchUp, setUpFanOut } from './tail.ts'
+import { TENFOLD } from './tenfold.ts'
 import { TRANSACTIONS } from './transactions.ts'
 import type { Goal, Row, Scene } from './workload.ts'
 
@@ -46,7 +49,7 @@ const PRODUCE: readonly Row[] = [
     '16 KiB batches, 100 partitions, acks=all',
     { ...in16k, partitions: 100 },
     {
-      goal: goal('produce, 100 partitions, 16 KiB batches', 1.8, 0.4)
+      goal: goal('produce, 100 partitions, 16 KiB batches', 2, 0.35)
     }
   ),
   produceRow(
@@ -54,7 +57,7 @@ const PRODUCE: readonly Row[] = [
     '16 KiB batches, 1,000 partitions, acks=all',
     { ...in16k, partitions: 1000 },
     {
-      goal: goal('produce, 1,000 partitions, 16 KiB batches', 3, 0.25)
+      goal: goal('produce, 1,000 partitions, 16 KiB batches', 2, 0.35)
     }
   ),
   produceRow(
@@ -123,19 +126,19 @@ const FETCH: readonly Row[] = [
     'fetch-1m',
     'the newest records, 1 MiB a partition (alias: fetch-tail)',
     { connections: 4, depth: 2, partitionBytes: MB, logBytes: 32 * MB, inOrder: false },
-    { goal: goal('fetch hot, 1 MiB a partition', 0.9, 1.1) }
+    { goal: goal('fetch hot, 1 MiB a partition', 1, 1) }
   ),
   fetchRow(
     'fetch-10m',
     'the newest records, 10 MiB a partition',
     { connections: 4, depth: 2, partitionBytes: 10 * MB, logBytes: 32 * MB, inOrder: false },
-    { goal: goal('fetch hot, 10 MiB a partition', 0.9, 1.1) }
+    { goal: goal('fetch hot, 10 MiB a partition', 1, 1) }
   ),
   fetchRow(
     'fetch-cold',
     'a log of 768 MiB from its beginning, 1 MiB at a time; the page cache contains it, the broker does not',
     { connections: 4, depth: 1, partitionBytes: MB, logBytes: 768 * MB, inOrder: true },
-    { goal: { label: 'fetch cold (page cache warm)' } }
+    { goal: goal('fetch cold (page cache warm)', 1, 1) }
   )
 ]
 
@@ -198,14 +201,13 @@ const SMALL: readonly Row[] = [
   )
 ]
 
-const LATENCY: readonly Row[] = [1000, 10_000].map(perSecond =>
+const latencyRow = (name: string, perSecond: number, more: Partial<Row>): Row =>
   produceRow(
-    `latency-${perSecond / 1000}k`,
-    `single records of 1 KiB at ${perSecond.toLocaleString('en')} a second, 12 partitions, acks=all, each broker's own default`,
+    name,
+    `single records of 1 KiB at ${perSecond.toLocaleString('en')} a second, 12 partitions, acks=all`,
     { ...in64k, recordsPerBatch: 1, partitions: 12, connections: 12, depth: 1, perSecond },
     {
       group: 'latency',
-      durability: 'default',
       unit: 'requests',
       shows: [
         { name: 'p50Ms', unit: 'ms p50' },
@@ -214,17 +216,20 @@ const LATENCY: readonly Row[] = [1000, 10_000].map(perSecond =>
         { name: 'cpuMicrosPerRequest', unit: 'us' }
       ],
       ratios: { rate: 'p99Ms', cpu: 'cpuMicrosPerRequest' },
-      ...(perSecond === 10_000
-        ? {
-            goal: {
-              label: 'latency at 10,000 records/s, single records, acks=all',
-              atMost: { p50: 1, p99: 1, cpu: 0.3 }
-            }
-          }
-        : {})
+      ...more
     }
   )
-)
+
+const LATENCY: readonly Row[] = [
+  latencyRow('latency-1k', 1000, { durability: 'default' }),
+  latencyRow('latency-10k-cached', 10_000, {
+    goal: { label: 'latency at 10,000 single records/s', atMost: { p99: 1, cpu: 1 } }
+  }),
+  latencyRow('latency-10k', 10_000, {
+    durability: 'default',
+    goal: { label: 'latency at 10,000 single records/s; only moldau syncs', atMost: { p99: 2, cpu: 1 } }
+  })
+]
 
 const TAIL: readonly Row[] = [
   {
@@ -358,7 +363,10 @@ export const ROWS: readonly Row[] = [
   ...[...PRODUCE, ...FETCH, ...SMALL, ...LATENCY, ...TAIL, ...GROUPS, ...TRANSACTIONS, ...LIVES, ...VARIANTS],
   ...CONSUMER_GROUPS,
   ...QUEUES,
-  ...SECURITY
+  ...SECURITY,
+  ...REAL_CLIENTS,
+  ...CORES,
+  ...TENFOLD
 ]
 
 /** Former names of rows, which still work. */

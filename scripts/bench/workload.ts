@@ -60,8 +60,8 @@ export interface Measured extends Omit<Outcome, 'latency'>, Quantiles {
 export interface Lives {
   /** Prepares a directory before a broker starts on it for the first time. */
   prepare(directory: string, port: number): Promise<void>
-  /** Resolves when the process runs, which is before the broker is ready. */
-  launch(directory: string, port: number): Promise<Life>
+  /** Resolves when the process runs, which is before the broker is ready. `own` are settings of moldau. */
+  launch(directory: string, port: number, own?: readonly string[]): Promise<Life>
 }
 
 export interface Life {
@@ -95,6 +95,8 @@ export interface Goal {
   readonly atLeast?: Readonly<Record<string, number>>
   readonly atMost?: Readonly<Record<string, number>>
 }
+
+export const AHEAD = { atLeast: { rate: 1 }, atMost: { cpu: 1 } } as const
 
 export interface Row {
   readonly name: string
