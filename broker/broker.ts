@@ -109,7 +109,8 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const bound = await listenOn(listeners, parts, gates)
     parts.onListening(outsideOf(progress, listeners, bound, { memory, security }))
     const [running] = await Promise.all([startBehind(parts, bound, gates.controller, progress), prepareCompression()])
-    const isAwaited = parts.config.isBroker && running.controller.metadataLog.isOnlyVoter
+    const isOneOfSeveral = parts.config.get('moldau.brokers') !== '1'
+    const isAwaited = parts.config.isBroker && (running.controller.metadataLog.isOnlyVoter || isOneOfSeveral)
     await createFirstTopics({ topics: firstTopics, isAwaited, ...running.services })
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) =>

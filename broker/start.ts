@@ -2,9 +2,11 @@
 // Ctrl-C or SIGTERM stops it in order, the second one at once.
 import { hostname } from 'node:os'
 import type { Broker, Outside } from './broker.ts'
+import type { BrokerConfig } from './config/config.ts'
 import type { Sources } from './config/sources.ts'
 import { loadStartSettings } from './config/start-settings.ts'
 import { Lookout } from './http/lookout.ts'
+import type { ParentLink } from './http/parent.ts'
 import type { AddRoutes } from './http/server.ts'
 import { hostGateway } from './net/host-gateway.ts'
 import { keepingAlive, systemClock } from './runtime/clock.ts'
@@ -28,12 +30,24 @@ export interface StartOptions {
   readonly readyLines?: readonly string[]
   /** Adds the routes of the console to the HTTP server. */
   readonly addRoutes?: AddRoutes
+  /** Set if this broker is one of several under a parent process (moldau.brokers). */
+  readonly parent?: ParentLink
+  /** Returns null if this process runs a broker itself. Otherwise the process ends with the returned promise. */
+  readonly runInstead?: (starting: Starting) => Promise<void> | null
 }
 
-export async function start(
-  sources: Pick<Sources, 'file' | 'set'>,
-  { withParent = false, readyLines = [], addRoutes = () => false }: StartOptions = {}
-): Promise<void> {
+export interface Starting {
+  readonly sources: Pick<Sources, 'file' | 'set'>
+  readonly config: BrokerConfig
+  readonly logger: Logger
+  readonly readyLines: readonly string[]
+  /** Resolves with null when the process is asked to stop, or with the error that was passed to `end`. */
+  readonly ended: Promise<Error | null>
+  readonly end: (why: Error | null) => void
+}
+
+export async function start(sources: Pick<Sources, 'file' | 'set'>, options: StartOptions = {}): Promise<void> {
+  const { withParent = false, readyLines = [], parent } = options
   const { config, warnings } = await loadStartSettings({ ...sources, env: process.env })
   const logger = createLogger({ level: config.get('moldau.log.level'), readable: process.stderr.isTTY === true })
   config.onChange(changed => {
@@ -41,19 +55,31 @@ export async function start(
   })
   // The program that reads the output may have ended. The broker continues without it.
   process.stdout.on('error', () => {})
-  for (const warning of warnings) logger.warn({ warning }, 'settings')
+  // A parent process has logged the same warnings.
+  for (const warning of parent ? [] : warnings) logger.warn({ warning }, 'settings')
   keepSecretsOutOfReports(config, logger)
-  const turns = new LoopTurns()
-  turns.start()
 
   let end: (why: Error | null) => void = () => {}
   const ended = new Promise<Error | null>(resolve => {
     end = resolve
   })
-  endOnSignals(logger, () => end(null))
+  endOnSignals(logger, () => end(null), parent === undefined)
   if (withParent) endWithParent(logger, () => end(null))
+  const starting = { sources, config, logger, readyLines, ended, end }
+  await (options.runInstead?.(starting) ?? runBroker(starting, options))
+  process.stdout.write('moldau has stopped\n')
+  // Everything is finished. Without this call, an open handle could keep the process alive.
+  process.exit(0)
+}
+
+async function runBroker(
+  { config, logger, readyLines, ended, end }: Starting,
+  { addRoutes = () => false, parent }: StartOptions
+): Promise<void> {
+  const turns = new LoopTurns()
+  turns.start()
   const { startBroker } = await import('./broker.ts')
-  const lookout = new Lookout({ config, clock: systemClock, turns, addRoutes, logger })
+  const lookout = new Lookout({ config, clock: systemClock, turns, addRoutes, logger, parent })
   const gateway = hostGateway()
   try {
     const onListening = (outside: Outside): void => lookout.begin(outside)
@@ -80,9 +106,6 @@ export async function start(
     // The HTTP server is closed last, so that probes can see that the broker stops.
     await lookout.close()
   }
-  process.stdout.write('moldau has stopped\n')
-  // Everything is finished. Without this call, an open handle could keep the process alive.
-  process.exit(0)
 }
 
 /** Waits for the start to finish after a request to stop, but not longer than PATIENCE_MS. A node of a cluster could
@@ -122,10 +145,11 @@ function endWithParent(logger: Logger, end: () => void): void {
   })
 }
 
-function endOnSignals(logger: Logger, end: () => void): void {
+/** A broker under a parent process ignores a second signal, because systemd sends SIGTERM to both of them. */
+function endOnSignals(logger: Logger, end: () => void, exitsAtSecond: boolean): void {
   let asked = false
   onEndSignals(process, ['SIGINT', 'SIGTERM'], (code, name) => {
-    if (asked) process.exit(code)
+    if (asked && exitsAtSecond) process.exit(code)
     asked = true
     logger.info({ signal: name }, 'stopping')
     end()

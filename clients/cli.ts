@@ -46,7 +46,9 @@ function eachText(text: string, earlier: readonly string[]): readonly string[] {
 interface StartOptions {
   readonly set: readonly string[]
   readonly topic: readonly string[]
+  readonly brokers?: string
   readonly withParent?: boolean
+  readonly askParent?: boolean
   readonly readyLine: readonly string[]
 }
 
@@ -81,6 +83,8 @@ program
     eachText,
     []
   )
+  .option('--brokers <auto|N>', 'run several broker processes; auto: one for each core (moldau.brokers)')
+  .addOption(new Option('--ask-parent', 'get the settings from the parent process').hideHelp())
   .addOption(
     new Option('--ready-line <TEXT>', 'print this when the broker is ready; may be repeated')
       .argParser(eachText)
@@ -89,15 +93,20 @@ program
   )
   .addOption(new Option('--with-parent', 'stop when the parent process ends (needs an IPC channel)').hideHelp())
   .action(async (file: string | undefined, options: StartOptions) => {
-    const { start } = await import('../broker/start.ts')
+    const { startMachine, startUnderParent } = await import('./machine/start.ts')
     const { serveConsole } = await import('./console/serve.ts')
     const topics = options.topic.length === 0 ? [] : [`moldau.topics=${options.topic.join(',')}`]
-    const sources = { file: file === undefined ? undefined : settingsFile(file), set: [...options.set, ...topics] }
-    await start(sources, {
+    const brokers = options.brokers === undefined ? [] : [`moldau.brokers=${options.brokers}`]
+    const sources = {
+      file: file === undefined ? undefined : settingsFile(file),
+      set: [...options.set, ...topics, ...brokers]
+    }
+    const how = {
       withParent: options.withParent === true,
       readyLines: options.readyLine,
       addRoutes: serveConsole
-    })
+    }
+    await (options.askParent ? startUnderParent(how) : startMachine(sources, how))
   })
 
 program

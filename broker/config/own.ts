@@ -23,6 +23,11 @@ export const ownSettings = {
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.tail.cache.bytes': long(67108864, 'The maximum memory for the newest records of all partitions.', { min: 0 }),
+  'moldau.brokers': text(
+    '1',
+    'The number of broker processes that moldau start runs on this machine; auto: one for each core. Limits on memory apply to each of them.',
+    { pattern: { like: /^(auto|[1-9]|[12]\d|3[0-2])$/, says: 'auto, or a number from 1 to 32' } }
+  ),
   'moldau.sendfile': boolean(
     true,
     'Whether large fetches of consumers go from the page cache to the socket without a copy. This needs 64-bit Linux and a listener without TLS.',

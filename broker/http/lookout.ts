@@ -8,7 +8,10 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { LoopTurns } from '../runtime/loop-turns.ts'
 import { tellWhileWaiting } from '../startup/waiting.ts'
+import type { Access } from './access.ts'
 import type { Https } from './https.ts'
+import type { Measured, Metrics } from './metrics.ts'
+import type { ParentLink } from './parent.ts'
 import type { AddRoutes, HttpServer } from './server.ts'
 import { passwordWarning, tlsListenerOf } from './tls-settings.ts'
 
@@ -22,6 +25,7 @@ export interface LookoutOptions {
   readonly turns: LoopTurns
   readonly addRoutes: AddRoutes
   readonly logger: Logger
+  readonly parent?: ParentLink | undefined
 }
 
 export class Lookout {
@@ -41,6 +45,8 @@ export class Lookout {
   begin(outside: Outside): void {
     const { clock, logger } = this.#o
     this.#endTelling = tellWhileWaiting({ clock, logger, waitingFor: () => outside.waitingFor })
+    this.#o.parent?.on('readiness', () => outside.readiness)
+    this.#giveMetricsToParent(this.#measured(outside, null))
     const undisturbed = new Promise<void>(resolve => {
       this.#goOn = resolve
       clock.after(UNDISTURBED_MS, resolve)
@@ -62,6 +68,28 @@ export class Lookout {
     await server?.close()
   }
 
+  #giveMetricsToParent(measured: Measured): void {
+    let metrics: Metrics | undefined
+    this.#o.parent?.on('metrics', async () => {
+      metrics ??= new (await import('./metrics.ts')).Metrics(measured)
+      return (await metrics.read()).map(String)
+    })
+  }
+
+  #measured(outside: Outside, access: Access | null): Measured {
+    return {
+      ...(access && { httpLogins: access.logins.counts }),
+      turns: this.#o.turns,
+      memory: outside.memory,
+      get connections() {
+        return outside.connectionCount
+      },
+      get replicas() {
+        return outside.assembled
+      }
+    }
+  }
+
   async #https({ security }: Outside): Promise<Https | null> {
     if (this.#tlsListener === null) return null
     const { Https } = await import('./https.ts')
@@ -71,24 +99,15 @@ export class Lookout {
   }
 
   async #open(outside: Outside): Promise<HttpServer | null> {
-    const { config, clock, turns, addRoutes, logger } = this.#o
+    const { config, clock, parent, addRoutes, logger } = this.#o
     const listener = config.get('moldau.http.listener')
     if (listener === 'off' || this.#isClosed) return null
     const { openHttp } = await import('./server.ts')
     const { Access, isWithoutSecurity } = await import('./access.ts')
     const https = await this.#https(outside)
     const access = isWithoutSecurity(config) ? null : new Access({ config, clock, broker: outside, https, logger })
-    const measured = {
-      ...(access && { httpLogins: access.logins.counts }),
-      turns,
-      memory: outside.memory,
-      get connections() {
-        return outside.connectionCount
-      },
-      get replicas() {
-        return outside.assembled
-      }
-    }
+    const measured = this.#measured(outside, access)
+    this.#giveMetricsToParent(measured)
     const nextFree = !config.isGiven('moldau.http.listener')
     const { listeners, security } = outside
     const server = await openHttp({
@@ -98,6 +117,7 @@ export class Lookout {
       measured,
       access,
       https,
+      parent,
       logger,
       addRoutes: (app, listenerHost) => addRoutes(app, { config, listenerHost, listeners, security, access, logger })
     })

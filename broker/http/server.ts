@@ -12,6 +12,7 @@ import { type Access, Refusal } from './access.ts'
 import { METRICS_TYPE } from './exposition.ts'
 import type { Https } from './https.ts'
 import { type Measured, Metrics } from './metrics.ts'
+import { ANSWER_MS, type ParentLink } from './parent.ts'
 import { visiblePieces } from './visible-metrics.ts'
 
 export interface Health {
@@ -44,6 +45,8 @@ export interface HttpOptions {
   /** Null or missing on a broker without security. */
   readonly access?: Access | null
   readonly https?: Https | null
+  /** If set, /readyz and /metrics cover all brokers of this machine. */
+  readonly parent?: ParentLink | undefined
   readonly logger: Logger
   /** Adds the routes of another module. `host` is the host in `listener`. */
   readonly addRoutes?: (app: FastifyInstance, host: string) => boolean
@@ -86,7 +89,7 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
   }
 }
 
-function routes({ broker, measured, access = null, https }: HttpOptions): FastifyInstance {
+function routes({ broker, measured, access = null, https, parent }: HttpOptions): FastifyInstance {
   const app = Fastify({
     logger: false,
     forceCloseConnections: true,
@@ -103,16 +106,17 @@ function routes({ broker, measured, access = null, https }: HttpOptions): Fastif
   })
   app.get('/livez', async () => ({ status: 'live' }))
   app.get('/readyz', async (_, response) => {
-    const { readiness } = broker
+    const readiness = parent ? await parent.ask('readiness', 2 * ANSWER_MS.readiness) : broker.readiness
     if (readiness === 'ready') return { status: 'ready' }
-    return response.code(503).send({ status: 'not ready', why: readiness })
+    return response.code(503).send({ status: 'not ready', why: readiness ?? 'the parent process does not answer' })
   })
   const metrics = new Metrics(measured)
+  const readAll = async () => (await parent?.ask('metrics', 2 * ANSWER_MS.metrics)) ?? (await metrics.read())
   const read = async (request: FastifyRequest, response: FastifyReply): Promise<readonly (string | Buffer)[]> => {
-    if (access === null) return await metrics.read()
+    if (access === null) return await readAll()
     const caller = await access.callerOf(request, response)
     access.requireMetricsRight(caller)
-    return await visiblePieces(await metrics.read(), (type, name) => access.mayDescribe(caller, type, name))
+    return await visiblePieces(await readAll(), (type, name) => access.mayDescribe(caller, type, name))
   }
   app.get('/metrics', async (request, response) => {
     const pieces = await read(request, response)

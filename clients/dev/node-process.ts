@@ -10,11 +10,14 @@ export interface NodeProcessOptions {
   readonly nodeId: number
   /** The command line that starts a broker: the Node.js executable, its options, and the program. */
   readonly command: readonly string[]
-  /** The node's properties file. */
-  readonly file: string
+  /** The node's properties file. Null if the broker asks this process for its settings. */
+  readonly file: string | null
   /** Settings in the form `key=value`. They override the file and the environment. */
   readonly set?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  readonly onSpawned?: (child: ChildProcess) => void
+  /** Called with every line of the broker's standard output. */
+  readonly onPrinted?: (line: string) => void
   /** Called with every line of the broker's log. */
   readonly onLine?: (line: string) => void
   /** Called when the process ends unexpectedly. */
@@ -68,7 +71,7 @@ export class NodeProcess {
     if (!this.isDown) return Promise.resolve()
     const { command, file, set = [], env } = this.#options
     const [program, ...args] = [
-      ...[...command, 'start', '--with-parent', file],
+      ...[...command, 'start', '--with-parent', file ?? '--ask-parent'],
       ...set.flatMap(each => ['--set', each])
     ]
     const child = spawn(program as string, args, {
@@ -90,6 +93,7 @@ export class NodeProcess {
       })
     })
     this.#listen(child)
+    this.#options.onSpawned?.(child)
     this.#ready = this.#untilReady(child)
     return this.#ready
   }
@@ -141,6 +145,7 @@ export class NodeProcess {
     return new Promise((resolve, reject) => {
       if (child.stdout === null) return reject(new Error('the process has no standard output'))
       createInterface({ input: child.stdout }).on('line', line => {
+        this.#options.onPrinted?.(line)
         if (!/^moldau \S+ is ready on/.test(line)) return
         this.#isReady = true
         if (this.#state === 'starting') this.#state = 'running'

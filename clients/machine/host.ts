@@ -15,7 +15,7 @@ export function usableCores(): number {
 export function directoryOf(first: string, nodeId: number): string {
   if (!existsSync(first)) return `${resolve(first)}-${nodeId}`
   const real = realpathSync(first)
-  const [beside, inside] = [`${real}-${nodeId}`, join(real, `moldau-broker-${nodeId}`)]
+  const [beside, inside] = [`${real}-${nodeId}`, join(real, `moldau-broker.${nodeId}`)]
   return [beside, inside].find(existsSync) ?? (hasRoomBeside(real) ? beside : inside)
 }
 

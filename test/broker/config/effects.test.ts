@@ -152,6 +152,7 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'moldau.transaction.max.partitions': [TRANSACTIONS],
   'producer.id.expiration.ms': [GROUPS],
   'telemetry.max.bytes': ['test/broker/handlers/telemetry.test.ts'],
+  'moldau.brokers': ['test/clients/machine.test.ts'],
   'moldau.sendfile': ['test/process/sendfile.test.ts'],
   'moldau.log.flush.policy': [TOPICS],
   'moldau.http.listener': ['test/clients/cli.test.ts'],

@@ -1,0 +1,16 @@
+// What a broker and its parent process ask each other when a machine runs several brokers (moldau.brokers). A broker
+// answers for itself, and the parent for all brokers. So the HTTP server of the first broker can answer for the machine.
+import type { Sources } from '../config/sources.ts'
+import type { ProcessLink } from '../runtime/process-link.ts'
+
+export type ParentLink = ProcessLink<{
+  /** Only the parent answers this. */
+  settings: Pick<Sources, 'file' | 'set'>
+  /** `ready`, or the reason why not. */
+  readiness: string
+  /** Each piece consists of whole lines. */
+  metrics: readonly string[]
+}>
+
+/** How long the parent waits for a broker. A broker waits twice as long for the parent. */
+export const ANSWER_MS = { settings: 30_000, readiness: 2_000, metrics: 5_000 } as const

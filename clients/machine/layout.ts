@@ -1,0 +1,131 @@
+// Derives the settings of each broker of a machine from the one settings file. The first broker keeps the node id, the
+// ports, the directories and the roles. The others are only brokers. What a broker gets does not depend on the number
+// of brokers, so that number can grow.
+import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
+import { isEveryAddress } from '../../broker/config/endpoints.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+
+export const BROKERS_MAX = 32
+/** Node 2 has the brokers 2, 1002, 2002 and so on, so machines with different node ids never share an id. */
+const ID_STEP = 1000
+const ADDED_CONTROLLER = 'CONTROLLER'
+
+export interface PlannedBroker {
+  readonly nodeId: number
+  /** The first listener for clients. */
+  readonly listener: Listener
+  readonly directories: readonly string[]
+  /** These override the settings of the machine. */
+  readonly settings: Readonly<Record<string, string>>
+}
+
+export interface Host {
+  directoryOf(first: string, nodeId: number): string
+  /** Replaces port 0, so that a broker keeps its address when it is started again. */
+  freePort(): number
+}
+
+export function brokerIdOf({ nodeId }: BrokerConfig, index: number): number {
+  return nodeId + index * ID_STEP
+}
+
+export function layoutOf(config: BrokerConfig, count: number, host: Host): PlannedBroker[] {
+  if (!config.isBroker) fail('a node with process.roles=controller has no brokers')
+  if (config.nodeId >= ID_STEP) fail(`node.id must be below ${ID_STEP}, because the further brokers get higher ids`)
+  const added = config.controllerListener === '' ? addedController(config) : null
+  const given = added ? [...config.listeners, added] : config.listeners
+  const ofFirst = given.map(each => ({ ...each, port: each.port || host.freePort() }))
+  const http = config.get('moldau.http.listener')
+  const taken = new Set([...ofFirst.map(each => each.port), Number(http.split(':').pop())])
+  const nextPort = (first: number): number => {
+    let port = first || host.freePort()
+    while (taken.has(port)) port++
+    taken.add(port)
+    return port
+  }
+  const common = {
+    'moldau.machine': config.get('moldau.machine') ?? `node-${config.nodeId}`,
+    ...(added && controllerSettings(config)),
+    ...(http.endsWith(':0') && { 'moldau.http.listener': `${http.slice(0, -1)}${host.freePort()}` })
+  }
+  return Array.from({ length: count }, (_, index) => {
+    const nodeId = brokerIdOf(config, index)
+    const listeners =
+      index === 0
+        ? ofFirst
+        : given.filter(each => !each.controller).map(each => ({ ...each, port: nextPort(each.port) }))
+    const placed = (first: string): string => (index === 0 ? first : host.directoryOf(first, nodeId))
+    const directories = config.logDirectories.map(placed)
+    const settings = {
+      ...common,
+      listeners: listeners.map(endpointText).join(),
+      ...(index > 0 && {
+        ...identityOf(nodeId),
+        ...joining(config, ofFirst),
+        'advertised.listeners': advertised(config, listeners),
+        'log.dirs': directories.join(),
+        'metadata.log.dir': placed(config.dataDirectory)
+      }),
+      // The last broker creates the first topics, when all others can get partitions of them.
+      ...(index < count - 1 && { 'moldau.topics': '', 'moldau.topics.file': '' })
+    }
+    return { nodeId, listener: listeners.find(each => !each.controller) as Listener, directories, settings }
+  })
+}
+
+/** A single node needs no controller listener, but its further brokers do. */
+function addedController(config: BrokerConfig): Listener {
+  if (config.get('authorizer.class.name') !== '' || config.listeners.some(each => each.protocol !== 'PLAINTEXT')) {
+    fail('the brokers need a secured listener of the controller; add it to listeners and to controller.listener.names')
+  }
+  return { name: ADDED_CONTROLLER, protocol: 'PLAINTEXT', host: '127.0.0.1', port: 0, controller: true }
+}
+
+function controllerSettings(config: BrokerConfig): Record<string, string> {
+  return {
+    'controller.listener.names': ADDED_CONTROLLER,
+    'listener.security.protocol.map': `${config.get('listener.security.protocol.map')},${ADDED_CONTROLLER}:PLAINTEXT`
+  }
+}
+
+function identityOf(nodeId: number): Record<string, string> {
+  return {
+    'node.id': String(nodeId),
+    'broker.id': String(nodeId),
+    'process.roles': 'broker',
+    'controller.quorum.auto.join.enable': 'false',
+    'moldau.http.listener': 'off'
+  }
+}
+
+/** If the settings name no other nodes, the further brokers find the quorum through the first broker. */
+function joining(config: BrokerConfig, ofFirst: readonly Listener[]): Record<string, string> {
+  const own = ofFirst.find(each => each.name === (config.controllerListener || ADDED_CONTROLLER))
+  if (own === undefined || config.hasOtherNodes) return {}
+  // A certificate usually has the advertised name.
+  const named = config.advertisedControllers.find(each => each.name === own.name)?.host ?? 'localhost'
+  const host = isEveryAddress(own.host) ? named : own.host
+  return { 'controller.quorum.voters': '', 'controller.quorum.bootstrap.servers': addressText(host, own.port) }
+}
+
+/** An advertised port moves as far as the port of its listener, as a range of forwarded ports needs it. */
+function advertised(config: BrokerConfig, listeners: readonly Listener[]): string {
+  const portIn = (list: readonly Listener[], name: string): number => list.find(each => each.name === name)?.port ?? 0
+  const moved = config.advertisedListeners.map(({ name, host, port }) => {
+    const step = portIn(listeners, name) - portIn(config.listeners, name)
+    return { name, host: host ?? '', port: port && port + step }
+  })
+  return moved.map(endpointText).join()
+}
+
+function endpointText({ name, host, port }: Pick<Listener, 'name' | 'host' | 'port'>): string {
+  return `${name}://${addressText(host, port)}`
+}
+
+function addressText(host: string, port: number): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}
+
+function fail(message: string): never {
+  throw new MoldauError('ERR_CONFIG', `moldau.brokers: ${message}`)
+}
