@@ -33,7 +33,8 @@ export async function openCatalog({
   onOffline
 }: StorageParts): Promise<Catalogs> {
   // Only the store on disk leaves the lock file by which a directory of moldau is recognised.
-  if (openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))) {
+  const isMovingIn = openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))
+  if (isMovingIn) {
     const { checkData } = await import('./moving-in.ts')
     for (const note of (await checkData(config, files)).notes) logger.warn({ note }, 'data-check')
   }
@@ -54,7 +55,10 @@ export async function openCatalog({
     // it is also written to the parent directory, which may be on another disk, and to the temporary directory.
     markPlaces: [path.dirname(path.resolve(config.dataDirectory)), tmpdir()],
     bootstrapCheckpoint: () => bootstrapCheckpoint(clock.nowMs()),
-    onEvent: (level, event, data) => logger[level](data, event),
+    onEvent: (level, event, data) => {
+      // Kafka does not mark an orderly stop in a directory without partitions. checkData has reported the others.
+      if (!isMovingIn || event !== 'unclean-start') logger[level](data, event)
+    },
     onOffline
   })
 }

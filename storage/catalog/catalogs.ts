@@ -127,10 +127,12 @@ export class Catalogs {
     return this.unopened.size + this.#all.filter(hasFailed).length
   }
 
-  /** Like that of a catalog, but null unless every directory with logs was closed cleanly. */
+  /** Null unless every directory with partitions was closed cleanly. A separate metadata directory does not count,
+   *  because Kafka writes no mark there. */
   get cleanShutdown(): Catalog['cleanShutdown'] {
-    const isClean = this.members.every(each => each.cleanShutdown !== null || each.wasUnused)
-    return isClean ? this.ofMetadata.cleanShutdown : null
+    const epochs = this.members.flatMap(each => each.cleanShutdown?.brokerEpoch ?? [])
+    const isClean = epochs.length > 0 && this.members.every(each => each.cleanShutdown !== null || each.wasUnused)
+    return isClean ? { brokerEpoch: Math.max(...epochs) } : null
   }
 
   get hadSuspects(): boolean {

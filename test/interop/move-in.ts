@@ -1,4 +1,4 @@
-// Apache Kafka formats and fills the directories of a cluster, moldau continues with them, and then Apache Kafka again.
+// Apache Kafka formats and fills the directories of a cluster, and then moldau and Apache Kafka run it in turns.
 // Each finds the records, groups, settings, users, ACLs and quotas of the others, and moves a replica between directories.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -47,6 +47,7 @@ function settingsOf({ roles }: Layout): Record<string, string> {
   const replicas = String(roles.filter(each => each.includes('broker')).length)
   return {
     ...move.settings,
+    'default.replication.factor': replicas,
     'offsets.topic.replication.factor': replicas,
     'transaction.state.log.replication.factor': replicas,
     'transaction.state.log.min.isr': '1',
@@ -68,7 +69,7 @@ async function moveInAndBack(target: Target, tools: Tools, layout: Layout): Prom
   // These checks expect a single broker with all features.
   const hasAll = layout.roles.length === 1 && !layout.format?.includes('--release-version')
   const coordinated = hasAll ? [new MovedGroups(), new MovedTransactions()] : []
-  for (const [turn, kind] of (['kafka', 'moldau', 'kafka'] as const).entries()) {
+  for (const [turn, kind] of (['kafka', 'moldau', 'kafka', 'moldau'] as const).entries()) {
     if (kind === 'moldau') await nodes.checkData()
     try {
       await nodes.start(kind)

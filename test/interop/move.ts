@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Kafka } from 'kafkajs'
 import { noTools } from './java-tools.ts'
-import { createTopic, kafkaOf, read, send } from './kafkajs-client.ts'
+import { kafkaOf, read, send } from './kafkajs-client.ts'
 import { MovedGroups } from './move-groups.ts'
 import { MovedTransactions } from './move-transactions.ts'
 import { run } from './process.ts'
@@ -90,11 +90,15 @@ export async function prove(target: Target, before: number): Promise<void> {
 }
 
 async function prepare(client: Kafka): Promise<void> {
-  await createTopic(client, 'plain', 1)
   const admin = client.admin()
   await admin.connect()
   const configEntries = [{ name: 'cleanup.policy', value: 'compact' }]
-  await admin.createTopics({ topics: [{ topic: 'compacted', numPartitions: 1, replicationFactor: 1, configEntries }] })
+  await admin.createTopics({
+    topics: [{ topic: 'plain' }, { topic: 'compacted', configEntries }],
+    waitForLeaders: false
+  })
+  // Apache Kafka responds before its brokers know the topics.
+  await until('the topics are known', 30_000, async () => (await admin.listTopics()).includes('compacted') || undefined)
   await admin.disconnect()
 }
 

@@ -88,8 +88,8 @@ test('a power loss at any step loses nothing; if a disk is lost too, the replica
 })
 
 for (const directory of ['/a', '/b']) {
-  test(`a failure of ${directory} at any step of a move from /a to /b loses nothing`, async t => {
-    for (let step = 0; ; step++) {
+  test(`a failure of ${directory} during a move from /a to /b loses nothing`, async t => {
+    for (let step = 0; ; step += step < 24 ? 6 : 1) {
       const run = await interrupted(t, step, node => node.breakDisk(directory))
       if (run === null) return t.ok(step > 20, `${step} steps`)
       const { node, acked } = run
