@@ -200,7 +200,9 @@ program
   .option('--seed <N>', 'the first seed; each seed determines one run exactly', '1')
   .option('--runs <K>', 'number of seeds', '1')
   .option('--hours <H>', 'simulated hours with faults for each run', '0.25')
-  .option('--brokers <N>', 'number of nodes', '3')
+  .option('--brokers <N>', 'number of brokers', '3')
+  .option('--machines <N>', 'number of machines that the brokers share; by default each broker has its own')
+  .option('--with <LIST>', 'a comma-separated list of voters, directories, throttles and racks, or all')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',

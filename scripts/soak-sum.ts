@@ -1,7 +1,7 @@
 // Adds the results of many runs of the simulator. A run only counts if it violated no invariant, had the requested
 // options, and was under load long enough. No run counts twice. If a run does not count, the report names the reason.
 // The sum is compared with the requirements in LEAST.
-import { FAULT_KINDS } from '../clients/simulate/faults.ts'
+import { GENERAL_KINDS } from '../clients/simulate/faults.ts'
 import { addUp, inFull, noStatistics, type Statistics } from '../clients/simulate/statistics.ts'
 
 /** All settings that influence a run, except its seed. */
@@ -102,7 +102,7 @@ function sameSettings(one: Settings, other: Settings): boolean {
 
 /** Returns the statistics. The last line says which requirements are met. */
 export function soakReport(sum: SoakSum): string {
-  const lines = [inFull(sum.statistics, FAULT_KINDS)]
+  const lines = [inFull(sum.statistics, GENERAL_KINDS)]
   for (const [build, ms] of sum.builds) lines.push(`build ${build}: ${(ms / HOUR_MS).toFixed(2)} simulated hours`)
   for (const [why, count] of sum.left) lines.push(`${count} ${count === 1 ? 'run does' : 'runs do'} not count: ${why}`)
   for (const each of sum.violations) lines.push(`BROKEN ${each}`)
@@ -111,9 +111,9 @@ export function soakReport(sum: SoakSum): string {
 
 export function proofLine(sum: SoakSum): string {
   const { simulatedMs, ackedRecords, faults, overlaps, underLoadMs } = sum.statistics
-  const kinds = FAULT_KINDS.map(kind => [kind, faults[kind]] as const)
-  const pairs = FAULT_KINDS.flatMap((one, index) =>
-    FAULT_KINDS.slice(index + 1).map(other => [`${one} ${other}`, overlaps[`${one} ${other}`] ?? 0] as const)
+  const kinds = GENERAL_KINDS.map(kind => [kind, faults[kind]] as const)
+  const pairs = GENERAL_KINDS.flatMap((one, index) =>
+    GENERAL_KINDS.slice(index + 1).map(other => [`${one} ${other}`, overlaps[`${one} ${other}`] ?? 0] as const)
   )
   const struck = kinds.reduce((count, [, each]) => count + each, 0)
   const percent = simulatedMs === 0 ? 0 : (100 * underLoadMs) / simulatedMs

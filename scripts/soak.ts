@@ -21,6 +21,8 @@ const OPTIONS = {
     brokers: { type: 'string', default: '3' },
     faults: { type: 'string', default: 'all' },
     clients: { type: 'string', default: 'all' },
+    with: { type: 'string' },
+    machines: { type: 'string' },
     every: { type: 'string', default: '20' },
     rest: { type: 'string', default: '1' },
     shrink: { type: 'string', default: '60' },
@@ -37,7 +39,7 @@ const { values } = readOptions(() => parseArgs(OPTIONS))
 
 if (values.help) {
   console.log(`npm run soak -- [--sim] [--seed N] [--runs N] [--hours H] [--brokers N] [--faults KIND,KIND] [--every SECONDS] [--rest N]
-                [--clients KIND,KIND]
+                [--clients KIND,KIND] [--with FEATURE,FEATURE] [--machines N]
                 [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C ends with the sum.
                 Without --seed it goes on behind the last seed of FILE; in the sum a run counts once, and only if it kept every
                 promise, had these options, and worked under load

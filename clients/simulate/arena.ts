@@ -11,6 +11,8 @@ export interface Arena {
   readonly nodeCount: number
   /** True if the node has a process, even if that process is still starting. */
   isUp(node: number): boolean
+  /** All nodes on the machine of this node. */
+  machineOf(node: number): number[]
   isPaused(node: number): boolean
   /** Ends the node's process. If the node has none, only the unsynced data on its machine is affected. */
   kill(node: number, death: Death): void
@@ -29,6 +31,9 @@ export interface Arena {
   setDiskSlow(node: number, isSlow: boolean): void
   /** Makes the next sync fail. The returned function ends this fault, and returns true if a sync has failed. */
   failSync(node: number): () => boolean
+  /** Makes a log directory other than that of the metadata fail. The returned function ends this fault. */
+  failDirectory(node: number): () => void
+  hasOfflineDirectory(node: number): boolean
   /** Replaces the disk by an empty one. Allowed only while the node has no process. */
   wipe(node: number): void
   /** Changes one bit on the disk. Returns false if no suitable bit was found. */

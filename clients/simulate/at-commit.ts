@@ -1,6 +1,7 @@
 // Delays half of the crashes until a client gets a response that promises durability: the commit of a transaction, a new
 // assignment, or the acknowledgement of a queue's record. Markers, or records that were confirmed too early, are then
-// under way for about a millisecond, which a fault at a random time almost never meets.
+// under way for about a millisecond, which a fault at a random time almost never meets. For the same reason, half
+// of all faults wait for a node that changes the voters or moves a log, and affect that node.
 import type { Agenda } from './agenda.ts'
 import type { Fault, FaultKind } from './faults.ts'
 
@@ -10,18 +11,25 @@ const DELAY_US_MAX = 2_000_000
 /** Functions that one kind of client calls at each such response. */
 export type CommitListeners = Set<() => void>
 
-/** Calls `strike` once, at the time of the fault or at a commit soon after it. */
+export interface Moments {
+  readonly commits: readonly CommitListeners[]
+  /** Functions that are called with the id of a node that changes the voters or moves a log. Null if no node does. */
+  readonly changes: Set<(nodeId: number) => void> | null
+}
+
+/** Calls `strike` once, at the time of the fault or soon after it, with the index of the node to affect. */
 export function scheduleFault(
   agenda: Agenda,
-  commits: readonly CommitListeners[],
+  { commits, changes }: Moments,
   fault: Fault,
-  strike: () => void
+  strike: (node: number) => void
 ): void {
-  const listeners = commits[fault.dice % commits.length]
+  const atCommit = CRASHES.includes(fault.kind) && fault.atMs % 2 === 1 ? commits[fault.dice % commits.length] : null
+  const listeners = fault.atMs % 2 === 0 ? changes : atCommit
   agenda.after(fault.atMs * 1000, () => {
-    if (listeners === undefined || !CRASHES.includes(fault.kind) || fault.atMs % 2 === 0) return strike()
-    const due = (): void => {
-      if (listeners.delete(due)) agenda.after(0, strike)
+    if (!listeners) return strike(fault.node)
+    const due = (nodeId = fault.node + 1): void => {
+      if (listeners.delete(due)) agenda.after(0, () => strike(nodeId - 1))
     }
     listeners.add(due)
     agenda.after(DELAY_US_MAX, due)

@@ -3,17 +3,17 @@
 // the violation occurs again.
 import { MoldauError } from '../../protocol/failure.ts'
 import { explain } from './explanation.ts'
-import { FAULT_KINDS, type FaultKind, LEAST_FOR_LOSS, NEEDS_COPIES, parseKinds } from './faults.ts'
+import { FAULT_KINDS, type FaultKind, GENERAL_KINDS, LEAST_FOR_LOSS, NEEDS_COPIES, parseKinds } from './faults.ts'
+import { FEATURES, type Feature, type LayoutOptions } from './layout.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { CLIENT_KINDS, type ClientKind } from './run-settings.ts'
 import { addUp, inFull, inOneLine, noStatistics, type Statistics } from './statistics.ts'
 
-export interface SimOptions {
+export interface SimOptions extends LayoutOptions {
   readonly seed: number
   readonly runs: number
   /** Hours of simulated time for each run. */
   readonly hours: number
-  readonly brokers: number
   readonly kinds: readonly FaultKind[]
   /** By default, all kinds of clients run. */
   readonly clients?: readonly ClientKind[]
@@ -43,7 +43,7 @@ export async function simulateSeeds(
 ): Promise<SimOutcome> {
   const statistics = noStatistics()
   for (let run = 0; run < o.runs; run++) {
-    const options = optionsOf(o, o.seed + run)
+    const options: RunOptions = { ...o, seed: o.seed + run, ms: Math.round(o.hours * HOUR_MS) }
     const result = await simulate(options)
     onEnd?.(result)
     addUp(statistics, result.statistics)
@@ -56,14 +56,6 @@ export async function simulateSeeds(
     }
   }
   return { statistics, failed: null }
-}
-
-function optionsOf(
-  { hours, brokers, kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS }: SimOptions,
-  seed: number
-): RunOptions {
-  const every = everyMs === undefined ? {} : { everyMs }
-  return { seed, ms: Math.round(hours * HOUR_MS), brokers, kinds, clients, rest, ...every, ...(only ? { only } : {}) }
 }
 
 /** The largest accepted number of hours. A larger number is probably mistyped. */
@@ -80,10 +72,13 @@ export function optionsFrom(texts: {
   readonly rest: string
   readonly shrink: string
   readonly clients?: string
+  readonly with?: string | undefined
+  readonly machines?: string | undefined
   readonly only?: string | undefined
 }): SimOptions {
   const { clients = 'all' } = texts
   const brokers = wholeFrom('brokers', texts.brokers, 1)
+  const features = texts.with === undefined ? [] : namesFrom('with', texts.with, FEATURES)
   const runs = wholeFrom('runs', texts.runs, 1)
   const hours = numberFrom('hours', texts.hours, 0)
   if (hours > HOURS_MOST) throw refused(`--hours must be at most ${HOURS_MOST}, not ${texts.hours}`)
@@ -94,7 +89,9 @@ export function optionsFrom(texts: {
     runs,
     hours,
     brokers,
-    kinds: kindsFrom(texts.faults, brokers),
+    ...(texts.machines === undefined ? {} : { machines: machinesFrom(texts.machines, brokers) }),
+    ...(features.length === 0 ? {} : { features }),
+    kinds: kindsFrom(texts.faults, brokers, features),
     ...(clients === 'all' ? {} : { clients: clientsFrom(clients) }),
     everyMs: 1000 * numberFrom('every', texts.every, 0.1),
     rest: numberFrom('rest', texts.rest, 1),
@@ -103,7 +100,7 @@ export function optionsFrom(texts: {
   }
 }
 
-function kindsFrom(text: string, brokers: number): FaultKind[] {
+function kindsFrom(text: string, brokers: number, features: readonly Feature[]): FaultKind[] {
   const { kinds, unknown } = parseKinds(text)
   if (unknown.length > 0) {
     throw refused(`no fault has the name ${unknown.join(', ')}; there are ${FAULT_KINDS.join(', ')}, all, none`)
@@ -111,17 +108,32 @@ function kindsFrom(text: string, brokers: number): FaultKind[] {
   if (brokers < LEAST_FOR_LOSS && kinds.length > 0 && kinds.every(kind => NEEDS_COPIES.has(kind))) {
     throw refused(`--faults ${text}: no fault is left; losing a disk needs --brokers ${LEAST_FOR_LOSS} or more`)
   }
+  if (features.includes('directories')) return kinds
+  if (text === 'all') return GENERAL_KINDS
+  if (kinds.includes('failed-directory')) throw refused('--faults failed-directory needs --with directories')
   return kinds
 }
 
 function clientsFrom(text: string): readonly ClientKind[] {
-  const names = text.split(',').map(name => name.trim())
-  const unknown = names.find(name => !CLIENT_KINDS.includes(name as ClientKind))
-  if (unknown !== undefined) throw refused(`--clients takes ${CLIENT_KINDS.join(', ')} or all, not '${unknown}'`)
+  const names = namesFrom('clients', text, CLIENT_KINDS)
   if (names.includes('transactions') && !names.includes('basic')) {
     throw refused('--clients transactions also needs basic, whose producers write the input')
   }
-  return CLIENT_KINDS.filter(kind => names.includes(kind))
+  return names
+}
+
+function namesFrom<Name extends string>(option: string, text: string, all: readonly Name[]): readonly Name[] {
+  if (text === 'all') return all
+  const names = text.split(',').map(name => name.trim())
+  const unknown = names.find(name => !all.includes(name as Name))
+  if (unknown !== undefined) throw refused(`--${option} takes ${all.join(', ')} or all, not '${unknown}'`)
+  return all.filter(name => names.includes(name))
+}
+
+function machinesFrom(text: string, brokers: number): number {
+  const machines = wholeFrom('machines', text, 1)
+  if (machines > brokers) throw refused(`--machines must be at most the number of brokers, ${brokers}, not ${text}`)
+  return machines
 }
 
 function wholeFrom(name: string, text: string, least: number): number {

@@ -61,7 +61,7 @@ export class Dice implements Random {
   }
 }
 
-function hashOf(text: string, start: number): number {
+export function hashOf(text: string, start: number): number {
   let hash = start
   for (let i = 0; i < text.length; i++) {
     hash = Math.imul(hash ^ text.charCodeAt(i), 0x85ebca6b)

@@ -2,6 +2,7 @@
 // unsynced data, and the disk can be full, slow, stuck or damaged. The lock of the log directory and the coordinators'
 // cache are on this disk too.
 
+import { dirname } from 'node:path'
 import { MemoryKeyStores, type OpenKeyStore } from '../../storage/catalog/snapshot-cache.ts'
 import type { FailingOperation, Fault } from '../../storage/files/disk-faults.ts'
 import type { Files } from '../../storage/files/files.ts'
@@ -41,6 +42,7 @@ export class SimDisk {
   /** The duration of every operation is multiplied by this number. */
   slowness = 1
   #stuckUntilUs = 0
+  readonly #toReplace = new Set<string>()
 
   constructor(parts: DiskParts) {
     this.#o = parts
@@ -79,6 +81,11 @@ export class SimDisk {
     const files = this.#files
     for (const each of this.#o.directories) await files.mkdir(each)
     await files.syncDirectory('/')
+    for (const directory of this.#toReplace) {
+      await files.removeDirectory(directory).catch(() => {}) // The directory may have failed again.
+      await files.syncDirectory(dirname(directory))
+      this.#toReplace.delete(directory)
+    }
     return { files, openKeyStore: this.#stores.open }
   }
 
@@ -104,6 +111,21 @@ export class SimDisk {
   wipe(): void {
     this.#files = this.#empty()
     this.#stores = new MemoryKeyStores()
+  }
+
+  /** Replaces one directory by an empty one when the next process starts. */
+  replaceAtStart(directory: string): void {
+    this.#toReplace.add(directory)
+  }
+
+  /** Makes all operations in a directory fail. The returned function ends this fault. */
+  failDirectory(path: string): () => void {
+    const operations = Object.keys(TIMES_US) as FailingOperation[]
+    const faults = operations.map((operation): Fault => ({ operation, path, code: 'EIO' }))
+    for (const fault of faults) this.inject(fault)
+    return () => {
+      for (const fault of faults) this.withdraw(fault)
+    }
   }
 
   /** From now on, the operation in `fault` fails on every path that contains the path in `fault`. */

@@ -1,6 +1,7 @@
 // Explains a violation. Prints the invariant, the time, the faults, the newest log lines, and the command with which
 // the violation occurs again.
-import { FAULT_KINDS, type Fault, shownFault } from './faults.ts'
+import { FAULT_KINDS, type Fault, GENERAL_KINDS, shownFault } from './faults.ts'
+import { layoutOf } from './layout.ts'
 import type { LogLine } from './node.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { CLIENT_KINDS } from './run-settings.ts'
@@ -34,7 +35,7 @@ export async function explain(
   const before = result.faults.filter(each => each.atMs <= atMs)
   const shrunk = await shrink(before, fails, tries)
   print(tries === 0 ? '  what struck:' : `  the shortest list of faults that was found in ${shrunk.tries} more runs:`)
-  const { brokers } = asked.options
+  const brokers = layoutOf(asked.options).nodes.length
   for (const each of shortest.struck) print(`    ${shownStruck(each, drawn, brokers)}`)
   if (shortest.struck.length === 0) print('    none: it fails without any fault')
   if (shortest !== result) print(`  then, at ${seconds(shortest.atMs)}: ${shortest.violation?.message}`)
@@ -65,13 +66,16 @@ export function commandFor(
   faults: readonly Fault[] | null,
   drawn: readonly Fault[]
 ): string {
-  const { seed, brokers, kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS } = options
+  const { seed, brokers, machines, features = [], kinds, everyMs, rest = 1, only, clients = CLIENT_KINDS } = options
   const words = ['moldau sim', `--seed ${seed}`, `--hours ${hours}`]
   if (brokers !== 3) words.push(`--brokers ${brokers}`)
+  if (machines !== undefined) words.push(`--machines ${machines}`)
+  if (features.length > 0) words.push(`--with ${features.join(',')}`)
   if (clients.length < CLIENT_KINDS.length) words.push(`--clients ${clients.join(',')}`)
+  const possible = features.includes('directories') ? FAULT_KINDS : GENERAL_KINDS
   const isNone = kinds.length === 0 || faults?.length === 0
   if (isNone) words.push('--faults none')
-  else if (kinds.length < FAULT_KINDS.length) words.push(`--faults ${kinds.join(',')}`)
+  else if (!possible.every(kind => kinds.includes(kind))) words.push(`--faults ${kinds.join(',')}`)
   if (everyMs !== undefined) words.push(`--every ${everyMs / 1000}`)
   if (rest !== 1) words.push(`--rest ${rest}`)
   const numbers = faults === null ? only : faults.map(each => drawn.indexOf(each))

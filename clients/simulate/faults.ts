@@ -24,11 +24,14 @@ export const FAULTS = {
   'slow-disk': 'a disk becomes a hundred times slower',
   wipe: 'a node dies and returns with an empty disk',
   'flipped-bit': 'a node dies, and one bit of its log has changed when it returns',
-  'clock-jump': 'the wall clock of a node jumps, and jumps back later'
+  'clock-jump': 'the wall clock of a node jumps, and jumps back later',
+  'failed-directory': 'one of several log directories fails; it is repaired or replaced, and its broker is restarted'
 } as const
 
 export type FaultKind = keyof typeof FAULTS
 export const FAULT_KINDS = Object.keys(FAULTS) as FaultKind[]
+/** The faults that can occur on nodes with one log directory. */
+export const GENERAL_KINDS = FAULT_KINDS.filter(kind => kind !== 'failed-directory')
 
 export interface Fault {
   readonly atMs: number
@@ -70,10 +73,15 @@ const CALM_MS = 35_000
 export const LEAST_FOR_LOSS = 3
 
 /** Faults that lose data if there are fewer brokers than LEAST_FOR_LOSS. */
-export const NEEDS_COPIES: ReadonlySet<FaultKind> = new Set(['wipe', 'flipped-bit', 'unreadable-disk'])
+export const NEEDS_COPIES: ReadonlySet<FaultKind> = new Set([
+  'wipe',
+  'flipped-bit',
+  'unreadable-disk',
+  'failed-directory'
+])
 
 /** Faults that may destroy the only copy if min.insync.replicas is 1. */
-export const LOSES_A_COPY: ReadonlySet<FaultKind> = new Set(['wipe', 'flipped-bit', 'failed-sync', 'unreadable-disk'])
+export const LOSES_A_COPY: ReadonlySet<FaultKind> = new Set([...NEEDS_COPIES, 'failed-sync'])
 
 /** Faults that affect a single node. The other nodes have to continue their work. */
 export const OF_ONE_NODE: ReadonlySet<FaultKind> = new Set([
@@ -84,8 +92,12 @@ export const OF_ONE_NODE: ReadonlySet<FaultKind> = new Set([
   'pause',
   'wipe',
   'disk-full',
-  'unreadable-disk'
+  'unreadable-disk',
+  'failed-directory'
 ])
+
+/** Faults that affect all nodes of a machine. */
+export const OF_A_MACHINE: ReadonlySet<FaultKind> = new Set(['power-loss', 'torn-write', 'power-loss-one-stays'])
 
 export function drawFaults(random: Random, plan: FaultPlan): Fault[] {
   const faults: Fault[] = []

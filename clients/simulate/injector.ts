@@ -6,11 +6,11 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 import { OF_DISKS } from './checkers/log-lines.ts'
 import { Violation } from './checkers/violation.ts'
-import type { Fault, FaultKind } from './faults.ts'
+import { type Fault, type FaultKind, LOSES_A_COPY } from './faults.ts'
 import { sleep } from './models/courier.ts'
 import type { Struck } from './statistics.ts'
 
-const DAMAGING = new Set<FaultKind>(['wipe', 'flipped-bit', 'failed-sync', 'disk-full', 'unreadable-disk'])
+const DAMAGING = new Set<FaultKind>([...LOSES_A_COPY, 'disk-full'])
 /** Delay before a process that ended by itself is started again. */
 const RESTART_MS = 1000
 /** The number of failed starts after which a node with a flipped bit gets an empty disk. */
@@ -76,8 +76,8 @@ export class Injector {
     this.#isHealing = true
   }
 
-  strike(fault: Fault): void {
-    const node = this.#isHealing ? -1 : this.#target(fault)
+  strike(fault: Fault, wanted = fault.node): void {
+    const node = this.#isHealing ? -1 : this.#target(fault.kind, wanted)
     if (node < 0) {
       this.#skip(fault.kind)
       return
@@ -88,7 +88,9 @@ export class Injector {
     const isDamaging = DAMAGING.has(fault.kind)
     if (isDamaging) {
       this.#damaging++
-      this.#damage(node, fault.ms)
+      // A broker must survive the failure of one directory.
+      if (fault.kind === 'failed-directory') this.#damaged = node
+      else this.#damage(node, fault.ms)
     }
     const begun: Struck = { kind: fault.kind, node, fromMs, toMs: Number.POSITIVE_INFINITY, fault }
     this.struck.push(begun)
@@ -99,6 +101,19 @@ export class Injector {
       const toMs = Math.max(this.#clock.monotonicMs(), fromMs + SHOCK_MS)
       this.struck.splice(this.struck.indexOf(begun), 1, ...(hasStruck ? [{ ...begun, toMs }] : []))
     })
+  }
+
+  /** Restarts a node as its administrator would, unless the node is down or paused. */
+  restart(node: number): void {
+    if (!this.#canStrike('restart', node)) return
+    this.strikes++
+    void this.#restart(node, 0)
+  }
+
+  /** Called at regular times. A broker uses a failed directory again only after a restart. */
+  repair(): void {
+    const node = this.#damaged
+    if (node >= 0 && this.#damaging === 0 && this.#arena.hasOfflineDirectory(node)) this.restart(node)
   }
 
   #skip(kind: FaultKind): void {
@@ -124,7 +139,7 @@ export class Injector {
   }
 
   /** Returns the index of the node to affect, or -1 if no node can be affected. */
-  #target({ kind, node: wanted }: Fault): number {
+  #target(kind: FaultKind, wanted: number): number {
     const count = this.#arena.nodeCount
     if (DAMAGING.has(kind) && this.#damaged >= 0) return this.#canStrike(kind, this.#damaged) ? this.#damaged : -1
     for (let step = 0; step < count; step++) {
@@ -162,17 +177,20 @@ export class Injector {
   /** Resolves with true when the fault has ended, or with false if it had no effect. */
   async #perform(fault: Fault, node: number): Promise<boolean> {
     const { kind, ms, other, dice } = fault
+    const machine = this.#arena.machineOf(node)
     switch (kind) {
       case 'kill':
         return this.#die(node, 'kill', ms)
       case 'power-loss':
-        return this.#die(node, 'power-loss', ms)
+        return this.#everyNode(each => this.#die(each, 'power-loss', ms), machine)
       case 'torn-write':
-        return this.#die(node, 'crash', ms)
+        return this.#everyNode(each => this.#die(each, 'crash', ms), machine)
       case 'power-loss-all':
         return this.#everyNode(each => this.#die(each, dice % 2 === 0 ? 'power-loss' : 'crash', ms + 300 * each))
       case 'power-loss-one-stays':
-        return this.#everyNode(each => this.#die(each, 'power-loss', each === node ? ms : 300 + 200 * each))
+        return this.#everyNode(each =>
+          this.#die(each, 'power-loss', machine.includes(each) ? ms : 300 + 200 * (each % 5))
+        )
       case 'wipe':
       case 'flipped-bit':
         return this.#loseBytes(node, kind, ms)
@@ -186,6 +204,8 @@ export class Injector {
         return true
       case 'failed-sync':
         return this.#failSync(node, ms)
+      case 'failed-directory':
+        return this.#during(ms, { begin: () => {}, end: this.#arena.failDirectory(node) })
       default:
         return this.#during(ms, this.#condition(kind, node, other, dice))
     }
@@ -227,7 +247,7 @@ export class Injector {
   /** Returns the affected directions of links as pairs [from, to] of node indexes. An index equal to the number of
    *  nodes stands for all clients. */
   #linksOf(kind: FaultKind, node: number, other: number): [number, number][] {
-    if (kind === 'cut-one-way') return [[node, other]]
+    if (kind === 'cut-one-way') return other === node ? [] : [[node, other]]
     const ends = Array.from({ length: this.#arena.nodeCount + 1 }, (_, index) => index)
     const others = kind === 'isolate' ? ends.filter(each => each !== node) : other === node ? [] : [other]
     return others.flatMap((each): [number, number][] => [
@@ -276,8 +296,11 @@ export class Injector {
     return end()
   }
 
-  async #everyNode(act: (node: number) => Promise<boolean>): Promise<boolean> {
-    const results = await Promise.all(Array.from({ length: this.#arena.nodeCount }, (_, index) => act(index)))
+  async #everyNode(
+    act: (node: number) => Promise<boolean>,
+    nodes = [...Array(this.#arena.nodeCount).keys()]
+  ): Promise<boolean> {
+    const results = await Promise.all(nodes.map(act))
     return results.includes(true)
   }
 

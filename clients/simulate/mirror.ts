@@ -53,6 +53,8 @@ export class Mirror {
   /** The batches below this index were compared with the committed ones. */
   verified = 0
   readonly #places: Place[] = []
+  /** The places before the last move to another directory. A power failure can undo a move that has not ended. */
+  #formerPlaces = new Map<Row, Place>()
   readonly #known: Rows
   /** True for a compacted log, in which offsets may be missing. */
   readonly #mayHaveGaps: boolean
@@ -82,25 +84,45 @@ export class Mirror {
     this.isOld = true
   }
 
-  /** Called before the disk is replaced or damaged. Remembers the durable batches at or after `committedEnd`, so that
-   *  they still count as replicated when they are committed. */
+  /** Reads the log again after it has moved to another directory. */
+  moved(log: LogView, readAt: ReadAt): void {
+    this.#formerPlaces = new Map(this.rows.map((row, index) => [row, this.#places[index] as Place]))
+    this.reread()
+    this.update(log, readAt, () => {})
+  }
+
+  /** Called before the disk is replaced or damaged. */
   damaged(committedEnd: Offset): void {
+    this.keepDurable(committedEnd)
+    this.#isDamaged = true
+    this.reread()
+  }
+
+  /** Remembers the durable batches at or after `committedEnd`, so that they still count as replicated if they are
+   *  committed after the loss of their disk. */
+  keepDurable(committedEnd: Offset): void {
     for (let index = rowIndexOf(this.rows, committedEnd); index < this.rows.length; index++) {
       if (this.#isDurable(index)) this.#taken.add(this.rows[index] as Row)
     }
-    this.#isDamaged = true
-    this.reread()
   }
 
   /** True if this batch is durable on this disk, or was durable there before the disk was replaced or damaged. */
   holds(row: Row): boolean {
     const index = rowIndexOf(this.rows, row.base)
-    return (this.rows[index] === row && this.#isDurable(index)) || this.#taken.has(row)
+    return (this.rows[index] === row && this.#isDurable(index)) || this.hasLost(row)
+  }
+
+  /** True if this batch was durable on the disk before it was replaced or damaged. */
+  hasLost(row: Row): boolean {
+    return this.#taken.has(row)
   }
 
   #isDurable(index: number): boolean {
     const row = this.rows[index] as Row
-    const { path, position, endPosition } = this.#places[index] as Place
+    return [this.#places[index], this.#formerPlaces.get(row)].some(place => place && this.#isDurableAt(row, place))
+  }
+
+  #isDurableAt(row: Row, { path, position, endPosition }: Place): boolean {
     const bytes = Buffer.allocUnsafe(endPosition - position)
     if (this.durableAt(path, bytes, position) < bytes.length || !isSame(rowAt(bytes, 0), row)) return false
     try {

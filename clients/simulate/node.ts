@@ -10,6 +10,7 @@ import { createLogger } from '../../broker/runtime/logger.ts'
 import type { Agenda } from './agenda.ts'
 import type { Dice } from './dice.ts'
 import { SimDisk } from './disk.ts'
+import { DATA_DIRECTORY, hostOf, type Layout, type NodePlan, placeOf } from './layout.ts'
 import type { SimNetwork } from './sim-network.ts'
 import { SimProcess } from './sim-process.ts'
 import type { Trace } from './trace.ts'
@@ -30,16 +31,16 @@ export interface NodeParts {
   readonly trace: Trace
   readonly dice: Dice
   readonly network: SimNetwork
-  readonly id: number
-  readonly host: string
+  readonly layout: Layout
+  readonly plan: NodePlan
   readonly settings: Readonly<Record<string, string | number | boolean>>
   readonly skewMs: number
+  readonly onEvent: (node: SimNode) => void
   readonly onLine: (line: LogLine) => void
   /** Called when a process has ended. */
   readonly onEnded: (node: SimNode) => void
 }
 
-export const DATA_DIRECTORY = '/disk/data'
 /** Time limit for the clean stop of a failing broker. */
 const GIVE_UP_MS = 5000
 
@@ -47,6 +48,8 @@ export class SimNode {
   readonly id: number
   readonly host: string
   readonly disk: SimDisk
+  /** A change takes effect at the next start. */
+  plan: NodePlan
   readonly #o: NodeParts
   #status: NodeStatus = 'down'
   #process: SimProcess | null = null
@@ -61,8 +64,9 @@ export class SimNode {
 
   constructor(parts: NodeParts) {
     this.#o = parts
-    this.id = parts.id
-    this.host = parts.host
+    this.plan = parts.plan
+    this.id = parts.plan.id
+    this.host = hostOf(this.id)
     const { agenda, trace, dice } = parts
     const directories = [path.dirname(DATA_DIRECTORY), tmpdir()]
     this.disk = new SimDisk({ agenda, trace, dice: dice.of('disk'), directories })
@@ -82,6 +86,12 @@ export class SimNode {
     return this.#services
   }
 
+  get offlineDirectories(): string[] {
+    if (this.#services === null) return []
+    const { members, unopened } = this.#services.catalog
+    return [...members.filter(each => each.isOffline).map(each => each.directory), ...unopened.keys()]
+  }
+
   get process(): SimProcess | null {
     return this.#process
   }
@@ -94,10 +104,11 @@ export class SimNode {
   /** Starts a process. Resolves when the broker is in service or has ended. Never rejects. */
   start(): Promise<NodeStatus> {
     if (this.#process !== null) throw new Error(`node ${this.id} runs already`)
-    const { agenda, trace, dice, network, id } = this.#o
+    const { agenda, trace, dice, network, onEvent } = this.#o
     const skewMs = (): number => this.#o.skewMs + this.#jumpedMs
     const life = ++this.lives
-    const process = new SimProcess({ agenda, trace, skewMs, id: id * 4096 + life, dice: dice.of(`life ${life}`) })
+    const process = new SimProcess({ agenda, trace, skewMs, id: this.id * 4096 + life, dice: dice.of(`life ${life}`) })
+    process.onEvent = () => onEvent(this)
     this.#process = process
     this.#status = 'starting'
     this.#failure = null
@@ -111,11 +122,13 @@ export class SimNode {
   }
 
   async #live(process: SimProcess): Promise<void> {
-    const { network, settings, id } = this.#o
+    const { network, settings, layout } = this.#o
     try {
-      const set = Object.entries({ ...settings, 'log.dirs': DATA_DIRECTORY }).map(([key, value]) => `${key}=${value}`)
+      const set = Object.entries({ ...placeOf(layout, this.plan), ...settings }).map(
+        ([key, value]) => `${key}=${value}`
+      )
       const { config } = loadConfig({ set })
-      const logger = createLogger({ level: 'debug', to: { write: line => this.#tell(id, line) } })
+      const logger = createLogger({ level: 'debug', to: { write: line => this.#tell(this.id, line) } })
       const disk = await this.disk.attach(process)
       const parts = { clock: process.clock, random: process.random, network: network.attach(this.host, process) }
       const onFatal = (reason: Error): void => void this.#giveUp(process, reason)

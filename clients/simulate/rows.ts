@@ -16,6 +16,7 @@ import {
 } from '../../protocol/records/batch.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
 import { demand } from './checkers/violation.ts'
+import { type VoterKey, votersAt } from './voter-keys.ts'
 
 export interface Row {
   readonly base: Offset
@@ -32,6 +33,8 @@ export interface Row {
   readonly isControl: boolean
   readonly isTransactional?: boolean
   readonly marker?: 'commit' | 'abort'
+  /** Only in batches of the metadata log that set the voters. */
+  readonly voters?: readonly VoterKey[] | undefined
 }
 
 const TWO_32 = 2 ** 32
@@ -57,10 +60,10 @@ export function rowAt(buffer: Buffer, position: number): Row {
   }
 }
 
-/** Like `rowAt`, with the fields for transactions. Needs the whole batch, not only its header. */
+/** Like `rowAt`, with the fields for transactions and voters. Needs the whole batch, not only its header. */
 export function wholeRowAt(buffer: Buffer, position: number): Row {
   const row = rowAt(buffer, position)
-  if (!isTransactional(buffer, position)) return row
+  if (!isTransactional(buffer, position)) return row.isControl ? { ...row, voters: votersAt(buffer, position) } : row
   if (!row.isControl) return { ...row, isTransactional: true }
   return { ...row, isTransactional: true, marker: readMarker(buffer, position)?.commits ? 'commit' : 'abort' }
 }

@@ -1,5 +1,7 @@
 // The kinds of clients in a simulated run, and the settings of its brokers.
+import { type FaultKind, LEAST_FOR_LOSS, LOSES_A_COPY, NEEDS_COPIES } from './faults.ts'
 import { GROUP_SETTINGS } from './group-workload.ts'
+import type { Layout } from './layout.ts'
 import { QUEUE_SETTINGS } from './models/queue/jobs.ts'
 import { DISK_RESERVE_BYTES } from './world-arena.ts'
 
@@ -13,8 +15,18 @@ export const SKEW_MS = 50
 
 /** Returns min.insync.replicas. It is 1, Apache Kafka's default, for every seventh seed. Other settings depend on the
  *  seed modulo 2 or 4. Seven has no common factor with these numbers, so all combinations occur. */
-export function copiesFor(seed: number, brokers: number): number {
-  return seed % 7 === 5 ? 1 : Math.min(2, brokers)
+export function copiesFor(seed: number, replicationFactor: number): number {
+  return seed % 7 === 5 ? 1 : Math.min(2, replicationFactor)
+}
+
+/** Returns those kinds of faults that the cluster can have, and must survive without a loss. */
+export function kindsFor(kinds: readonly FaultKind[], layout: Layout, copies: number): FaultKind[] {
+  const { features, replicationFactor, candidates } = layout
+  return kinds.filter(kind => {
+    if (kind === 'failed-directory' && !features.includes('directories')) return false
+    if (NEEDS_COPIES.has(kind) && Math.min(replicationFactor, candidates.length) < LEAST_FOR_LOSS) return false
+    return copies > 1 || replicationFactor === 1 || !LOSES_A_COPY.has(kind)
+  })
 }
 
 /** With three partitions, the classic group is in the first one, and that of the transactional programs in another one.
@@ -37,26 +49,28 @@ const SHORT_METADATA_LOG = {
   'internal.metadata.log.segment.bytes': 4000
 }
 
+const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+
 /** The broker settings for a run. Sizes are small and delays are short, so that a short run tests more. */
 export function settingsFor(
   seed: number,
-  brokers: number,
+  { replicationFactor, features }: Layout,
   rest: number,
   clients: readonly ClientKind[]
 ): Record<string, string | number> {
   return {
-    'offsets.topic.replication.factor': brokers,
+    'offsets.topic.replication.factor': replicationFactor,
     'offsets.topic.num.partitions': offsetsPartitionsFor(clients),
     ...GROUP_SETTINGS,
     ...QUEUE_SETTINGS,
-    'share.coordinator.state.topic.replication.factor': brokers,
-    'share.coordinator.state.topic.min.isr': copiesFor(seed, brokers),
-    'transaction.state.log.replication.factor': brokers,
-    'transaction.state.log.min.isr': copiesFor(seed, brokers),
+    'share.coordinator.state.topic.replication.factor': replicationFactor,
+    'share.coordinator.state.topic.min.isr': copiesFor(seed, replicationFactor),
+    'transaction.state.log.replication.factor': replicationFactor,
+    'transaction.state.log.min.isr': copiesFor(seed, replicationFactor),
     'transaction.state.log.num.partitions': 2,
     'transaction.abort.timed.out.transaction.cleanup.interval.ms': 1000,
-    'default.replication.factor': brokers,
-    'min.insync.replicas': copiesFor(seed, brokers),
+    'default.replication.factor': replicationFactor,
+    'min.insync.replicas': copiesFor(seed, replicationFactor),
     'group.initial.rebalance.delay.ms': 300,
     'auto.create.topics.enable': 'false',
     'log.retention.check.interval.ms': 30_000,
@@ -67,6 +81,9 @@ export function settingsFor(
     // In two of four runs, records that a snapshot contains are soon deleted from the metadata log. Followers that are
     // late then have to fetch the snapshot.
     ...(seed % 4 > 1 ? SHORT_METADATA_LOG : {}),
+    // A new replica then needs many fetches, between which the throttle applies.
+    ...(features.includes('throttles') ? { 'replica.fetch.max.bytes': 2000 } : {}),
+    ...(features.includes('racks') ? { 'replica.selector.class': RACK_AWARE } : {}),
     ...(rest > 1 ? CALM : {})
   }
 }

@@ -5,13 +5,15 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { scheduleFault } from './at-commit.ts'
 import { Availability, type PartitionState } from './checkers/availability.ts'
 import { checkEndings } from './checkers/endings.ts'
+import { checkPlacement, type Placed } from './checkers/placement.ts'
 import { Violation } from './checkers/violation.ts'
-import { drawFaults, type Fault, type FaultKind, LOSES_A_COPY } from './faults.ts'
+import { drawFaults, type Fault, type FaultKind, LEAST_FOR_LOSS, LOSES_A_COPY } from './faults.ts'
 import { History } from './history.ts'
 import { Injector } from './injector.ts'
+import { type LayoutOptions, layoutOf } from './layout.ts'
 import { PAIRS_TOPIC } from './models/replica-adder.ts'
 import type { LogLine } from './node.ts'
-import { CLIENT_KINDS, type ClientKind, copiesFor, SKEW_MS, settingsFor } from './run-settings.ts'
+import { CLIENT_KINDS, type ClientKind, copiesFor, kindsFor, SKEW_MS, settingsFor } from './run-settings.ts'
 import { addUnderLoad, countFaults, noStatistics, type Statistics, type Struck } from './statistics.ts'
 import { Watch } from './watch.ts'
 import { WatchedNode } from './watched-node.ts'
@@ -20,11 +22,10 @@ import { TOPIC, UNWATCHED, Workload } from './workload.ts'
 import { World } from './world.ts'
 import { WorldArena } from './world-arena.ts'
 
-export interface RunOptions {
+export interface RunOptions extends LayoutOptions {
   readonly seed: number
   /** Duration of the phase with faults. The final phase, in which everything recovers, takes additional time. */
   readonly ms: number
-  readonly brokers: number
   readonly kinds: readonly FaultKind[]
   /** Average time between faults. */
   readonly everyMs?: number
@@ -59,6 +60,8 @@ const EVERY_MS = 20_000
 const START_LIMIT_MS = 60_000
 /** Time limit for each step of the final phase. */
 const HEAL_LIMIT_MS = 180_000
+/** By how much the numbers of leaderships of two brokers may differ after a balance, which also considers their load. */
+const BALANCED_SPREAD = 2
 const TICK_MS = 500
 /** ResourceType of topics in configuration records. */
 const TOPIC_RESOURCE = 2
@@ -79,6 +82,7 @@ class Run {
   readonly #workload: Workload
   readonly #statistics = noStatistics()
   readonly #availability: Availability
+  readonly #arena: WorldArena
   readonly #drawn: readonly Fault[]
   readonly #faults: readonly Fault[]
   #injector: Injector | null = null
@@ -90,8 +94,9 @@ class Run {
     this.#o = options
     const { seed, brokers, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = CLIENT_KINDS } = options
     const copies = copiesFor(seed, brokers)
-    this.#world = new World({ seed, brokers, settings: settingsFor(seed, brokers, rest, clients), skewMs: SKEW_MS })
-    this.#availability = new Availability(copies)
+    const layout = layoutOf(options, seed)
+    this.#world = new World({ seed, layout, settings: settingsFor(seed, layout, rest, clients), skewMs: SKEW_MS })
+    this.#availability = new Availability(copies, node => this.#arena.machineOf(node))
     this.#watch = new Watch({
       nodeIds: this.#world.nodes.map(each => each.id),
       history: this.#history,
@@ -102,13 +107,13 @@ class Run {
     this.#watched = this.#world.nodes.map(each => new WatchedNode(each))
     const parts = { world: this.#world, watch: this.#watch, history: this.#history }
     this.#workload = new Workload({ ...parts, untilMs: ms, rest, copies, clients })
-    const mayLoseCopies = copies > 1 || brokers === 1
+    this.#arena = new WorldArena(this.#world, this.#workload.hosts, this.#watch.ledgers)
     const plan = {
       fromMs: 3000,
       untilMs: ms,
       everyMs,
-      nodes: brokers,
-      kinds: mayLoseCopies ? kinds : kinds.filter(kind => !LOSES_A_COPY.has(kind))
+      nodes: layout.nodes.length,
+      kinds: kindsFor(kinds, layout, copies)
     }
     this.#drawn = drawFaults(this.#world.dice.of('faults'), plan)
     this.#faults = options.faults ?? chosen(this.#drawn, options.only)
@@ -147,6 +152,7 @@ class Run {
     world.afterEach = () => this.#look()
     await world.start()
     await world.until(this.#workload.createTopic(), START_LIMIT_MS)
+    this.#checkPlacement(1)
     this.#workload.begin(this.#o.seed % 5 === 3 ? 0 : 2, error => this.#fail(error))
     this.#startedMs = world.nowMs
     const injector = this.#prepare()
@@ -157,14 +163,21 @@ class Run {
 
   #prepare(): Injector {
     const world = this.#world
-    const arena = new WorldArena(world, this.#workload.hosts, this.#watch.ledgers)
     const { clock } = world.client('faults')
-    const injector = new Injector(arena, clock, node => {
+    const injector = new Injector(this.#arena, clock, node => {
       for (const ledger of this.#watch.ledgers.values()) ledger.mirrors.get(node + 1)?.damaged(ledger.end)
     })
     this.#injector = injector
+    this.#workload.beginChanges(
+      { isDiskDamaged: () => injector.damaged >= 0, restart: node => injector.restart(node.id - 1) },
+      error => this.#fail(error)
+    )
+    const changes = world.layout.features.length > 0 ? this.#watch.onChange : null
     for (const fault of this.#faults) {
-      scheduleFault(world.agenda, this.#workload.commits, fault, () => injector.strike(fault))
+      scheduleFault(world.agenda, { commits: this.#workload.commits, changes }, fault, node => {
+        const endangersQuorum = LOSES_A_COPY.has(fault.kind) && this.#workload.voterChanger?.survivesLoss === false
+        if (!endangersQuorum || fault.kind === 'failed-directory') injector.strike(fault, node)
+      })
     }
     world.onEnded = node => {
       if (node.failure !== null) {
@@ -178,6 +191,9 @@ class Run {
     const tick = (): void => {
       const isWhole = this.#lack() === null
       if (injector.damaged >= 0 && isWhole) injector.recovered()
+      this.#arena.checkDirectories(injector.damaged)
+      injector.repair()
+      this.#workload.voterChanger?.tick(isWhole && injector.isQuiet)
       this.#lookAtAvailability(injector, isWhole)
       addUnderLoad(this.#statistics, {
         isBusy: this.#workload.load.isBusy(world.nowMs - this.#startedMs),
@@ -192,13 +208,18 @@ class Run {
 
   #lookAtAvailability(injector: Injector, isWhole: boolean): void {
     if (this.#failure !== null || injector.isHealing) return
+    const { firstVoters, nodes } = this.#world.layout
+    if (!(this.#workload.voterChanger?.survivesLoss ?? firstVoters.length >= Math.min(LEAST_FOR_LOSS, nodes.length))) {
+      this.#availability.suspend()
+      return
+    }
     const { struck, strikes } = injector
     const moment = {
       nowMs: this.#world.nowMs,
       isWhole,
       struck,
       strikes,
-      partitions: this.#partitions(),
+      partitions: this.#partitions([TOPIC, PAIRS_TOPIC]),
       waitingSinceMs: this.#history.waitingSinceMs(),
       failingReadsSinceMs: this.#workload.failingReadsSinceMs,
       lastAckMs: this.#history.lastAckMsOf
@@ -210,63 +231,37 @@ class Run {
     }
   }
 
-  /** The state of each partition in the newest metadata that any node has. */
-  #partitions(): PartitionState[] {
+  /** The partitions of some or all topics, in the newest metadata that any node has. */
+  #partitions(names?: readonly string[]): (PartitionState & Placed)[] {
     const known = this.#world.nodes.flatMap(({ services }) => (services === null ? [] : [services.metadata]))
     known.sort((one, other) => other.endOffset - one.endOffset)
-    return [TOPIC, PAIRS_TOPIC].flatMap(name => {
-      const topic = known[0]?.image.topicsByName.get(name)
-      return (topic?.partitions ?? []).map((partition, index) => ({ ...partition, name: `${name}-${index}` }))
-    })
+    return [...(known[0]?.image.topicsById.values() ?? [])]
+      .filter(({ name }) => names?.includes(name) !== false)
+      .flatMap(({ name, partitions }) => partitions.map((each, index) => ({ ...each, name: `${name}-${index}` })))
+  }
+
+  #checkPlacement(spread: number): void {
+    checkPlacement(this.#partitions(), new Map(this.#world.brokers.map(({ id, plan }) => [id, plan.machine])), spread)
   }
 
   /** Ends all faults, and waits until the cluster has recovered and all clients have finished. */
   async #finish(injector: Injector): Promise<void> {
     const workload = this.#workload
     await this.#must('every node is back', () => injector.isQuiet)
-    let areWritersDone = false
-    void workload.stopWriters().then(() => {
-      areWritersDone = true
-    })
-    await this.#must('every writer has its responses', () => areWritersDone)
-    let isOperatorDone = false
-    void workload.stopOperator().then(() => {
-      isOperatorDone = true
-    })
-    await this.#must('every reassignment is finished', () => isOperatorDone)
+    await this.#await('every writer has its responses', workload.stopWriters())
+    await this.#await('every reassignment is finished', workload.stopOperator())
     await this.#must('the cluster is whole', () => this.#lack() === null)
-    let isVerified = false
-    workload.verify().then(
-      () => {
-        isVerified = true
-      },
-      error => this.#fail(error)
-    )
+    if (this.#world.layout.sharesMachines) {
+      await this.#await('the cluster is balanced', workload.balance())
+      this.#checkPlacement(BALANCED_SPREAD)
+    }
+    const verified = workload.verify().catch(error => this.#fail(error))
     await this.#must('the group has read everything', () => workload.isGroupDone)
-    let isMoved = false
-    workload.moveGroup().then(
-      () => {
-        isMoved = true
-      },
-      error => this.#fail(error)
-    )
-    await this.#must('the group is moved', () => isMoved)
+    await this.#await('the group is moved', workload.moveGroup())
     await this.#must('the group has read everything again', () => workload.isGroupDone)
-    let areConsumersDone = false
-    void workload.stopConsumers().then(() => {
-      areConsumersDone = true
-    })
-    await this.#must('every consumer has finished', () => areConsumersDone)
-    let readTo: Map<string, number> | null = null
-    workload.readBack().then(
-      found => {
-        readTo = found
-      },
-      error => this.#fail(error)
-    )
-    await this.#must('everything is read back', () => readTo !== null)
-    checkEndings(this.#history, readTo ?? new Map())
-    await this.#must('the clients with topics of their own have made their checks', () => isVerified)
+    await this.#await('every consumer has finished', workload.stopConsumers())
+    checkEndings(this.#history, await this.#await('everything is read back', workload.readBack()))
+    await this.#await('the clients have made their last checks', verified)
     for (const { broker } of this.#world.nodes) {
       const image = broker?.services.metadata.image
       workload.operations.check(name => (image?.topicsByName.has(name) ? image.configs(TOPIC_RESOURCE, name) : null))
@@ -275,6 +270,16 @@ class Run {
 
   #lack(): string | null {
     return lackOf(this.#world.nodes, this.#watch.ledgers.values())
+  }
+
+  async #await<T>(what: string, work: Promise<T>): Promise<T> {
+    let isSettled = false
+    const settle = (): void => {
+      isSettled = true
+    }
+    work.then(settle, settle)
+    await this.#must(what, () => isSettled)
+    return await work
   }
 
   async #must(what: string, holds: () => boolean): Promise<void> {
@@ -294,7 +299,11 @@ class Run {
 
   #look(): void {
     if (this.#failure !== null) return
-    for (const each of this.#watched) if (each.isThere && each.hasRun()) this.#watch.look(each)
+    const { active } = this.#world
+    for (let node = active.pop(); node !== undefined; node = active.pop()) {
+      const watched = this.#watched[node.id - 1] as WatchedNode
+      if (watched.isThere) this.#watch.look(watched)
+    }
   }
 
   #fail(error: unknown): void {
@@ -327,6 +336,8 @@ class Run {
     s.committedTransactions = transactions.filter(({ result }) => result === 'commit').length
     s.timedOutTransactions = this.#world.heard.get('transaction-timed-out') ?? 0
     Object.assign(s, ...this.#workload.counts)
+    s.voterChanges = this.#watch.voters.changes
+    s.directoryMoves = this.#watch.directoryMoves
     s.operations = this.#workload.operatorActs
     for (const member of this.#workload.members) s.generations += member.generations
     s.disksReplaced = this.#injector?.disksReplaced ?? 0

@@ -32,8 +32,8 @@ export class SimProcess {
   #ends: (() => void)[] = []
   #isPaused = false
   #isDead = false
-  /** The number of events that the process has handled. */
-  events = 0
+  /** Called before each event that the process handles. */
+  onEvent: (() => void) | null = null
   readonly clock: Clock
   /** Random numbers for uuids, session ids and back-offs. */
   readonly random: Dice
@@ -64,7 +64,7 @@ export class SimProcess {
     const { trace, agenda, id } = this.#o
     trace.add(agenda.nowUs)
     trace.add(id * 2 + (kind === 'timer' ? 1 : 0))
-    this.events++
+    this.onEvent?.()
     fn()
   }
 

@@ -41,6 +41,14 @@ export interface Statistics {
   deadLetters: number
   /** Successful changes by the simulated administrator. */
   operations: number
+  /** Committed changes of the voter set. */
+  voterChanges: number
+  /** Voters that were removed after their node had got an empty disk. */
+  votersReplaced: number
+  roleChanges: number
+  directoryMoves: number
+  /** Fetches in which a consumer got records from a follower. */
+  followerReads: number
   /** Number of brokers that could not start after a bit on their disk had changed, and then got an empty disk. */
   disksReplaced: number
   /** Metadata snapshots written by all brokers. */
@@ -80,6 +88,11 @@ export function noStatistics(): Statistics {
     disksReplaced: 0,
     underLoadMs: 0,
     operations: 0,
+    voterChanges: 0,
+    votersReplaced: 0,
+    roleChanges: 0,
+    directoryMoves: 0,
+    followerReads: 0,
     snapshotsWritten: 0,
     snapshotsFetched: 0,
     faults: Object.fromEntries(FAULT_KINDS.map(kind => [kind, 0])) as Record<FaultKind, number>,
@@ -109,7 +122,7 @@ export function addUp(sum: Statistics, one: Statistics): void {
   for (const [key, value] of Object.entries(one)) {
     if (typeof value === 'number') (sum as unknown as Record<string, number>)[key] = numberAt(sum, key) + value
   }
-  for (const kind of FAULT_KINDS) sum.faults[kind] += one.faults[kind]
+  for (const [kind, count] of Object.entries(one.faults)) sum.faults[kind as FaultKind] += count
   for (const [pair, count] of Object.entries(one.overlaps)) sum.overlaps[pair] = (sum.overlaps[pair] ?? 0) + count
 }
 
@@ -152,6 +165,8 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.assignments} assignments, ${s.migrations} migrations and ${s.seeks} seeks in consumer and streams groups`,
     `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by late nodes`,
+    `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
+    `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
     `${countOf(s)} faults:`,
     ...kinds.map(kind => `  ${kind.padEnd(width)} ${String(s.faults[kind]).padStart(7)}  ${overlapsOf(s, kind, kinds)}`)
   ]

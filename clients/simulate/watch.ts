@@ -2,11 +2,13 @@
 // this file list all that is read from a broker.
 import type { LeaderEpoch, Offset, TopicPartition } from '../../protocol/types.ts'
 import { commitUpTo } from './checkers/commits.ts'
+import { checkMoved } from './checkers/directories.ts'
 import { checkHighWatermark } from './checkers/high-watermark.ts'
 import { type ImageParts, Images } from './checkers/images.ts'
 import { checkComplete, checkOneLeader } from './checkers/leaders.ts'
 import { type ClusterImage, checkMembership } from './checkers/membership.ts'
 import { checkCut, checkPrefix } from './checkers/prefix.ts'
+import { type QuorumView, Voters } from './checkers/voters.ts'
 import type { History } from './history.ts'
 import { Ledger, type Life } from './ledger.ts'
 import type { LogView, Mirror, ReadAt } from './mirror.ts'
@@ -18,7 +20,7 @@ export interface ReplicaView {
   readonly leaderEpoch: LeaderEpoch
   readonly highWatermark: Offset
   readonly lastStableOffset: Offset
-  readonly log: { readonly state: LogView }
+  readonly log: { readonly state: LogView & { readonly options: { readonly directory: string } } }
 }
 
 /** One process of a broker. */
@@ -30,6 +32,7 @@ export interface Watched extends Life {
   readonly imageVersion: number
   /** All committed metadata, in a form that can be compared with that of other nodes. */
   imageParts(): ImageParts
+  readonly quorum: QuorumView
   readonly readAt: ReadAt
   readonly durableAt: ReadAt
 }
@@ -38,6 +41,7 @@ export interface Watched extends Life {
 interface Seen {
   readonly ledger: Ledger
   readonly mirror: Mirror
+  directory: string
   writtenEnd: Offset
   logEnd: Offset
   durableEnd: Offset
@@ -62,13 +66,17 @@ const METADATA_TOPIC = '__cluster_metadata'
 
 export class Watch {
   readonly ledgers = new Map<string, Ledger>()
-  elections = 0
+  readonly voters: Voters
+  /** Called with the id of a leader that has appended a voter set, or of a broker that has moved a log. */
+  readonly onChange = new Set<(nodeId: number) => void>()
+  directoryMoves = 0
   readonly #images = new Images()
   readonly #o: WatchOptions
   readonly #lives = new Map<number, { life: number; seen: Map<ReplicaView, Seen>; imageVersion: number }>()
 
   constructor(options: WatchOptions) {
     this.#o = options
+    this.voters = new Voters(this.ledger(`${METADATA_TOPIC}-0`))
   }
 
   ledger(name: string): Ledger {
@@ -76,7 +84,8 @@ export class Watch {
     if (known !== undefined) return known
     const topic = name.slice(0, name.lastIndexOf('-'))
     const { nodeIds, topics } = this.#o
-    const copies = topic === METADATA_TOPIC ? majorityOf(nodeIds.length) : this.#o.copies
+    // Only copies on voters count for the metadata log, so checkers/voters.ts checks them.
+    const copies = topic === METADATA_TOPIC ? 0 : this.#o.copies
     const ledger = new Ledger({ name, topic, copies, nodeIds, isOfWriters: topics.has(topic) })
     this.ledgers.set(name, ledger)
     return ledger
@@ -90,14 +99,17 @@ export class Watch {
       this.#lives.set(watched.nodeId, known)
       for (const ledger of this.ledgers.values()) ledger.mirrors.get(watched.nodeId)?.reread()
     }
+    const { nodeId, quorum } = watched
+    if (this.voters.see(nodeId, quorum) && quorum.votedId === nodeId) this.#changed(nodeId)
     for (const replica of watched.replicas()) {
       let seen = known.seen.get(replica)
       if (seen === undefined) {
         const { topic, partition } = replica.topicPartition
         if (this.#o.unwatched.has(topic)) continue
-        seen = this.#firstSeen(`${topic}-${partition}`, watched)
+        seen = this.#firstSeen(`${topic}-${partition}`, replica.log.state.options.directory, watched)
         known.seen.set(replica, seen)
       }
+      if (seen.directory !== replica.log.state.options.directory) this.#checkMove(watched, seen, replica)
       if (hasChanged(seen, replica)) this.#check(watched, seen, replica)
     }
     const { image, imageVersion } = watched
@@ -107,13 +119,14 @@ export class Watch {
     this.#images.check(watched.nodeId, imageVersion, watched.imageParts())
   }
 
-  #firstSeen(name: string, { nodeId, durableAt }: Watched): Seen {
+  #firstSeen(name: string, directory: string, { nodeId, durableAt }: Watched): Seen {
     const ledger = this.ledger(name)
     const mirror = ledger.mirrors.get(nodeId) as Mirror
     mirror.durableAt = durableAt
     return {
       ledger,
       mirror,
+      directory,
       writtenEnd: -1,
       logEnd: -1,
       durableEnd: -1,
@@ -123,15 +136,31 @@ export class Watch {
     }
   }
 
+  #changed(nodeId: number): void {
+    for (const listener of this.onChange) listener(nodeId)
+  }
+
+  #checkMove(watched: Watched, seen: Seen, { log }: ReplicaView): void {
+    const { mirror } = seen
+    const { logStartOffset, durableEndOffset, options } = log.state
+    const synced = mirror.rows.filter(row => row.base >= logStartOffset && row.last < durableEndOffset)
+    seen.directory = options.directory
+    mirror.moved(log.state, watched.readAt)
+    checkMoved(mirror, synced)
+    this.directoryMoves++
+    this.#changed(watched.nodeId)
+  }
+
   #check(watched: Watched, seen: Seen, replica: ReplicaView): void {
     const { ledger, mirror } = seen
     const { isLeader, leaderEpoch, highWatermark, lastStableOffset } = replica
     const log = replica.log.state
+    const { nodeId, life } = watched
+    const voters = ledger.topic === METADATA_TOPIC ? this.voters : null
     mirror.update(log, watched.readAt, gone => checkCut(ledger, mirror, gone))
     if (isLeader) {
-      const who: Life = { nodeId: watched.nodeId, life: watched.life }
-      if (checkOneLeader(ledger, who, leaderEpoch)) {
-        this.elections++
+      if (checkOneLeader(ledger, { nodeId, life }, leaderEpoch)) {
+        voters?.checkElected(nodeId)
         // Only the leader of the newest epoch must have all committed batches. A broker may apply an old election late.
         // Its log may then lack newer batches, but no follower fetches from it.
         if (leaderEpoch === ledger.newestEpoch) checkComplete(ledger, mirror, leaderEpoch)
@@ -141,10 +170,13 @@ export class Watch {
         lastStableOffset,
         logEndOffset: log.logEndOffset
       })
+      const committed = ledger.rows.length
       commitUpTo(ledger, mirror, highWatermark, this.#o.history)
+      for (const row of ledger.rows.slice(committed)) voters?.checkCommitted(nodeId, row)
       ledger.stable.check(mirror.name, highWatermark, lastStableOffset)
     }
     checkPrefix(ledger, mirror, highWatermark)
+    voters?.checkLog(nodeId, mirror)
     seen.writtenEnd = log.writtenEndOffset
     seen.logEnd = log.logEndOffset
     seen.durableEnd = log.durableEndOffset
@@ -152,11 +184,6 @@ export class Watch {
     seen.leaderEpoch = leaderEpoch
     seen.isLeader = isLeader
   }
-}
-
-/** The number of nodes that must have a record of the metadata log. It does not depend on min.insync.replicas. */
-function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1
 }
 
 function hasChanged(seen: Seen, { log: { state: log }, isLeader, leaderEpoch, highWatermark }: ReplicaView): boolean {

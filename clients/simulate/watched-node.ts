@@ -2,8 +2,10 @@
 
 import type { Services } from '../../broker/handlers/services.ts'
 import type { ImageParts } from './checkers/images.ts'
+import type { QuorumView } from './checkers/voters.ts'
 import type { ReadAt } from './mirror.ts'
 import type { SimNode } from './node.ts'
+import { voterKey } from './voter-keys.ts'
 import type { ReplicaView, Watched } from './watch.ts'
 
 const METADATA_PARTITION = { topic: '__cluster_metadata', partition: 0 }
@@ -14,7 +16,7 @@ export class WatchedNode implements Watched {
   readonly durableAt: ReadAt
   #services: Services | null = null
   #metadata: ReplicaView | null = null
-  #seen = { life: -1, events: -1 }
+  #keys: (Pick<QuorumView, 'self' | 'voters'> & { readonly voterSet: object }) | null = null
 
   constructor(node: SimNode) {
     this.#node = node
@@ -40,19 +42,22 @@ export class WatchedNode implements Watched {
     return services !== null
   }
 
-  /** True if the broker has handled an event since the last call. Otherwise its state is unchanged. */
-  hasRun(): boolean {
-    const { lives: life, process } = this.#node
-    const events = process?.events ?? 0
-    if (this.#seen.life === life && this.#seen.events === events) return false
-    this.#seen = { life, events }
-    return true
-  }
-
   replicas(): ReplicaView[] {
     const replicas = this.#metadata === null ? [] : [this.#metadata]
     for (const partition of this.#services?.partitions.all() ?? []) replicas.push(partition)
     return replicas
+  }
+
+  get quorum(): QuorumView {
+    const { quorum } = (this.#services as Services).controller.metadataLog
+    const { nodeId, directoryId, voterSet, epoch, role, logEndOffset } = quorum
+    // A leader does not keep its vote for itself.
+    const votedId = role.kind === 'leader' ? nodeId : quorum.votedId
+    if (this.#keys?.voterSet !== voterSet) {
+      const voters = voterSet.voters.map(each => voterKey(each.nodeId, each.directoryId))
+      this.#keys = { voterSet, self: voterKey(nodeId, directoryId), voters }
+    }
+    return { self: this.#keys.self, voters: this.#keys.voters, epoch, votedId, logEndOffset }
   }
 
   get image(): Services['metadata']['image'] | null {

@@ -1,5 +1,5 @@
 // Decides whether a cluster is whole: every broker is in service, every partition has a leader and all replicas in
-// sync, and every disk has all committed batches.
+// sync, and every replica has all committed batches.
 import type { Ledger } from './ledger.ts'
 import type { SimNode } from './node.ts'
 
@@ -9,15 +9,21 @@ export function lackOf(nodes: readonly SimNode[], ledgers: Iterable<Ledger>): st
     if (node.status !== 'up' || node.broker === null) return `node ${node.id} is ${node.status}`
     // The node's own state is checked too, because the other nodes may not have noticed the failure yet.
     if (node.failure !== null) return `node ${node.id} has failed: ${node.failure.message}`
+    if (node.offlineDirectories.length > 0) return `node ${node.id} has an offline directory`
   }
+  const brokers = nodes.filter(({ plan }) => plan.isBroker).length
   for (const node of nodes) {
-    const lack = lackIn(node, nodes.length)
+    const lack = lackIn(node, brokers)
     if (lack !== null) return lack
   }
   for (const ledger of ledgers) {
     // Nothing is committed in this partition, so there is nothing to compare. The topic may even be deleted.
     if (ledger.end === 0) continue
+    const partitions = nodes[0]?.services?.metadata.image.topicsByName.get(ledger.topic)?.partitions
+    const replicas = partitions?.[Number(ledger.name.slice(ledger.topic.length + 1))]?.replicas
     for (const [id, mirror] of ledger.mirrors) {
+      // The metadata log is not a topic, and is on every node.
+      if (replicas?.includes(id) === false) continue
       if (mirror.isOld) return `${ledger.name} is not open on node ${id}`
       if (mirror.syncedEnd < ledger.end) {
         return `${ledger.name} is synced up to ${mirror.syncedEnd} on node ${id}, committed up to ${ledger.end}`

@@ -10,9 +10,12 @@ import type { Transactions } from './checkers/transactions.ts'
 import type { Dice } from './dice.ts'
 import { GroupWorkload } from './group-workload.ts'
 import type { History } from './history.ts'
+import { BROKER_PORT, RACKS } from './layout.ts'
 import type { Ledger } from './ledger.ts'
 import { Auditor } from './models/auditor.ts'
+import { balance } from './models/balancer.ts'
 import { Courier, type Room, sleep } from './models/courier.ts'
+import { DirectoryMover } from './models/directory-mover.ts'
 import { Group } from './models/group.ts'
 import type { GroupId } from './models/groups/changing-group.ts'
 import { IdleClient } from './models/idle-client.ts'
@@ -23,10 +26,12 @@ import { moveTwice } from './models/mover.ts'
 import { Operator } from './models/operator.ts'
 import { STATE_TOPIC } from './models/processor.ts'
 import { JOBS_TOPIC } from './models/queue/jobs.ts'
-import { Reader } from './models/reader.ts'
+import { type Nearest, Reader } from './models/reader.ts'
 import { LEAST_FOR_PAIRS, ReplicaAdder } from './models/replica-adder.ts'
+import { Throttler } from './models/throttler.ts'
 import { TIMED_TOPIC, TimedWriter } from './models/timed-writer.ts'
 import type { Protocol } from './models/transactional-producer.ts'
+import { VoterChanger, type VoterChangerOptions } from './models/voter-changer.ts'
 import { Writer } from './models/writer.ts'
 import { QueueWorkload } from './queue-workload.ts'
 import { type ClientKind, offsetsPartitionsFor, SKEW_MS } from './run-settings.ts'
@@ -34,10 +39,11 @@ import { EPOCH_MS } from './sim-process.ts'
 import type { Statistics } from './statistics.ts'
 import { TransactionWorkload } from './transaction-workload.ts'
 import type { Watch } from './watch.ts'
-import { BROKER_PORT, type World } from './world.ts'
+import type { World } from './world.ts'
 
 export const TOPIC = 'events'
-export const PARTITIONS = 3
+/** Each of this many partitions is the input of a transactional program. */
+const INPUTS = 3
 /** Topics whose replicas the checkers do not compare, because compaction and retention change their logs. */
 export const UNWATCHED: ReadonlySet<string> = new Set([TIMED_TOPIC, KEYED_TOPIC, STATE_TOPIC, '__share_group_state'])
 const GROUP_IDS: Partial<Record<ClientKind, GroupId[]>> = { consumer: ['consumers', 'migrating'], streams: ['streams'] }
@@ -54,9 +60,9 @@ interface Model {
   stop(): void
 }
 
-/** Clients that have topics of their own, and make their last checks at the end. */
+/** Clients that stop with the producers, and may make last checks at the end. */
 interface Verifier extends Model {
-  verify(): Promise<void>
+  verify?(): Promise<void>
 }
 
 export interface WorkloadOptions {
@@ -78,9 +84,12 @@ export class Workload {
   readonly members: Member[] = []
   /** Null in a run without transactional clients. */
   transactions: Transactions | null = null
-  /** What the groups and the queue have counted. */
-  readonly counts: Partial<Statistics>[] = []
+  readonly #reads = { followerReads: 0 }
+  /** What the clients have counted. */
+  readonly counts: Partial<Statistics>[] = [this.#reads]
   readonly commits: CommitListeners[] = []
+  /** Null in a run whose voters do not change. */
+  voterChanger: VoterChanger | null = null
   readonly load: Load
   readonly hosts: string[] = []
   readonly #world: World
@@ -99,7 +108,7 @@ export class Workload {
   readonly #verifiers: Verifier[] = []
   #operator: Operator | null = null
   #replicaAdder: ReplicaAdder | null = null
-  #operating: Promise<void> = Promise.resolve()
+  #operating: Promise<unknown> = Promise.resolve()
   #names = 0
 
   constructor({ world, watch, history, untilMs, rest, copies, clients }: WorkloadOptions) {
@@ -115,17 +124,17 @@ export class Workload {
   }
 
   get ledgers(): Ledger[] {
-    return Array.from({ length: PARTITIONS }, (_, index) => this.#watch.ledger(`${TOPIC}-${index}`))
+    return Array.from({ length: this.#world.layout.partitions }, (_, index) => this.#watch.ledger(`${TOPIC}-${index}`))
   }
 
   async createTopic(): Promise<void> {
     const courier = this.#courier('admin')
-    const brokers = this.#world.nodes.length
+    const { partitions, replicationFactor } = this.#world.layout
     const configs = [
       { name: 'min.insync.replicas', value: String(this.#copies) },
       { name: 'segment.ms', value: String(this.#dice.pick([20_000, 60_000, 600_000])) }
     ]
-    const topic = { name: TOPIC, numPartitions: PARTITIONS, replicationFactor: brokers, configs }
+    const topic = { name: TOPIC, numPartitions: partitions, replicationFactor, configs }
     for (;;) {
       const request = { topics: [topic], timeoutMs: 10_000 }
       const answer = await courier.ask(courier.anyNode(), createTopics, CREATE_VERSION, request, 12_000)
@@ -143,6 +152,32 @@ export class Workload {
     this.#beginGroups(onFailed)
   }
 
+  /** Starts the administrators that change the cluster. */
+  beginChanges(
+    faults: Pick<VoterChangerOptions, 'isDiskDamaged' | 'restart'>,
+    onFailed: (error: unknown) => void
+  ): void {
+    const world = this.#world
+    const { features } = world.layout
+    if (features.includes('throttles')) this.#runVerifier(new Throttler(this.#courier('throttler'), TOPIC), onFailed)
+    if (features.includes('directories')) {
+      const { directories } = world.node(1).plan
+      this.#runVerifier(new DirectoryMover(this.#courier('directory-mover'), directories, this.#rest), onFailed)
+    }
+    if (!features.includes('voters')) return
+    const { voters } = this.#watch
+    const couriers = [this.#courier('voter-changer'), this.#courier('voter-changer')] as const
+    const candidates = world.layout.candidates.map(id => world.node(id))
+    this.voterChanger = new VoterChanger({ ...faults, couriers, voters, candidates, rest: this.#rest })
+    this.counts.push(this.voterChanger.counts)
+    this.#runVerifier(this.voterChanger, onFailed)
+  }
+
+  #nearest(): Nearest | undefined {
+    if (!this.#world.layout.features.includes('racks')) return undefined
+    return { rackId: this.#dice.pick(RACKS), replicaId: null, counts: this.#reads }
+  }
+
   #beginBasic(onFailed: (error: unknown) => void): void {
     const { ledgers, group, load } = this
     for (const [index, kind] of WRITERS.entries()) {
@@ -154,7 +189,14 @@ export class Workload {
     }
     for (const [partition, ledger] of ledgers.entries()) {
       const name = `reader-${partition}`
-      const reader = new Reader({ name, courier: this.#courier(name), topic: TOPIC, ledger, partition })
+      const reader = new Reader({
+        name,
+        courier: this.#courier(name),
+        topic: TOPIC,
+        ledger,
+        partition,
+        nearest: this.#nearest()
+      })
       this.#readers.set(ledger.name, reader)
       this.#onlookers.push(reader)
       this.#run(reader, onFailed)
@@ -166,7 +208,7 @@ export class Workload {
       group,
       load: new Load(this.#dice.of('load'), this.#untilMs, this.#rest),
       topic: TOPIC,
-      partitions: PARTITIONS,
+      partitions: ledgers.length,
       isCoordinator
     })
     this.#onlookers.push(auditor)
@@ -185,7 +227,7 @@ export class Workload {
     const clients = new TransactionWorkload({
       watch: this.#watch,
       dice: this.#dice.of('transactions'),
-      inputs: this.ledgers,
+      inputs: this.ledgers.slice(0, INPUTS),
       level,
       rest: this.#rest,
       newCourier: name => this.#courier(name),
@@ -254,12 +296,14 @@ export class Workload {
   #beginOperator(onFailed: (error: unknown) => void): void {
     const courier = this.#courier('operator')
     const { operations } = this
-    const of = { topic: TOPIC, partitions: PARTITIONS, rest: this.#rest }
+    const { partitions, replicationFactor } = this.#world.layout
+    // A large cluster gets more operations.
+    const of = { topic: TOPIC, partitions, replicationFactor, rest: (this.#rest * INPUTS) / partitions }
     this.#operator = new Operator({ courier, operations, ...of })
     this.#operating = this.#operator.run().catch(onFailed)
-    if (this.#world.nodes.length < LEAST_FOR_PAIRS) return
+    if (this.#world.brokers.length < LEAST_FOR_PAIRS) return
     this.#replicaAdder = new ReplicaAdder(this.#courier('replica-adder'), this.#rest)
-    this.#run(this.#replicaAdder, onFailed)
+    this.#operating = Promise.all([this.#operating, this.#replicaAdder.run().catch(onFailed)])
   }
 
   /** For each partition, the time since which consumers get only errors. */
@@ -276,7 +320,7 @@ export class Workload {
   }
 
   /** Stops the administrators. Resolves when every partition has the replicas that it should have. */
-  stopOperator(): Promise<void> {
+  stopOperator(): Promise<unknown> {
     this.#replicaAdder?.stop()
     this.#operator?.stop()
     return this.#operating
@@ -286,6 +330,10 @@ export class Workload {
   async stopWriters(): Promise<void> {
     for (const each of [...this.writers, ...this.#verifiers]) each.stop()
     await Promise.all(this.#writing)
+  }
+
+  balance(): Promise<void> {
+    return balance(this.#courier('balancer'))
   }
 
   get isGroupDone(): boolean {
@@ -309,7 +357,7 @@ export class Workload {
 
   /** Called after `stopWriters`. */
   async verify(): Promise<void> {
-    await Promise.all(this.#verifiers.map(each => each.verify()))
+    await Promise.all(this.#verifiers.map(each => each.verify?.()))
   }
 
   /** Reads all partitions from the beginning. Returns the offset up to which each partition was read. */
@@ -317,7 +365,14 @@ export class Workload {
     const readTo = new Map<string, number>()
     const read = this.ledgers.map(async (ledger, partition) => {
       const name = `last-reader-${partition}`
-      const reader = new Reader({ name, courier: this.#courier(name), topic: TOPIC, ledger, partition })
+      const reader = new Reader({
+        name,
+        courier: this.#courier(name),
+        topic: TOPIC,
+        ledger,
+        partition,
+        nearest: this.#nearest()
+      })
       await reader.run(ledger.end)
       readTo.set(ledger.name, reader.position)
     })
@@ -333,7 +388,7 @@ export class Workload {
     const host = `${name}-${this.#names++}`
     this.hosts.push(host)
     const client = this.#world.client(host)
-    const bootstrap = new Map(this.#world.nodes.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
+    const bootstrap = new Map(this.#world.brokers.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
     const room: Room = { clock: client.clock, random: client.random, network: client.network, bootstrap }
     return new Courier(room, name)
   }

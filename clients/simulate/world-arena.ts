@@ -1,16 +1,20 @@
 // Causes faults in a simulated cluster.
 import type { Fault as DiskFault } from '../../storage/files/disk-faults.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
+import { checkFailedAlone } from './checkers/directories.ts'
 import type { Dice } from './dice.ts'
+import { DATA_DIRECTORY } from './layout.ts'
 import type { Ledger } from './ledger.ts'
-import { DATA_DIRECTORY, type SimNode } from './node.ts'
+import type { SimNode } from './node.ts'
 import type { World } from './world.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
 export const DISK_RESERVE_BYTES = 20_000_000
+const WHOLE_DISK = '/'
 const SLOWNESS = 100
 const SLOW_LINK_MS = 1500
-const SYNCED_ENDS = `${DATA_DIRECTORY}/moldau-synced-end-checkpoint`
+const SYNCED_ENDS_BYTES_MAX = 65_536
+const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
 
 export class WorldArena implements Arena {
   readonly #world: World
@@ -24,6 +28,8 @@ export class WorldArena implements Arena {
   readonly #freeBytes = new Map<number, number>()
   /** The recovery points that the partitions of killed processes had. The keys have the form `node/process`. */
   readonly #recoveryPoints = new Map<string, ReadonlyMap<string, number>>()
+  /** The directories of the damaged node that have had a fault. */
+  #faulty: string[] = []
 
   constructor(world: World, clientHosts: readonly string[], ledgers: ReadonlyMap<string, Ledger>) {
     this.#world = world
@@ -38,6 +44,11 @@ export class WorldArena implements Arena {
 
   isUp(index: number): boolean {
     return this.#node(index).process !== null
+  }
+
+  machineOf(index: number): number[] {
+    const { machine } = this.#node(index).plan
+    return this.#world.nodes.filter(({ plan }) => plan.machine === machine).map(({ id }) => id - 1)
   }
 
   isPaused(index: number): boolean {
@@ -96,6 +107,7 @@ export class WorldArena implements Arena {
     const freeBytes = this.#freeBytes.get(index) ?? this.#drawFreeBytes()
     if (isFull) {
       this.#freeBytes.set(index, freeBytes)
+      this.#faulty.push(WHOLE_DISK)
       disk.fill(freeBytes)
     } else {
       this.#freeBytes.delete(index)
@@ -115,6 +127,7 @@ export class WorldArena implements Arena {
     const { disk } = this.#node(index)
     const fault = this.#unreadable.get(index) ?? { operation: 'read', path: '.log', code: 'EIO' }
     this.#unreadable.set(index, fault)
+    this.#faulty.push(WHOLE_DISK)
     if (isUnreadable) disk.inject(fault)
     else disk.withdraw(fault)
   }
@@ -127,8 +140,37 @@ export class WorldArena implements Arena {
     const { disk } = this.#node(index)
     const path = this.#dice.pick(['.log', '', DATA_DIRECTORY])
     const fault: DiskFault = { operation: 'sync', path, code: 'EIO', times: 1 }
+    this.#faulty.push(WHOLE_DISK)
     disk.inject(fault)
     return () => disk.withdraw(fault)
+  }
+
+  failDirectory(index: number): () => void {
+    const { disk, plan } = this.#node(index)
+    if (plan.directories.length === 1) return () => {}
+    const directory = this.#dice.pick(plan.directories.slice(1))
+    const repair = disk.failDirectory(directory)
+    this.#faulty.push(directory)
+    return () => {
+      repair()
+      if (!this.hasOfflineDirectory(index) || this.#dice.isOneIn(2)) return
+      for (const ledger of this.#ledgers.values()) ledger.mirrors.get(plan.id)?.keepDurable(ledger.end)
+      disk.replaceAtStart(directory)
+    }
+  }
+
+  hasOfflineDirectory(index: number): boolean {
+    return this.#node(index).offlineDirectories.length > 0
+  }
+
+  /** `damaged` is the index of the only node whose disk has had faults since the cluster was whole, or -1. */
+  checkDirectories(damaged: number): void {
+    if (damaged < 0) this.#faulty = []
+    for (const [index, { id, status, services, offlineDirectories }] of this.#world.nodes.entries()) {
+      if (status !== 'up' || services === null || offlineDirectories.length === 0) continue
+      const logs = [...services.catalog.all()].filter(log => log.state.isOffline).map(log => log.state.directory)
+      checkFailedAlone(id, [...offlineDirectories, ...logs], index === damaged ? this.#faulty : [])
+    }
   }
 
   wipe(index: number): void {
@@ -139,13 +181,18 @@ export class WorldArena implements Arena {
    *  there. Recovery does not read records before the recovery point, and damage after the synced end looks like a torn
    *  write. */
   flipBit(index: number): boolean {
-    const { disk, id, lives } = this.#node(index)
-    const synced = recordedEnds(disk.read(SYNCED_ENDS)?.toString() ?? '')
-    const places = [...this.#ledgers.values()].flatMap(({ name, mirrors }) => {
-      const from = this.#recoveryPoints.get(`${index}/${lives}`)?.get(name)
-      const to = synced.get(name)
-      return from === undefined || to === undefined ? [] : (mirrors.get(id)?.placesWithin(from, to) ?? [])
-    })
+    const { disk, id, lives, plan } = this.#node(index)
+    this.#faulty.push(WHOLE_DISK)
+    const directory = plan.directories[lives % plan.directories.length] as string
+    const text = Buffer.alloc(SYNCED_ENDS_BYTES_MAX)
+    const synced = recordedEnds(text.toString('utf8', 0, disk.readAt(`${directory}/${SYNCED_ENDS}`, text, 0)))
+    const places = [...this.#ledgers.values()]
+      .flatMap(({ name, mirrors }) => {
+        const from = this.#recoveryPoints.get(`${index}/${lives}`)?.get(name)
+        const to = synced.get(name)
+        return from === undefined || to === undefined ? [] : (mirrors.get(id)?.placesWithin(from, to) ?? [])
+      })
+      .filter(({ path }) => path.startsWith(directory))
     if (places.length === 0 || this.#dice.isOneIn(4)) {
       return disk.flipBit(this.#dice.pick(['.index', '.timeindex', '.snapshot'])) !== null
     }

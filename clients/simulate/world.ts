@@ -9,6 +9,7 @@ import { Agenda } from './agenda.ts'
 import { wrongIn } from './checkers/log-lines.ts'
 import type { Violation } from './checkers/violation.ts'
 import { Dice } from './dice.ts'
+import { BROKER_PORT, hostOf, type Layout, layoutOf } from './layout.ts'
 import { type LogLine, SimNode } from './node.ts'
 import type { Latency } from './sim-links.ts'
 import { SimNetwork } from './sim-network.ts'
@@ -17,8 +18,9 @@ import { Trace } from './trace.ts'
 
 export interface WorldOptions {
   readonly seed: number | string
-  /** Number of nodes. Each one is a broker and a controller. */
   readonly brokers?: number
+  /** By default, it is that of a fixed cluster of `brokers` nodes. */
+  readonly layout?: Layout
   /** Settings of every broker, by Kafka's names. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Latency of every link. By default, it is 50 to 500 us. */
@@ -36,8 +38,6 @@ export interface SimClient {
   readonly network: Network
 }
 
-export const BROKER_PORT = 9092
-export const CONTROLLER_PORT = 9093
 const START_LIMIT_MS = 60_000
 const LINES_KEPT = 5000
 const SLAB_BYTES = 8 * 1024
@@ -47,6 +47,9 @@ export class World {
   readonly trace = new Trace()
   readonly dice: Dice
   readonly network: SimNetwork
+  readonly layout: Layout
+  /** The nodes that have handled an event. `afterEach` takes them from this list. */
+  readonly active: SimNode[] = []
   readonly nodes: readonly SimNode[]
   /** The newest log lines of all brokers. */
   readonly lines: LogLine[] = []
@@ -62,7 +65,10 @@ export class World {
    *  interrupted. */
   #wrong: Violation | null = null
 
-  constructor({ seed, brokers = 1, settings = {}, latency = { leastUs: 50, mostUs: 500 }, skewMs = 0 }: WorldOptions) {
+  constructor(options: WorldOptions) {
+    const { seed, brokers = 1, settings = {}, latency = { leastUs: 50, mostUs: 500 }, skewMs = 0 } = options
+    const layout = options.layout ?? layoutOf({ brokers })
+    this.layout = layout
     // The memory pool reuses small slabs sooner. So code that reads memory after it was released is more likely to get
     // wrong data.
     memoryPool.renew(SLAB_BYTES)
@@ -70,21 +76,22 @@ export class World {
     this.dice = new Dice(String(seed))
     const { agenda, trace } = this
     this.network = new SimNetwork({ agenda, trace, dice: this.dice.of('network'), latency })
-    const ids = Array.from({ length: brokers }, (_, i) => i + 1)
-    for (const id of ids) this.network.addHost(hostOf(id))
-    const voters = ids.map(id => `${id}@${hostOf(id)}:${CONTROLLER_PORT}`).join(',')
+    for (const { id } of layout.nodes) this.network.addHost(hostOf(id))
     const skews = this.dice.of('skews')
-    this.nodes = ids.map(id => {
-      const dice = this.dice.of(`node ${id}`)
+    this.nodes = layout.nodes.map(plan => {
+      const dice = this.dice.of(`node ${plan.id}`)
       return new SimNode({
         agenda,
         trace,
         dice,
-        id,
+        layout,
+        plan,
         network: this.network,
-        host: hostOf(id),
-        settings: { ...settingsOf(id, voters), ...settings },
+        settings,
         skewMs: skewMs === 0 ? 0 : skews.between(-skewMs, skewMs),
+        onEvent: node => {
+          if (!this.active.includes(node)) this.active.push(node)
+        },
         onLine: line => this.#hear(line),
         onEnded: node => this.onEnded?.(node)
       })
@@ -106,9 +113,13 @@ export class World {
     return node
   }
 
+  get brokers(): SimNode[] {
+    return this.nodes.filter(({ plan }) => plan.isBroker)
+  }
+
   /** Addresses for clients. */
   get bootstrap(): { host: string; port: number }[] {
-    return this.nodes.map(({ host }) => ({ host, port: BROKER_PORT }))
+    return this.brokers.map(({ host }) => ({ host, port: BROKER_PORT }))
   }
 
   /** Starts every node that is down, and waits until all are in service. Throws the reason of a failed start. */
@@ -172,23 +183,5 @@ export class World {
     this.#wrong ??= wrongIn(line)
     this.heard.set(line.msg, (this.heard.get(line.msg) ?? 0) + 1)
     if (this.lines.push(line) > LINES_KEPT * 2) this.lines.splice(0, LINES_KEPT)
-  }
-}
-
-function hostOf(id: number): string {
-  return `broker-${id}`
-}
-
-function settingsOf(id: number, voters: string): Record<string, string | number> {
-  const host = hostOf(id)
-  return {
-    'node.id': id,
-    'process.roles': 'broker,controller',
-    listeners: `PLAINTEXT://${host}:${BROKER_PORT},CONTROLLER://${host}:${CONTROLLER_PORT}`,
-    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    'controller.listener.names': 'CONTROLLER',
-    'inter.broker.listener.name': 'PLAINTEXT',
-    'controller.quorum.voters': voters,
-    'moldau.http.listener': 'off'
   }
 }

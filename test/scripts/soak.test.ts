@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { FAULT_KINDS } from '../../clients/simulate/faults.ts'
+import { GENERAL_KINDS } from '../../clients/simulate/faults.ts'
 import { noStatistics, type Statistics } from '../../clients/simulate/statistics.ts'
 import { countFrom } from '../../scripts/soak-options.ts'
 import { proofLine, type SavedRun, soakReport, sumOf } from '../../scripts/soak-sum.ts'
@@ -61,9 +61,9 @@ test('the soak summary counts a run once, and only if it is complete, under load
 })
 
 test('the soak summary compares each requirement, and names those that are not met', t => {
-  const faults = Object.fromEntries(FAULT_KINDS.map(kind => [kind, 6000])) as Statistics['faults']
+  const faults = Object.fromEntries(GENERAL_KINDS.map(kind => [kind, 6000])) as Statistics['faults']
   const overlaps = Object.fromEntries(
-    FAULT_KINDS.flatMap((one, index) => FAULT_KINDS.slice(index + 1).map(other => [`${one} ${other}`, 100]))
+    GENERAL_KINDS.flatMap((one, index) => GENERAL_KINDS.slice(index + 1).map(other => [`${one} ${other}`, 100]))
   )
   const simulatedMs = 1000 * HOUR_MS
   const whole = { simulatedMs, underLoadMs: simulatedMs / 5, ackedRecords: 10_000_000, faults, overlaps }
@@ -86,7 +86,7 @@ test('the soak summary compares each requirement, and names those that are not m
   for (const [changes, line] of short) t.match(proof(changes), line)
   const broken = run(2, { violation: 'progress', settings: {} })
   t.match(proofLine(sumOf([run(1, {}, whole), broken], SETTINGS)), /^PROOF: short: 1 violations \| holds: 1000 sim/)
-  const few = Object.fromEntries(FAULT_KINDS.map(kind => [kind, 1000])) as Statistics['faults']
+  const few = Object.fromEntries(GENERAL_KINDS.map(kind => [kind, 1000])) as Statistics['faults']
   t.match(proof({ faults: few }), /^PROOF: short: 20000 faults \(100000\) \|/)
   t.match(
     proofLine(sumOf([], SETTINGS)),
@@ -99,7 +99,16 @@ const SOAK = fileURLToPath(new URL('../../scripts/soak.js', import.meta.url))
 
 test('a second start of the soak continues with the next seed, and saves the options of each run', t => {
   const file = join(t.testdir(), 'sum')
-  const args = [SOAK, '--hours=0.004', '--clients=basic', '--every=2', '--runs=1', '--jobs=1', `--save=${file}`]
+  const args = [
+    SOAK,
+    '--hours=0.004',
+    '--clients=basic',
+    '--brokers=1',
+    '--faults=kill',
+    '--runs=1',
+    '--jobs=1',
+    `--save=${file}`
+  ]
   const first = spawnSync(process.execPath, args, { encoding: 'utf8' })
   t.equal(first.status, 0, first.stderr)
   writeFileSync(file, `${readFileSync(file, 'utf8')}{"seed":`)
@@ -110,7 +119,7 @@ test('a second start of the soak continues with the next seed, and saves the opt
   const lines = readFileSync(file, 'utf8').trim().split('\n')
   t.equal(lines.length, 3)
   const { seed, build, settings, violation } = JSON.parse(lines[2] as string)
-  t.match({ seed, settings, violation }, { seed: 2, violation: null, settings: { hours: 0.004, brokers: 3, rest: 1 } })
+  t.match({ seed, settings, violation }, { seed: 2, violation: null, settings: { hours: 0.004, brokers: 1, rest: 1 } })
   t.type(build, 'string')
   t.end()
 })

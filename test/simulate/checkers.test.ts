@@ -296,7 +296,13 @@ test('the checker reports in-sync sets with a dead leader or member', t => {
 
 test('the checker counts a failed broker as out of service, even if no other node has noticed the failure', t => {
   const image = { brokers: new Map([[1, { brokerId: 1, fenced: false }]]), topicsById: new Map() }
-  const node = { id: 1, status: 'up', broker: { services: { metadata: { image } } }, failure: null }
+  const node = {
+    id: 1,
+    status: 'up',
+    broker: { services: { metadata: { image } } },
+    plan: { isBroker: true },
+    offlineDirectories: []
+  }
   const lack = (failure: Error | null) => lackOf([{ ...node, failure } as unknown as SimNode], [])
   t.equal(lack(null), null)
   t.equal(lack(new Error('sync: EIO')), 'node 1 has failed: sync: EIO')

@@ -2,8 +2,9 @@
 // time is killed, crashes, loses power, is stopped, paused or disconnected. After the last fault, every acknowledged
 // record is read.
 import { type Connection, connect } from '../../clients/connection.ts'
+import { BROKER_PORT } from '../../clients/simulate/layout.ts'
 import type { SimNode } from '../../clients/simulate/node.ts'
-import { BROKER_PORT, type SimClient, World } from '../../clients/simulate/world.ts'
+import { type SimClient, World } from '../../clients/simulate/world.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
@@ -11,14 +12,12 @@ import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 
 export interface ClusterStory {
-  readonly hash: string
   readonly acked: number
   readonly lost: string[]
   /** The faults and the times at which they began. */
   readonly faults: string[]
   /** The longest time in milliseconds in which a partition got no acknowledgement during a fault. */
   readonly longestGapMs: number
-  readonly events: number
 }
 
 export const FAULTS = ['kill', 'crash', 'power-off', 'stop', 'pause', 'isolate', 'one-way', 'reset'] as const
@@ -36,6 +35,8 @@ export interface StoryOptions {
 
 const TOPIC = 'story'
 const PARTITIONS = 3
+/** Between two batches. A high rate is needed only so that batches are under way when a fault begins. */
+const PAUSE_MS = { usual: 200, beforeFault: 10 }
 const LIMIT_MS = 60_000
 
 export async function tellOfCluster(o: StoryOptions): Promise<ClusterStory> {
@@ -56,6 +57,7 @@ class Story {
   readonly #faults: string[] = []
   #longestGapMs = 0
   #isProducing = true
+  #isBeforeFault = false
 
   constructor(o: StoryOptions) {
     this.#o = o
@@ -77,11 +79,9 @@ class Story {
     const lost = await world.until(this.#missing(), LIMIT_MS)
     const acked = this.#acked.reduce((sum, each) => sum + each.size, 0)
     return {
-      hash: world.traceHash,
       acked,
       lost,
       faults: this.#faults,
-      events: world.agenda.count,
       longestGapMs: Math.round(this.#longestGapMs)
     }
   }
@@ -95,7 +95,9 @@ class Story {
     const slowMs = world.dice.below(30)
     for (const one of world.nodes)
       for (const other of world.nodes) if (one !== other) world.network.delay(one.host, other.host, slowMs)
-    await world.run(300)
+    this.#isBeforeFault = true
+    await world.run(2 * PAUSE_MS.usual)
+    this.#isBeforeFault = false
     const line = `${Math.round(world.nowMs)} ${fault} ${node.id}`
     this.#faults.push(line)
     this.#o.onLine?.(line)
@@ -156,7 +158,7 @@ class Story {
         this.#longestGapMs = Math.max(this.#longestGapMs, gapMs)
         this.#lastAckMs[partition] = nowMs
         n++
-        await this.#sleep(25)
+        await this.#sleep(this.#isBeforeFault ? PAUSE_MS.beforeFault : PAUSE_MS.usual)
       } catch {
         connection?.destroy()
         connection = null

@@ -1,6 +1,7 @@
 // Three real brokers on simulated machines. They elect leaders, replicate, and survive any fault of one node at a time.
 // Every acknowledged record can be read afterwards. If the failure of a node can be detected at once, writes are
-// interrupted for less than a second. A run can be repeated exactly.
+// interrupted for less than a second.
+import './short-runs.ts'
 import { test } from 'tap'
 import { World } from '../../clients/simulate/world.ts'
 import { FAULTS, tellOfCluster } from './cluster-story.ts'
@@ -11,7 +12,7 @@ import { tellOfStop } from './gap-story.ts'
 const NOTICED = ['kill', 'crash', 'stop', 'reset'] as const
 const SILENT = ['power-off', 'pause', 'isolate', 'one-way'] as const
 
-test('three simulated nodes form a cluster, and a seed always gives the same run', async t => {
+test('three simulated nodes form a cluster', async t => {
   const world = new World({ seed: 5, brokers: 3 })
   await world.start()
   t.ok(world.nowMs < 1000, `ready after ${world.nowMs} ms`)
@@ -20,8 +21,6 @@ test('three simulated nodes form a cluster, and a seed always gives the same run
   for (const { brokers } of images) t.same([...brokers.values()].map(each => each.fenced).sort(), [false, false, false])
   t.equal(new Set(world.nodes.map(({ broker }) => broker!.clusterId)).size, 1)
   world.end()
-  const first = await tellOfCluster({ seed: 21, rounds: 2, longestMs: 3000 })
-  t.same(await tellOfCluster({ seed: 21, rounds: 2, longestMs: 3000 }), first)
 })
 
 test('failures that close connections lose no acknowledged record, and delay clients by under a second', async t => {

@@ -2,10 +2,11 @@
 // transactional program a response from its old state. Whole brokers run in simulated time.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
+import { BROKER_PORT } from '../../clients/simulate/layout.ts'
 import { Courier, sleep } from '../../clients/simulate/models/courier.ts'
 import { createOwnTopic } from '../../clients/simulate/models/delivery.ts'
 import { coordinatorOf, TransactionalProducer } from '../../clients/simulate/models/transactional-producer.ts'
-import { BROKER_PORT, World } from '../../clients/simulate/world.ts'
+import { World } from '../../clients/simulate/world.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { endTxn } from '../../protocol/messages/end-txn.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'

@@ -1,5 +1,6 @@
 // Tests that the simulator finds bugs of planted-groups.ts and planted-queues.ts. These bugs need no fault, so short runs
 // of one broker find them.
+import './short-runs.ts'
 import { test } from 'tap'
 import type { Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'

@@ -23,6 +23,9 @@ function story(arena: Partial<Arena> = {}): Story {
   const parts: Arena = {
     nodeCount: 3,
     isUp: node => !down.has(node),
+    machineOf: node => [node],
+    failDirectory: () => () => {},
+    hasOfflineDirectory: () => false,
     isPaused: () => false,
     kill: (node, death) => note(`${death} ${node}`),
     start: async node => !down.has(node),

@@ -2,6 +2,7 @@
 // replacement. Some are bugs that a real system had. The others leave out a step that prevents the loss of data.
 import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
 import type { FaultKind } from '../../clients/simulate/faults.ts'
+import type { LayoutOptions } from '../../clients/simulate/layout.ts'
 import type { ClientKind } from '../../clients/simulate/run-settings.ts'
 
 export interface Plant {
@@ -14,6 +15,7 @@ export interface Plant {
   readonly kinds?: readonly FaultKind[]
   /** By default only the basic clients run, so that a seed takes less time. */
   readonly clients?: readonly ClientKind[]
+  readonly layout?: Partial<LayoutOptions>
 }
 
 export const one = (file: string, find: string, replace: string): Plant['changes'] => [{ file, find, replace }]
@@ -189,7 +191,7 @@ export const PLANTS: readonly Plant[] = [
     expected: ['complete-leader'],
     changes: one(
       'replication/quorum/state.js',
-      'isFresh: stored === null && !isFormatted && voters.length > 1',
+      'isFresh: stored === null && !isFormatted && mayHaveVoted',
       'isFresh: false'
     )
   },
@@ -275,7 +277,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a broker with a full disk stays the leader',
     expected: ['available'],
-    changes: one('replication/controller/sick-replicas.js', 'if (!isFull(broker, fullLogDirs))', 'if (true)'),
+    changes: one('replication/controller/sick-replicas.js', 'if (fullLogDirs.length === 0)', 'if (true)'),
     kinds: ['disk-full']
   },
   {

@@ -11,11 +11,18 @@ import { parseArgs } from 'node:util'
 import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
 import type { Fault } from '../../clients/simulate/faults.ts'
 import { PLANTS, type Plant } from './planted.ts'
+import { CHANGE_PLANTS } from './planted-changes.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
 import { QUEUE_PLANTS } from './planted-queues.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 
-export const ALL_PLANTS: readonly Plant[] = [...PLANTS, ...TRANSACTION_PLANTS, ...GROUP_PLANTS, ...QUEUE_PLANTS]
+export const ALL_PLANTS: readonly Plant[] = [
+  ...PLANTS,
+  ...TRANSACTION_PLANTS,
+  ...GROUP_PLANTS,
+  ...QUEUE_PLANTS,
+  ...CHANGE_PLANTS
+]
 
 export interface Caught {
   readonly plant: string
@@ -78,7 +85,7 @@ export async function search(plant: Plant, tree: string, o: SearchOptions): Prom
   )) as typeof import('../../clients/simulate/faults.ts')
   const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
   for (let seed = o.firstSeed; seed < o.firstSeed + o.seeds; seed++) {
-    const { violation } = await simulate({ brokers: 3, ...o, seed, kinds, everyMs: 8000, clients })
+    const { violation } = await simulate({ brokers: 3, everyMs: 8000, ...plant.layout, ...o, seed, kinds, clients })
     if (violation === null) continue
     const seeds = seed - o.firstSeed + 1
     return { plant: plant.name, seeds, invariant: violation.invariant, message: violation.message }
@@ -100,7 +107,7 @@ export function verdictOf(plant: Plant, { seeds, invariant, message }: Caught): 
 export function controlsOf(caught: readonly (readonly [Plant, number | null])[], least: number): [Plant, number][] {
   const controls = new Map<string, [Plant, number]>()
   for (const [plant, taken] of caught) {
-    const key = `${plant.kinds?.join() ?? 'all'} ${plant.clients}`
+    const key = `${plant.kinds?.join() ?? 'all'} ${plant.clients} ${JSON.stringify(plant.layout)}`
     const wanted = Math.max(taken ?? 0, plant.kinds === undefined ? least : 0, controls.get(key)?.[1] ?? 0)
     controls.set(key, [plant, wanted])
   }

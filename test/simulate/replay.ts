@@ -18,6 +18,9 @@ export interface Story {
 }
 
 const TOPIC = 'story'
+const PAUSE_MS = 2000
+/** A paused broker gets some more records after its pause. */
+const PRODUCING_MS = PAUSE_MS + 300
 const DEATHS = ['kill', 'crash', 'power-off', 'stop', 'pause'] as const
 
 /** For each partition, the acknowledged values by offset. */
@@ -32,7 +35,7 @@ export async function tell(seed: number, deaths = 3): Promise<Story> {
   await world.until(create(client), 10_000)
   for (let death = 0; death < deaths; death++) {
     const producing = produceOn(client, acked, `life ${death}`)
-    await world.run(world.dice.between(50, 600))
+    await world.run(world.dice.between(50, 200))
     story.push(await die(world, world.dice.pick(DEATHS)))
     const { process } = world.node(1)
     await world.until(producing, 60_000)
@@ -52,7 +55,7 @@ async function die(world: World, how: (typeof DEATHS)[number]): Promise<string> 
   else if (how === 'stop') await world.until(node.stop(), 30_000)
   else {
     node.pause()
-    await world.run(2000)
+    await world.run(PAUSE_MS)
     node.resume()
   }
   if (how === 'power-off') {
@@ -71,12 +74,12 @@ async function create(client: SimClient): Promise<void> {
   void connection.close()
 }
 
-/** Sends one record after another until the connection has ended. Stops after five seconds at the latest, because a
+/** Sends one record after another until the connection has ended. Stops after PRODUCING_MS at the latest, because a
  *  machine without power does not end its connections. */
 async function produceOn(client: SimClient, acked: Acked, name: string): Promise<void> {
   try {
     const connection = await connect('broker-1', 9092, client)
-    client.clock.after(5000, () => connection.destroy())
+    client.clock.after(PRODUCING_MS, () => connection.destroy())
     for (let n = 0; ; n++) {
       const [index, value] = [n % 3, `${name}, ${n}`]
       const records = buildBatch({

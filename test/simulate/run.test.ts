@@ -1,6 +1,7 @@
 // Tests whole runs of the simulator. A seed determines the run. Some fixed seeds with every kind of fault violate no
 // invariant. Other tests cover the random choice of faults, the search for fewer faults that cause the same violation
 // (shrink.ts), and the statistics. The checkers are tested in checkers.test.ts.
+import './short-runs.ts'
 import { test } from 'tap'
 import { Violation } from '../../clients/simulate/checkers/violation.ts'
 import { optionsFrom, simulateSeeds } from '../../clients/simulate/command.ts'
@@ -9,18 +10,25 @@ import { commandFor, explain } from '../../clients/simulate/explanation.ts'
 import { drawFaults, FAULT_KINDS, type Fault, parseKinds, shownFault } from '../../clients/simulate/faults.ts'
 import { type RunResult, simulate } from '../../clients/simulate/run.ts'
 import { shrink } from '../../clients/simulate/shrink.ts'
-import { addUp, countFaults, inFull, noStatistics } from '../../clients/simulate/statistics.ts'
+import { addUp, countFaults, countOf, inFull, noStatistics } from '../../clients/simulate/statistics.ts'
 
 const SEEDS = [1, 2]
 const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000
-const WITH_ALL_FAULTS = { brokers: 3, kinds: FAULT_KINDS, everyMs: 3000, clients: ['basic', 'transactions'] } as const
+const RUN_MS = 22_500
+const WITH_ALL_FAULTS = { brokers: 3, kinds: FAULT_KINDS, everyMs: 3000 }
 /** The runs of the first test. A later test repeats one of them. */
 const results: RunResult[] = []
 
-test('no invariant is violated for a few seeds with every kind of fault', async t => {
+test('no invariant is violated for a few seeds with every kind of fault and client', async t => {
   const lines: string[] = []
-  const options = { ...WITH_ALL_FAULTS, seed: SEEDS[0] as number, runs: SEEDS.length, hours: 1 / 120, shrinkTries: 0 }
+  const options = {
+    ...WITH_ALL_FAULTS,
+    seed: SEEDS[0] as number,
+    runs: SEEDS.length,
+    hours: RUN_MS / 3_600_000,
+    shrinkTries: 0
+  }
   const { statistics, failed } = await simulateSeeds(
     options,
     line => lines.push(line),
@@ -31,45 +39,46 @@ test('no invariant is violated for a few seeds with every kind of fault', async 
   t.ok(statistics.ackedRecords > 300, `${statistics.ackedRecords} records acknowledged`)
   t.ok(statistics.committedTransactions > 20 && statistics.timedOutTransactions > 0, 'transactions have ended')
   t.ok(statistics.elections > 4 && statistics.generations > 4, 'leaders and group generations have changed')
-})
-
-test('consumer, streams and share groups violate no invariant under faults, and their run can be repeated', async t => {
-  const options = { ...WITH_ALL_FAULTS, seed: 2, ms: MINUTE_MS / 2, clients: ['consumer', 'streams', 'share'] } as const
-  const { violation, statistics, struck, traceHash } = await simulate(options)
-  t.equal(violation, null, violation?.message ?? 'no invariant is violated')
-  t.ok(struck.length > 1, `${struck.length} faults`)
   t.ok(statistics.assignments > 20, 'partitions and tasks have changed their owners')
   t.ok(statistics.deliveries > 100 && statistics.deadLetters > 0, 'the queue has delivered records')
-  t.equal((await simulate(options)).traceHash, traceHash)
+  t.ok(countOf(statistics) > 3, `${countOf(statistics)} faults`)
 })
 
 test('no acknowledged record is lost if a node is down for long, a disk fails, and then all nodes lose power', async t => {
-  const hourMs = 60 * MINUTE_MS
+  // In this time, the other nodes close idle connections, and delete metadata records that the node lacks.
+  const downMs = 11 * MINUTE_MS
   const faults: Fault[] = [
-    { atMs: 5_000, kind: 'kill', node: 0, other: 1, ms: hourMs, dice: 7 },
-    { atMs: hourMs + 35_000, kind: 'wipe', node: 1, other: 0, ms: 3_000, dice: 7 },
+    { atMs: 5_000, kind: 'kill', node: 0, other: 1, ms: downMs, dice: 7 },
+    { atMs: downMs + 35_000, kind: 'wipe', node: 1, other: 0, ms: 3_000, dice: 7 },
     // If `dice` is even, each disk loses all data that was not synced. Otherwise each disk loses only some of it.
-    { atMs: hourMs + 80_000, kind: 'power-loss-all', node: 2, other: 0, ms: 2_000, dice: 8 }
+    { atMs: downMs + 80_000, kind: 'power-loss-all', node: 2, other: 0, ms: 2_000, dice: 8 }
   ]
-  const o = { seed: 2, ms: hourMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, clients: BASIC }
+  const o = { seed: 2, ms: downMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, clients: BASIC }
   const { violation, struck, statistics } = await simulate(o)
   t.equal(violation, null, violation?.message ?? 'no invariant is violated')
   t.same(
     struck.map(({ kind }) => kind),
     ['kill', 'wipe', 'power-loss-all']
   )
-  t.ok(statistics.ackedRecords > 10_000, `${statistics.ackedRecords} records acknowledged`)
+  t.ok(statistics.ackedRecords > 1000, `${statistics.ackedRecords} records acknowledged`)
+  t.ok(statistics.snapshotsFetched > 1, 'both late nodes have fetched a snapshot')
 })
 
 test('a simulated cluster of a single broker violates no invariant under faults', async t => {
-  const { violation, statistics } = await simulate({ seed: 7, ms: MINUTE_MS / 2, brokers: 1, kinds: FAULT_KINDS })
+  const { violation, statistics } = await simulate({
+    seed: 7,
+    ms: RUN_MS,
+    everyMs: 3000,
+    brokers: 1,
+    kinds: FAULT_KINDS
+  })
   t.equal(violation, null, violation?.message ?? 'no invariant is violated')
   t.ok(statistics.ackedRecords > 50)
 })
 
 test('a seed always gives the same simulated run', async t => {
   const [one, other] = results as [RunResult, RunResult]
-  const again = await simulate({ ...WITH_ALL_FAULTS, seed: one.seed, ms: MINUTE_MS / 2 })
+  const again = await simulate({ ...WITH_ALL_FAULTS, seed: one.seed, ms: RUN_MS })
   t.equal(again.traceHash, one.traceHash)
   t.same({ ...again.statistics, cpuMs: 0 }, { ...one.statistics, cpuMs: 0 })
   t.not(other.traceHash, one.traceHash)
@@ -118,9 +127,12 @@ test('the simulator parses its options and the names of faults, and refuses inva
   t.throws(() => optionsFrom({ ...texts, faults: 'flood' }), /no fault has the name flood/)
   t.match(optionsFrom({ ...texts, runs: '1', only: '3,17' }), { only: [3, 17] })
   t.same(optionsFrom(texts).clients, ['basic', 'share'])
-  const wrong: [Partial<typeof texts> & { only?: string }, RegExp][] = [
+  const wrong: [Record<string, string>, RegExp][] = [
     [{ clients: 'share,queue' }, /--clients takes .* not 'queue'/],
     [{ clients: 'transactions' }, /also needs basic/],
+    [{ with: 'voters,zones' }, /--with takes .* not 'zones'/],
+    [{ machines: '4' }, /--machines must be at most the number of brokers, 3/],
+    [{ faults: 'failed-directory' }, /needs --with directories/],
     [{ runs: 'many' }, /--runs must be a number/],
     [{ hours: 'Infinity' }, /--hours must be a number/],
     [{ hours: '1e400' }, /--hours must be a number/],
@@ -162,7 +174,7 @@ test('the report of a failure names each fault with its broker, and the command 
   const { drawn } = await simulate({ ...asked, only: [], clients: [] })
   t.equal(whole.drawn.length, 0)
   t.ok(drawn.length > 3, `${drawn.length} faults`)
-  const result = await simulate({ ...asked, only: [1] })
+  const result = await simulate({ ...asked, only: [1], clients: [] })
   t.equal(result.violation, null, result.violation?.message ?? 'no invariant is violated')
   t.same(
     result.struck.map(({ fault }) => fault),
@@ -180,11 +192,11 @@ test('the report of a failure names each fault with its broker, and the command 
   t.match(lines.at(-1), `again: moldau sim --seed 3 --hours ${30 / 3600} --clients basic --every 2 --only 1`)
   t.equal(
     commandFor(
-      { options: { ...asked, brokers: 5, rest: 4 }, hours: 0.5 },
+      { options: { ...asked, brokers: 5, machines: 3, features: ['racks'], rest: 4 }, hours: 0.5 },
       [drawn[2] as Fault, drawn[0] as Fault],
       drawn
     ),
-    'moldau sim --seed 3 --hours 0.5 --brokers 5 --clients basic --every 2 --rest 4 --only 2,0'
+    'moldau sim --seed 3 --hours 0.5 --brokers 5 --machines 3 --with racks --clients basic --every 2 --rest 4 --only 2,0'
   )
 })
 

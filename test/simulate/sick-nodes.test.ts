@@ -1,9 +1,11 @@
 // One of three nodes has a problem, and the others must continue. The disk of this node is full or cannot be read, or
 // the node does not return after a power failure of all nodes. Whole brokers run in simulated time.
+import './short-runs.ts'
 import { test } from 'tap'
 import { type Connection, connect } from '../../clients/connection.ts'
-import { DATA_DIRECTORY, type SimNode } from '../../clients/simulate/node.ts'
-import { BROKER_PORT, type SimClient, World } from '../../clients/simulate/world.ts'
+import { BROKER_PORT, DATA_DIRECTORY } from '../../clients/simulate/layout.ts'
+import type { SimNode } from '../../clients/simulate/node.ts'
+import { type SimClient, World } from '../../clients/simulate/world.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'

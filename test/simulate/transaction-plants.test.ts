@@ -1,5 +1,6 @@
 // Tests that the simulator finds bugs of planted-transactions.ts. The faults are given, so that short runs find the bugs
 // even after a change of the program has changed the events of each seed.
+import './short-runs.ts'
 import { test } from 'tap'
 import type { Fault } from '../../clients/simulate/faults.ts'
 import type { Plant } from './planted.ts'

@@ -3,7 +3,7 @@
 // when the cluster is whole again. Until then, every partition with enough healthy replicas accepts and returns
 // records, and replicas that are added on healthy nodes get in sync.
 import type { BrokerId } from '../../../protocol/types.ts'
-import { type FaultKind, OF_ONE_NODE } from '../faults.ts'
+import { type FaultKind, OF_A_MACHINE, OF_ONE_NODE } from '../faults.ts'
 import type { Struck } from '../statistics.ts'
 import { Violation } from './violation.ts'
 
@@ -48,6 +48,7 @@ interface Trouble {
 
 export class Availability {
   readonly #copies: number
+  readonly #machineOf: (node: number) => number[]
   #wasWhole = false
   #seen = 0
   #trouble: Trouble | null = null
@@ -59,9 +60,16 @@ export class Availability {
   lookedMs = 0
   #lastMs = 0
 
-  /** `copies` is the value of min.insync.replicas. */
-  constructor(copies: number) {
+  /** `copies` is the value of min.insync.replicas. `machineOf` returns the indexes of all nodes on a node's machine. */
+  constructor(copies: number, machineOf = (node: number): number[] => [node]) {
     this.#copies = copies
+    this.#machineOf = machineOf
+  }
+
+  /** Called instead of `look` while the failure of one node can leave the quorum without a majority. */
+  suspend(): void {
+    this.#trouble = null
+    this.#wasWhole = false
   }
 
   look(moment: Moment): void {
@@ -98,7 +106,8 @@ export class Availability {
       this.#checkRestart(trouble, moment)
       return
     }
-    const sick = trouble.fault.node + 1
+    const { kind, node } = trouble.fault
+    const sick = (OF_A_MACHINE.has(kind) ? this.#machineOf(node) : [node]).map(index => index + 1)
     for (const partition of moment.partitions) {
       this.#checkClients(trouble, sick, partition, moment)
       this.#checkMoves(trouble, sick, partition, moment.nowMs)
@@ -114,10 +123,10 @@ export class Availability {
     throw new Violation('quick-stop', `node ${fault.node + 1} has needed ${tookMs} ms for a clean restart`)
   }
 
-  #checkClients(trouble: Trouble, sick: BrokerId, partition: PartitionState, moment: Moment): void {
+  #checkClients(trouble: Trouble, sick: readonly BrokerId[], partition: PartitionState, moment: Moment): void {
     const { nowMs, waitingSinceMs, lastAckMs, failingReadsSinceMs } = moment
     const { name, replicas, removingReplicas } = partition
-    const healthy = replicas.filter(id => id !== sick && !removingReplicas.includes(id))
+    const healthy = replicas.filter(id => !sick.includes(id) && !removingReplicas.includes(id))
     if (healthy.length < this.#copies) {
       this.#sufficientSinceMs.delete(name)
       return
@@ -139,11 +148,12 @@ export class Availability {
     check('returned no records to consumers', failingReadsSinceMs.get(name))
   }
 
-  #checkMoves(trouble: Trouble, sick: BrokerId, partition: PartitionState, nowMs: number): void {
+  #checkMoves(trouble: Trouble, sick: readonly BrokerId[], partition: PartitionState, nowMs: number): void {
     const { name, replicas, addingReplicas, removingReplicas } = partition
     const key = `${name} [${replicas}] [${addingReplicas}]`
     const grows = addingReplicas.length >= removingReplicas.length
-    if (addingReplicas.length === 0 || addingReplicas.includes(sick) || !grows) return
+    const hasSource = replicas.some(id => !sick.includes(id) && !addingReplicas.includes(id))
+    if (addingReplicas.length === 0 || addingReplicas.some(id => sick.includes(id)) || !hasSource || !grows) return
     const sinceMs = this.#addingSinceMs.get(key) ?? nowMs
     this.#addingSinceMs.set(key, sinceMs)
     if (nowMs - sinceMs <= LIMIT_MS) return

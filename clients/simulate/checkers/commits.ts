@@ -31,7 +31,7 @@ export function commitUpTo(ledger: Ledger, leader: Mirror, to: Offset, history: 
 
 function checkCopies(ledger: Ledger, row: Row): void {
   let copies = 0
-  for (const mirror of ledger.mirrors.values()) if (mirror.holds(row)) copies++
+  for (const mirror of ledger.mirrors.values()) if (copies < ledger.copies && mirror.holds(row)) copies++
   demand(
     copies >= ledger.copies,
     'enough-copies',

@@ -1,7 +1,8 @@
 // Checks that all nodes have the same metadata up to the same offset, whether a node has read it from records or from a
 // snapshot. Compares the resulting metadata, not the records.
-import { crc32c } from '../../../protocol/records/crc32c.ts'
+import { inspect } from 'node:util'
 import type { Offset } from '../../../protocol/types.ts'
+import { hashOf } from '../dice.ts'
 import { demand } from './violation.ts'
 
 /** The fields of a metadata image that are compared, by name. */
@@ -18,32 +19,37 @@ export class Images {
   /** Compares a node's metadata with that of other nodes at the same offset. `parts` is the node's metadata up to
    *  `endOffset`. */
   check(nodeId: number, endOffset: Offset, parts: ImageParts): void {
-    const texts = Object.entries(parts).map(([name, value]): [string, string] => [name, inOrder(value)])
-    const sums = new Map(texts.map(([name, text]) => [name, crc32c(Buffer.from(text))]))
+    const sums = new Map(Object.entries(parts).map(([name, value]) => [name, sumOf(value)]))
     const known = this.#held.get(endOffset)
     if (known === undefined) {
       this.#held.set(endOffset, { nodeId, sums })
       return
     }
-    for (const [name, text] of texts) {
+    for (const [name, sum] of sums) {
       demand(
-        known.sums.get(name) === sums.get(name),
+        known.sums.get(name) === sum,
         'one-image',
-        () => `node ${nodeId} has different ${name} from node ${known.nodeId} up to offset ${endOffset}: ${text}`
+        () =>
+          `node ${nodeId} has different ${name} from node ${known.nodeId} up to offset ${endOffset}: ` +
+          inspect(parts[name], { depth: null, breakLength: Number.POSITIVE_INFINITY })
       )
     }
   }
 }
 
-/** Converts a value to text. The text does not depend on the order in which the entries of maps and objects were
- *  added. */
-function inOrder(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(inOrder).join()}]`
-  if (Buffer.isBuffer(value)) return value.toString('hex')
-  if (value === null || typeof value !== 'object') return String(value)
-  const entries = value instanceof Map ? [...value] : Object.entries(value)
-  return `{${entries
-    .map(([key, each]) => `${String(key)}:${inOrder(each)}`)
-    .sort()
-    .join()}}`
+/** The sums of immutable objects. A change of the metadata replaces only a few of them. */
+const SUMS = new WeakMap<object, number>()
+
+/** Returns a checksum that does not depend on the order in which the entries of maps and objects were added. */
+function sumOf(value: unknown): number {
+  if (value === null || typeof value !== 'object') return hashOf(String(value), 1)
+  const known = SUMS.get(value)
+  if (known !== undefined) return known
+  let sum = 0
+  for (const [key, each] of value instanceof Map || Array.isArray(value) ? value.entries() : Object.entries(value)) {
+    sum = (sum + hashOf(`/${key}`, sumOf(each))) | 0
+  }
+  const isPartitionOrRegistration = 'partitionEpoch' in value || 'incarnationId' in value
+  if (isPartitionOrRegistration) SUMS.set(value, sum)
+  return sum
 }

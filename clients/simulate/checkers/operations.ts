@@ -26,8 +26,12 @@ const KNOWN = new Set<number>([
   ErrorCode.KAFKA_STORAGE_ERROR
 ])
 
-export function checkOperation(api: string, errorCode: number): void {
-  demand(KNOWN.has(errorCode), 'operations', () => `${api} was answered with ${errorName(errorCode)}`)
+export function checkOperation(api: string, errorCode: number, alsoExpected: readonly number[] = []): void {
+  demand(
+    KNOWN.has(errorCode) || alsoExpected.includes(errorCode),
+    'operations',
+    () => `${api} was answered with ${errorName(errorCode)}`
+  )
 }
 
 export class Operations {

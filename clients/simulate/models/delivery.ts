@@ -42,7 +42,7 @@ export async function deliver(
   return null
 }
 
-/** Creates a topic with a replica on every broker. */
+/** Creates a topic with the default replication factor. */
 export async function createOwnTopic(
   courier: Courier,
   name: string,
@@ -50,7 +50,7 @@ export async function createOwnTopic(
   numPartitions = 1
 ): Promise<void> {
   const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }))
-  const topic = { name, numPartitions, replicationFactor: courier.room.bootstrap.size, configs }
+  const topic = { name, numPartitions, replicationFactor: -1, configs }
   await askUntil(courier, createTopics, CREATE_VERSION, { topics: [topic], timeoutMs: TIMEOUT_MS }, ({ topics }) => {
     return topics[0]?.errorCode === ErrorCode.NONE || topics[0]?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
   })

@@ -27,6 +27,7 @@ export interface OperatorOptions {
   /** The topic whose replicas are reassigned. Its settings do not change, because checkers depend on them. */
   readonly topic: string
   readonly partitions: number
+  readonly replicationFactor: number
   /** The pause between two operations is multiplied by this number. */
   readonly rest: number
 }
@@ -129,7 +130,7 @@ export class Operator {
     // The new value is at least 2. With min.insync.replicas=1, a disk fault could destroy the only in-sync replica, and
     // the partition would have no leader.
     const least = Math.min(2, this.#brokers.length)
-    const value = String(least + random.below(this.#brokers.length - least + 1))
+    const value = String(least + random.below(this.#o.replicationFactor - least + 1))
     const configs = [{ name: 'min.insync.replicas', configOperation: SET, value }]
     const request = { resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configs }], validateOnly: false }
     operations.begin(name)
@@ -143,7 +144,7 @@ export class Operator {
     const { courier, operations } = this.#o
     // Each topic gets a new name, because checkers identify a log by its name.
     const name = `notes-${this.#names++}`
-    const topic = { name, numPartitions: 1, replicationFactor: this.#brokers.length }
+    const topic = { name, numPartitions: 1, replicationFactor: this.#o.replicationFactor }
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS }
     operations.begin(name)
     const answer = await courier.ask(courier.anyNode(), createTopics, VERSIONS.create, request, PATIENCE_MS)
@@ -175,10 +176,10 @@ export class Operator {
     )
     if (told.kind !== 'answered') return false
     const known = told.response.topics[0]?.partitions ?? []
-    const isWhole = ({ replicaNodes }: (typeof known)[number]) => replicaNodes.length === this.#brokers.length
+    const isWhole = ({ replicaNodes }: (typeof known)[number]) => replicaNodes.length === this.#o.replicationFactor
     if (known.length < partitions || !known.every(isWhole)) {
       await this.#moved(
-        Array.from({ length: partitions }, (_, index) => index),
+        known.filter(each => !isWhole(each)).map(each => each.partitionIndex),
         () => this.#shuffled()
       )
       return false
@@ -193,7 +194,10 @@ export class Operator {
   #shuffled(): number[] {
     const { random } = this.#o.courier.room
     const left = [...this.#brokers]
-    return this.#brokers.map(() => left.splice(random.below(left.length), 1)[0] as number)
+    return Array.from(
+      { length: this.#o.replicationFactor },
+      () => left.splice(random.below(left.length), 1)[0] as number
+    )
   }
 
   #said(api: string, errorCode: number): void {

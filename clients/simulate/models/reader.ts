@@ -16,12 +16,21 @@ const PATIENCE_MS = 4000
  *  FETCHES_AT_THE_END. */
 const FETCHES_AT_THE_END = 4
 
-/** Sends one fetch to the leader. Returns the next offset, or null after a failure. */
+/** The state of a consumer that reads from a replica in its own rack (KIP-392). */
+export interface Nearest {
+  readonly rackId: string
+  /** The replica that the leader has named, or null. */
+  replicaId: number | null
+  readonly counts: { followerReads: number }
+}
+
+/** Sends one fetch to the leader, or to the nearest replica. Returns the next offset, or null after a failure. */
 export async function fetchOnce(
   courier: Courier,
   name: string,
   ledger: Ledger,
-  at: { readonly topic: string; readonly partition: number; readonly from: Offset; readonly maxBytes: number }
+  at: { readonly topic: string; readonly partition: number; readonly from: Offset; readonly maxBytes: number },
+  nearest?: Nearest
 ): Promise<Offset | null> {
   const leader = courier.leaderOf(at.topic, at.partition)
   if (leader === null) return null
@@ -36,23 +45,28 @@ export async function fetchOnce(
     sessionEpoch: -1,
     topics: [{ topic: at.topic, partitions }],
     forgottenTopicsData: [],
-    rackId: ''
+    rackId: nearest?.rackId ?? ''
   }
-  const answer = await courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
+  const nodeId = nearest?.replicaId ?? leader.nodeId
+  const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
   const found = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
   if (found === undefined || found.errorCode !== ErrorCode.NONE) {
-    // A former leader that does not know the new leader yet lacks the newer records.
+    // A former leader that does not know the new leader yet lacks the newer records, and so may a follower.
     const isOfItsTime = (ledger.at(fetchOffset - 1)?.epoch ?? -1) <= leader.leaderEpoch
-    if (found?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && isOfItsTime) {
+    if (found?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && isOfItsTime && nodeId === leader.nodeId) {
       throw new Violation(
         'reads-committed',
         `${name}: ${ledger.name} has no offset ${fetchOffset} according to its leader`
       )
     }
     courier.forgetLeader(at.topic, at.partition)
+    if (nearest) nearest.replicaId = null
     return null
   }
-  return checkFetched(ledger, name, fetchOffset, found.records ?? NOTHING, found.highWatermark)
+  const next = checkFetched(ledger, name, fetchOffset, found.records ?? NOTHING, found.highWatermark)
+  if (nearest && found.preferredReadReplica >= 0) nearest.replicaId = found.preferredReadReplica
+  if (nearest && nodeId !== leader.nodeId && next > fetchOffset) nearest.counts.followerReads++
+  return next
 }
 
 const NOTHING = Buffer.alloc(0)
@@ -63,6 +77,7 @@ export interface ReaderOptions {
   readonly topic: string
   readonly ledger: Ledger
   readonly partition: number
+  readonly nearest?: Nearest | undefined
 }
 
 export class Reader {
@@ -85,13 +100,13 @@ export class Reader {
 
   /** Reads until `stop` is called, or until the reader has reached `upto`. */
   async run(upto = Number.POSITIVE_INFINITY): Promise<void> {
-    const { courier, name, ledger, topic, partition } = this.#o
+    const { courier, name, ledger, topic, partition, nearest } = this.#o
     const { clock, random } = courier.room
     while (!this.#isStopping && this.position < upto) {
       const maxBytes = 200 + random.below(20_000)
       const beganMs = clock.monotonicMs()
       const from = this.#earlier ?? this.position
-      const next = await fetchOnce(courier, name, ledger, { topic, partition, from, maxBytes })
+      const next = await fetchOnce(courier, name, ledger, { topic, partition, from, maxBytes }, nearest)
       if (next !== null) {
         this.failingSinceMs = null
         if (this.#earlier === null) this.position = next

@@ -1,0 +1,79 @@
+// Bugs in changes of voters and in log directories that are put into the compiled program to test the simulator, like
+// those in planted.ts.
+import { one, type Plant } from './planted.ts'
+
+const QUORUM = 'replication/quorum'
+
+const VOTER_BUGS: readonly Plant[] = [
+  {
+    name: 'changes: a change of the voters does not wait for the previous one, which allows two majorities',
+    expected: ['one-majority'],
+    changes: one(`${QUORUM}/voter-changes.js`, 'quorum.highWatermark < voterSet.endOffset', 'false')
+  },
+  {
+    name: 'changes: a removed voter still votes',
+    expected: ['voter-majority'],
+    kinds: ['kill', 'restart'],
+    changes: [
+      ...one(`${QUORUM}/election.js`, 'if (!isVoter(quorum, input.from))', 'if (false)'),
+      ...one(
+        `${QUORUM}/roles.js`,
+        'for (const id of to)',
+        'for (const id of [...quorum.voterSet.previous.map(each => each.nodeId).filter(id => !isVoter(quorum, id)), ...to])'
+      )
+    ]
+  },
+  {
+    name: 'changes: a removed leader counts its own log for a commit',
+    expected: ['voter-majority'],
+    changes: one(`${QUORUM}/leader.js`, 'if (isSelfVoter(quorum))\n        ends.push', 'ends.push')
+  },
+  {
+    name: 'changes: a voter set survives its truncation',
+    expected: ['voter-set'],
+    kinds: ['isolate'],
+    changes: one(`${QUORUM}/voters.js`, 'this.#sets.length = this.#indexAt(endOffset) + 1;', '')
+  },
+  {
+    name: 'changes: an empty disk counts as the voter that it has replaced',
+    expected: ['voter-majority'],
+    kinds: ['wipe'],
+    changes: one(`${QUORUM}/voters.js`, 'expected === ZERO_UUID || expected === directoryId', 'true')
+  }
+]
+
+const DIRECTORY_BUGS: readonly Plant[] = [
+  {
+    name: 'changes: a move between directories loses what came in meanwhile',
+    expected: ['move-complete'],
+    changes: one('storage/catalog/log-copy.js', 'await this.#copySegments(UNPACED);', '')
+  },
+  {
+    name: 'changes: a failed directory ends its broker',
+    expected: ['healthy-broker'],
+    kinds: ['failed-directory'],
+    changes: one('storage/catalog/catalogs.js', 'member.abandon(error);', 'this.#reportOffline(error);')
+  },
+  {
+    name: 'changes: a failed directory takes the logs of another directory offline',
+    expected: ['directory-alone'],
+    kinds: ['failed-directory'],
+    changes: one(
+      'storage/catalog/catalogs.js',
+      'member.abandon(error);',
+      'for (const each of this.members.slice(1)) each.abandon(error);'
+    )
+  }
+]
+
+export const CHANGE_PLANTS: readonly Plant[] = [
+  ...VOTER_BUGS.map((each): Plant => ({ ...each, clients: [], layout: { features: ['voters'] } })),
+  ...DIRECTORY_BUGS.map((each): Plant => ({ ...each, layout: { features: ['directories', 'throttles'] } })),
+  {
+    name: 'changes: placement ignores machines',
+    expected: ['placement'],
+    clients: [],
+    layout: { brokers: 6, machines: 3 },
+    changes: one('replication/controller/placement.js', 'return machine ?? brokerId', 'return brokerId')
+  }
+]
