@@ -54,6 +54,8 @@ export class Catalog {
   readonly #leftovers: string[]
   /** Logs that could not be opened, with the error. Their files are left unchanged. */
   readonly #refused = new Map<string, unknown>()
+  /** Logs that this broker needs and has not opened yet, for example because no descriptor was free. */
+  readonly #wanted = new Set<string>()
   /** Serializes operations on the same partition. */
   readonly #turns = new Turns()
   readonly #slots: Slots
@@ -188,6 +190,7 @@ export class Catalog {
     return this.#turns.run(name, async () => {
       const open = this.parts.logs.get(name)
       if (open && (topicId === null || open.state.options.topicId === topicId)) return open
+      this.#wanted.add(name)
       this.#checkOpen()
       if (this.#refused.has(name)) throw this.#refused.get(name)
       return await this.#slots.run(() => this.#openOrCreate(topicPartition, topicId, config))
@@ -242,6 +245,7 @@ export class Catalog {
     const name = partitionName(topicPartition)
     return this.#turns.run(name, async () => {
       this.#checkOpen()
+      this.#wanted.delete(name)
       const delayMs = this.parts.logs.get(name)?.config.fileDeleteDelayMs ?? this.#o.settings.fileDeleteDelayMs
       const renamed = await this.#retire(topicPartition, fate, onRenamed)
       if (renamed !== null && fate === 'delete') this.parts.deletions.schedule(renamed, delayMs)
@@ -257,11 +261,12 @@ export class Catalog {
       const stray = parseDirectoryName(name) as TopicPartition
       if (stray.topic === METADATA_TOPIC || isNeeded(name)) continue
       await this.#turns.run(name, async () => {
-        if (this.#unclaimed.has(name)) await this.#retire(stray, 'stray')
+        this.#checkOpen()
+        if (this.#unclaimed.has(name) && !this.#wanted.has(name)) await this.#retire(stray, 'stray')
       })
     }
     this.parts.checkpoints.release(
-      name => this.parts.logs.has(name) || this.#refused.has(name) || this.#unclaimed.has(name)
+      name => this.parts.logs.has(name) || this.holdsUnopened(name) || this.#wanted.has(name)
     )
   }
 
@@ -321,6 +326,7 @@ export class Catalog {
         : await this.parts.opener.open(topicPartition, topicId ?? known ?? null, config, isNew)
       this.parts.logs.set(name, log)
       this.#unclaimed.delete(name)
+      this.#wanted.delete(name)
       await this.parts.suspects.clear(name)
       return log
     } catch (error) {

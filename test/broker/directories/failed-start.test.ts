@@ -1,0 +1,38 @@
+// A start that fails at any of its file operations must leave all records to the next start.
+import assert from 'node:assert/strict'
+import { test } from 'tap'
+import type { Fault } from '../../../storage/files/disk-faults.ts'
+import { until } from '../../storage/catalog/fixture.ts'
+import { nodeWithTopics } from './disk-node.ts'
+
+const FAULTS = [
+  { operation: 'write', code: 'ENOSPC' },
+  { operation: 'open', code: 'EMFILE' },
+  { operation: 'read', code: 'EIO' },
+  { operation: 'list', code: 'EMFILE' },
+  { operation: 'sync', code: 'EIO', path: '/one-0' }
+] as const
+
+for (const kind of FAULTS) {
+  test(`no record is lost if any ${kind.operation} of a start fails with ${kind.code}`, async t => {
+    for (let step = 0; ; step++) {
+      const node = await nodeWithTopics(t, 'log.dirs=/m')
+      node.cutPower()
+      const fault: Fault = { path: '/', ...kind, after: step, times: 1 }
+      node.files.inject(fault)
+      let isOver = false
+      const end = (): void => {
+        isOver = true
+      }
+      node.start().then(end, end)
+      // A node that cannot read its metadata only reports that its process must end.
+      await until(() => isOver || (kind.operation === 'read' && node.fatal !== null))
+      node.cutPower()
+      if (fault.times === 1) return void t.ok(step > 0, `${step} steps`)
+      node.files.heal()
+      await node.start()
+      assert.deepEqual([await node.read('one'), await node.read('two')], [['old'], ['old']], `step ${step}`)
+      node.cutPower()
+    }
+  })
+}
