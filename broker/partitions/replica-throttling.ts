@@ -32,6 +32,8 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
   readonly #waiting = new Set<Entry>()
   readonly #reserved = new Map<Entry, { readonly limit: ByteLimit; readonly bytes: number }>()
   readonly #progress = new Map<Entry, Progress>()
+  /** When the waiting partitions are examined again. Examining thousands before each fetch would delay the others. */
+  #dueMs = 0
 
   constructor(options: ReplicaThrottlingOptions) {
     this.#o = options
@@ -39,23 +41,30 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
 
   /** The time until a waiting partition may be fetched. */
   get waitMs(): number {
-    let shortest = Number.POSITIVE_INFINITY
-    for (const entry of this.#waiting) shortest = Math.min(shortest, this.#limitOf(entry)?.waitMs ?? 0)
-    return Math.max(WAIT_MS_MIN, shortest)
+    if (this.#waiting.size === 0) return Number.POSITIVE_INFINITY
+    return Math.max(WAIT_MS_MIN, this.#dueMs - this.#o.clock.monotonicMs())
   }
 
   /** Called before each fetch with the partitions that have changed. Reserves bytes for waiting partitions, and adds
    *  those whose wait is over to `changed`. */
   admit(changed: Set<Entry>, wantedBytes: number): void {
-    if (this.#o.throttle.isActive) {
-      for (const entry of changed) if (!this.#reserved.has(entry) && this.isThrottled(entry)) this.#waiting.add(entry)
+    if (!this.#o.throttle.isActive && this.#waiting.size === 0) return
+    const nowMs = this.#o.clock.monotonicMs()
+    for (const entry of changed) {
+      if (!this.#reserved.has(entry) && this.isThrottled(entry)) this.#waiting.add(entry)
+      if (this.#waiting.has(entry)) this.#dueMs = nowMs
     }
+    if (nowMs < this.#dueMs) return
+    this.#dueMs = Number.POSITIVE_INFINITY
     for (const entry of this.#waiting) {
       const limit = this.#limitOf(entry)
       const { following } = entry.partition
       if (limit !== null && following?.status !== 'offline') {
         const bytes = following?.ask() ? limit.reserve(wantedBytes) : 0
-        if (bytes === 0) continue
+        if (bytes === 0) {
+          this.#dueMs = Math.min(this.#dueMs, nowMs + limit.waitMs)
+          continue
+        }
         this.#reserved.set(entry, { limit, bytes })
       }
       this.#waiting.delete(entry)

@@ -1,5 +1,5 @@
 // Plans the moves that reach a goal; pure. Each partition in turn is taken out of the cluster and put on the brokers
-// where it costs least (imbalance.ts), in rounds until the partitions stay. Different machines, and then different
+// where it costs least (imbalance.ts), in several rounds. Different machines, and then different
 // racks, take precedence over any cost.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'
@@ -23,10 +23,11 @@ interface Candidate extends ReplicaCosts {
 /** The replicas of one partition, the leader first. */
 type Choice = readonly Candidate[]
 
-const ROUNDS_MAX = 30
-/** The planning ends after a round that changes at most this part of the partitions. In a large cluster, further rounds
- *  take long and gain almost nothing. */
-const SETTLED_SHARE = 0.005
+/** A round compares every partition with every broker. A large cluster gets fewer rounds, because the later ones take
+ *  long and gain almost nothing. */
+const COMPARISONS_MAX = 1_000_000
+const ROUNDS_MIN = 2
+const ROUNDS_MAX = 50
 /** A smaller gain is a rounding error. */
 const GAIN_MIN = 1e-12
 /** One shared machine counts more than any number of shared racks. */
@@ -45,10 +46,11 @@ export function planMoves(layout: Layout, goal: Goal): Move[] {
   )
   // The smaller partitions come later, so that they can even out what the large ones leave.
   const ordered = movable.toSorted((a, b) => b.load - a.load || b.bytes - a.bytes)
-  for (let round = 0; round < ROUNDS_MAX; round++) {
-    let changes = 0
-    for (const partition of ordered) if (planner.improve(partition)) changes++
-    if (changes <= ordered.length * SETTLED_SHARE) break
+  const affordable = COMPARISONS_MAX / (ordered.length * layout.brokers.length)
+  const rounds = Math.max(ROUNDS_MIN, Math.min(ROUNDS_MAX, affordable))
+  for (let round = 0, hasChanged = true; hasChanged && round < rounds; round++) {
+    hasChanged = false
+    for (const partition of ordered) if (planner.improve(partition)) hasChanged = true
   }
   return movable
     .map(each => moveOf(each, planner.replicasOf(each)))

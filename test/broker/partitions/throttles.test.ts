@@ -114,6 +114,7 @@ test('a rate does not apply to replicas that are not listed', async t => {
 test('during a reassignment, nothing is committed that an eligible leader replica would lack', async t => {
   const cluster = await filled(t)
   THROTTLES.follower?.(cluster, '0')
+  configure(cluster, '3', 'follower.replication.throttled.rate', '1000000')
   await reassign(cluster, [1, 2, 3])
   await cluster.until(() => cluster.registered().isr.includes(3))
   cluster.fence(3)

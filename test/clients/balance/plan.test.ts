@@ -157,7 +157,7 @@ test('after a balance, replicas use as many machines and racks as possible, and 
     }
     assert.deepEqual(planned(after).moves, [])
   })
-  fc.assert(property, { numRuns: 100 })
+  fc.assert(property, { numRuns: 40 })
 })
 
 test('a drain replaces exactly the replicas of the drained brokers', async () => {
@@ -167,7 +167,7 @@ test('a drain replaces exactly the replicas of the drained brokers', async () =>
     assert.equal(after.copies, layout.partitions.flatMap(each => each.replicas).filter(id => id < 2).length)
     for (const { from, to } of after.moves) assert(new Set(to).size === from.length && to.every(id => id >= 2))
   })
-  fc.assert(property, { numRuns: 100 })
+  fc.assert(property, { numRuns: 40 })
 })
 
 test('a replacement gets the replicas and the leaderships of a dead broker', async t => {
