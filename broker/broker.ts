@@ -204,16 +204,18 @@ async function enter(
   running.services.authorizer.loaded()
   await security.loaded()
   tellMinInsyncReplicas(config, logger)
-  if (config.isController) {
-    registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
-  }
   const node = { nodeId: config.nodeId, clusterId: catalog.clusterId, directory: catalog.directory }
   if (!config.isBroker) {
     // If the metadata log is lost, this file shows that the directory is not newly formatted.
     await storeBrokerEpoch(files, catalog.directory, -1, false)
+    progress.stage = 'registration'
+    await registration.registerController()
     progress.stage = 'entered'
     logger.info(node, 'controller-started')
     return
+  }
+  if (config.isController) {
+    registration.registerController().catch(error => logger.warn({ err: error }, 'controller-registration-failed'))
   }
   progress.stage = 'logs'
   await catalog.shareClusterId()

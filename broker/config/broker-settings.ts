@@ -17,12 +17,18 @@ export interface BoundListener {
 
 /** The endpoints registered for clients and other brokers. A listener without a host gets this machine's name. */
 export function advertised(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
-  return config.advertisedListeners.map(each => ({
-    name: each.name,
-    host: each.host ?? hostname(),
-    port: portOf(each, bound),
-    securityProtocol: PROTOCOLS.indexOf(each.protocol)
-  }))
+  // A separate controller may not know the name of the inter-broker listener. It then probes the first endpoint, which
+  // must not be one that only clients can reach.
+  const rankOf = ({ name }: AdvertisedListener): number =>
+    !config.isController && name === config.interBrokerListener ? 0 : 1
+  return config.advertisedListeners
+    .toSorted((a, b) => rankOf(a) - rankOf(b))
+    .map(each => ({
+      name: each.name,
+      host: each.host ?? hostname(),
+      port: portOf(each, bound),
+      securityProtocol: PROTOCOLS.indexOf(each.protocol)
+    }))
 }
 
 /** The endpoints registered for this controller. A listener without a host gets the host that controller.quorum.voters

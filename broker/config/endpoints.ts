@@ -32,7 +32,7 @@ export interface Endpoints {
   /** The advertised addresses of the controllers' listeners, for other controllers and for clients that ask for
    *  them. */
   readonly advertisedControllers: readonly AdvertisedListener[]
-  /** The listener that brokers use among each other. Empty on a node that is only a controller. */
+  /** The listener that brokers use among each other. Empty on a node that is only a controller, unless it is set. */
   readonly interBrokerListener: string
   /** On a node that is only a broker: the name and the protocol of the controllers' listener, to which it connects. */
   readonly outgoingListener: Listener | null
@@ -96,7 +96,9 @@ export function endpointsOf(settings: EndpointSettings): Endpoints {
   const advertisedControllers = ofControllers.map(
     listener => given.find(each => each.name === listener.name) ?? unnamed(listener)
   )
-  const interBroker = settings.isBroker ? interBrokerListener(settings, advertised) : ''
+  const interBroker = settings.isBroker
+    ? interBrokerListener(settings, advertised)
+    : (settings.interBrokerName?.toUpperCase() ?? '')
   const [name] = settings.isController ? [] : controllers
   const outgoingListener = name
     ? { name, protocol: protocolOf(name, protocols), host: '', port: 0, controller: true }

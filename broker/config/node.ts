@@ -11,7 +11,7 @@ export const nodeSettings = {
   'broker.rack': text(null, 'The rack of this broker. Clients see it, and new replicas are spread over the racks.'),
   'process.roles': list(
     'broker,controller',
-    'The roles of this node. A broker has partitions and serves clients. A controller can vote in the metadata quorum. Kafka always requires this setting.',
+    'The roles of this node. A broker has partitions and serves clients. A controller can vote in the metadata quorum. Kafka always requires this setting. Here a node has both roles by default.',
     { oneOf: ['broker', 'controller'] }
   ),
   'broker.heartbeat.interval.ms': int(

@@ -17,7 +17,7 @@ import type { LogConfig } from '../../storage/log/config.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { BROKER_EPOCH_FILE } from '../membership/broker-epoch.ts'
 import type { Address, Network } from '../net/network.ts'
-import { probeProcess } from '../net/peers.ts'
+import { probe, probeProcess } from '../net/peers.ts'
 import { MetadataLog } from '../quorum/metadata-log.ts'
 import { quorumSetupOf } from '../quorum/setup.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -60,7 +60,12 @@ export async function openController(parts: ControllerParts): Promise<Controller
   const { incarnationId, controllerEndPoints, settled } = parts
   const self = { nodeId, incarnationId, controllerEndPoints, isBroker: config.isBroker }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
-  const probeThere = (address: Address) => probeProcess(toBrokers, clock, address, PROBE_MS)
+  // A node that is only a controller has no settings for the listeners of brokers. It can only try to connect, and
+  // learns from heartbeats which brokers are alive.
+  const connectThere = async (address: Address) =>
+    (await probe(toBrokers, clock, address, PROBE_MS)) === 'refused' ? 'refused' : 'silent'
+  const probeThere = (address: Address) =>
+    config.isBroker ? probeProcess(toBrokers, clock, address, PROBE_MS) : connectThere(address)
   return new Controller({
     metadataLog,
     nodeId,

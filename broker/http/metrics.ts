@@ -1,5 +1,6 @@
 // /metrics in Prometheus' text format. Metric names are part of the public interface. The text is built in slices,
 // since ten thousand partitions have more than a hundred thousand lines.
+
 import { performance } from 'node:perf_hooks'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { systemClock } from '../runtime/clock.ts'
@@ -10,6 +11,7 @@ import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.t
 import { GroupMetrics, type GroupSources, groupPieces } from './group-metrics.ts'
 import type { Logins } from './logins.ts'
 import { PartitionMetrics } from './partition-metrics.ts'
+import { type QuorumSources, quorumLines } from './quorum-metrics.ts'
 import { Recent } from './recent.ts'
 import { type Figured, Replicas } from './replicas.ts'
 import { type SecuritySources, securityPieces } from './security-metrics.ts'
@@ -25,7 +27,12 @@ export interface Measured {
   readonly httpLogins?: Logins['counts']
   /** Null before the log directory is open. */
   readonly replicas:
-    | (Figured & GroupSources & ShareSources & TransactionSources & SecuritySources & { readonly measures: Measures })
+    | (Figured &
+        QuorumSources &
+        GroupSources &
+        ShareSources &
+        TransactionSources &
+        SecuritySources & { readonly measures: Measures })
     | null
 }
 
@@ -74,6 +81,7 @@ export class Metrics {
       const found = new Replicas(replicas)
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
+      yield textOf(quorumLines(replicas))
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)

@@ -1,20 +1,25 @@
-// moldau health: whether the broker on this machine serves clients. It reads the settings that `moldau start` reads, so
-// that the health check of a container needs no address.
+// moldau health: whether the broker on this machine serves clients, or the controller is in contact with the quorum. It
+// reads the settings that `moldau start` reads, so that the health check of a container needs no address.
+
 import type { Command } from 'commander'
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { readSettingsFile } from '../../broker/config/file-text.ts'
 import { loadStartSettings } from '../../broker/config/start-settings.ts'
 import type { Address, Network } from '../../broker/net/network.ts'
 import { clientNetwork } from '../../broker/security/client-network.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { readInputFile } from '../input-file.ts'
 import { addressText } from '../remote/addresses.ts'
-import { Remote } from '../remote/remote.ts'
+import { Remote, ResponseError } from '../remote/remote.ts'
 import { listenerProblem, whatAnswers } from '../remote/what-answers.ts'
 import { printLine } from './print.ts'
 import { collectWords } from './settings-text.ts'
 
 const LIMIT_MS = 2000
+/** The endpoint type of controllers in DescribeCluster. */
+const CONTROLLERS = 2
 const EVERY_ADDRESS = new Set(['', '0.0.0.0', '::'])
 
 export function define(command: Command): void {
@@ -27,7 +32,7 @@ export function define(command: Command): void {
 async function check(path: string | undefined, { set }: { readonly set: readonly string[] }): Promise<void> {
   const file = path === undefined ? undefined : readSettingsFile(path, readInputFile(path, 'settings file'))
   const { config } = await loadStartSettings({ file, set, env: process.env })
-  const fixed = config.listeners.filter(each => !each.controller && each.port !== 0)
+  const fixed = config.listeners.filter(each => each.controller !== config.isBroker && each.port !== 0)
   const listener =
     fixed.find(each => each.protocol === 'PLAINTEXT') ??
     fixed.find(each => each.name === config.interBrokerListener) ??
@@ -42,15 +47,19 @@ async function check(path: string | undefined, { set }: { readonly set: readonly
     const found = await whatAnswers(address)
     if (found !== 'kafka' && found !== 'tls')
       throw new MoldauError('ERR_DISCONNECTED', `${addressText(address)}: ${listenerProblem(found)}`)
-    if (config.voters.length > 1 && error.code === 'ERR_AUTHENTICATION') throw error
+    if (config.hasOtherNodes && error.code === 'ERR_AUTHENTICATION') throw error
     const why = error.code === 'ERR_CONFIG' ? 'its settings contain no login that this command can use' : error.message
-    printLine(`broker ${config.nodeId} accepts connections; no more could be checked: ${why}`)
+    printLine(
+      `${config.isBroker ? 'broker' : 'controller'} ${config.nodeId} accepts connections; no more could be checked: ${why}`
+    )
   }
 }
 
 /** Connects with the certificate and the login that the broker uses towards other brokers. */
-function networkOfBroker(config: BrokerConfig, { name, protocol }: Listener): Promise<Network> {
-  const mechanism = config.get('sasl.mechanism.inter.broker.protocol')
+function networkOfBroker(config: BrokerConfig, { name, protocol, controller }: Listener): Promise<Network> {
+  const mechanism = config.get(
+    controller ? 'sasl.mechanism.controller.protocol' : 'sasl.mechanism.inter.broker.protocol'
+  )
   const properties = config.propertiesOf(name, mechanism)
   properties.set('security.protocol', protocol)
   properties.set('sasl.mechanism', mechanism)
@@ -62,6 +71,7 @@ function networkOfBroker(config: BrokerConfig, { name, protocol }: Listener): Pr
 async function checkHasJoined(config: BrokerConfig, address: Address, network: Network): Promise<void> {
   const remote = await Remote.connect({ addresses: [address], network, requestTimeoutMs: LIMIT_MS })
   try {
+    if (!config.isBroker) return await checkController(config, remote)
     const { brokers } = await remote.metadata([])
     if (!brokers.some(each => each.nodeId === config.nodeId)) {
       throw new MoldauError('ERR_DISCONNECTED', `broker ${config.nodeId} has not joined its cluster`)
@@ -70,4 +80,11 @@ async function checkHasJoined(config: BrokerConfig, address: Address, network: N
   } finally {
     remote.close()
   }
+}
+
+async function checkController({ nodeId }: BrokerConfig, remote: Remote): Promise<void> {
+  const { errorCode, controllerId } = await remote.any(describeCluster, { endpointType: CONTROLLERS })
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `controller ${nodeId}`, null, 'ALTER')
+  if (controllerId < 0) throw new MoldauError('ERR_DISCONNECTED', `controller ${nodeId} knows no leader of the quorum`)
+  printLine(`controller ${nodeId} is in contact with the quorum`)
 }

@@ -125,7 +125,7 @@ function printClients(login: Login, { name, passwordFile, javaFile, librdkafkaFi
 
 function printNextSteps({ files, secrets, administrator, login }: Secured): void {
   if (!files.some(each => each.isChanged)) return
-  if (files.some(each => each.config.voters.length > 1)) {
+  if (files.some(each => each.config.hasOtherNodes)) {
     printLine(
       `Each node needs its settings, and ca.pem and its node-ID.pem in ${secrets.directory}. None needs ca.key.`
     )
@@ -152,7 +152,7 @@ function warningsOf({ files, secrets }: Secured): string[] {
     if (config.get('allow.everyone.if.no.acl.found')) {
       warnings.push(`${path}: allow.everyone.if.no.acl.found gives all users every right for which no ACL exists`)
     }
-    if (config.voters.length > 1 && config.advertisedListeners.some(each => each.host === null)) {
+    if (config.hasOtherNodes && config.advertisedListeners.some(each => each.host === null)) {
       warnings.push(`${path} advertises no host; if it is for another machine, add --node ${config.nodeId}=NAME`)
     }
   }

@@ -38,6 +38,8 @@ const PAGE_HEADERS = {
 
 /** With moldau.console=auto, only programs on this machine can reach the console. */
 function isConsoleOn({ config, listenerHost }: Pick<HttpContext, 'config' | 'listenerHost'>): boolean {
+  // The console is a client of this node's broker.
+  if (!config.isBroker) return false
   const choice = config.get('moldau.console')
   return choice === 'auto' ? isLoopback(listenerHost) : choice === 'on'
 }

@@ -30,7 +30,13 @@ export async function secureCluster(open: readonly NodeLayout[], directory: stri
     const { file: nodeFile } = await secrets.ensureCertificate(node.nodeId, [])
     const { config } = loadConfig({ file: { path: node.file, text: node.text }, env: process.env, set: node.set })
     const brokerPort = node.port + BROKER_STEP
-    const changes = securedSettings(config, { nodeFile, authorityFile, administrator, brokerPort })
+    const changes = securedSettings(config, {
+      nodeFile,
+      authorityFile,
+      administrator,
+      brokerPort,
+      hasOtherNodes: config.hasOtherNodes
+    })
     const text = editProperties(node.text, changes, HEADING)
     replaceFile(node.file, text)
     // Other users of the machine can see a command line, so the administrator is only in the file.

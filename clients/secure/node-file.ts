@@ -93,7 +93,7 @@ export function hostsOf({ config }: NodeFile): string[] {
     ...listeners
   ]
   const hosts = endpoints.map(each => each.host ?? '').filter(host => !isEveryAddress(host))
-  if (advertisedListeners.some(each => each.host === null)) {
+  if ((config.isBroker ? advertisedListeners : advertisedControllers).some(each => each.host === null)) {
     const addresses = Object.values(networkInterfaces()).flatMap(each => each ?? [])
     hosts.push(hostname(), ...addresses.filter(each => !each.scopeid).map(each => each.address))
   }

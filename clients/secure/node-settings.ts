@@ -14,6 +14,8 @@ export interface NodeSecurity {
   readonly administrator: Pick<Administrator, 'name' | 'firstUser'>
   /** The port for other brokers, in case the node has no listener of its own for them. */
   readonly brokerPort: number
+  /** True if the settings of any node name another node. Those of the first node of a cluster need not do so. */
+  readonly hasOtherNodes: boolean
 }
 
 /** The distance from the port for clients to a new port for other brokers. */
@@ -23,13 +25,13 @@ export const HEADING = 'TLS, SCRAM and ACLs, added by moldau. This file now cont
 type Entry = readonly [key: string, value: string | null]
 
 export function securedSettings(config: BrokerConfig, security: NodeSecurity): Changes {
-  const { nodeFile, authorityFile, administrator, brokerPort } = security
+  const { nodeFile, authorityFile, administrator } = security
   const extended = (key: string, separator: string, ...added: string[]): Entry => {
     const given = config.isGiven(key) ? (config.textOf(key) ?? '').split(separator) : []
     return [key, [...new Set([...given, ...added])].filter(each => each.trim() !== '').join(separator)]
   }
   return new Map([
-    ...listenerSettings(config, brokerPort),
+    ...(config.isBroker ? listenerSettings(config, security) : controllerSettings(config)),
     ...storeSettings(nodeFile, authorityFile),
     extended('sasl.enabled.mechanisms', ',', MECHANISM),
     ['authorizer.class.name', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'],
@@ -49,6 +51,7 @@ export function storeSettings(nodeFile: string, authorityFile: string): [string,
 
 /** Returns a port for other brokers that is not in `taken`. */
 export function brokerPortOf(config: BrokerConfig, taken: ReadonlySet<number>): number {
+  if (!config.isBroker) return 0
   const { port } = interBrokerListenerOf(config)
   if (port === 0) return 0
   let candidate = port < 65_000 ? port + BROKER_STEP : port - BROKER_STEP
@@ -56,7 +59,17 @@ export function brokerPortOf(config: BrokerConfig, taken: ReadonlySet<number>): 
   return candidate
 }
 
-function listenerSettings(config: BrokerConfig, brokerPort: number): Entry[] {
+/** For a node that is only a controller. */
+function controllerSettings(config: BrokerConfig): Entry[] {
+  const names = config.listeners.map(each => each.name)
+  return [
+    ['listener.security.protocol.map', names.map(name => `${name}:SSL`).join(',')],
+    ...names.map((name): Entry => [`${prefixOf(name)}ssl.client.auth`, 'required']),
+    ...(servesHttpToOthers(config) ? [['moldau.http.tls.listener', config.controllerListener] as const] : [])
+  ]
+}
+
+function listenerSettings(config: BrokerConfig, { brokerPort, hasOtherNodes }: NodeSecurity): Entry[] {
   const shared = interBrokerListenerOf(config)
   const isDedicated = config.isGiven('inter.broker.listener.name') && config.advertisedListeners.length > 1
   const isForNodes = (each: Listener): boolean => each.controller || (isDedicated && each === shared)
@@ -70,7 +83,7 @@ function listenerSettings(config: BrokerConfig, brokerPort: number): Entry[] {
   const addedName = listeners.some(each => each.name === 'BROKER') ? 'REPLICATION' : 'BROKER'
   if (!isDedicated) {
     // On a single node, only its own console and health check use this listener.
-    const isAlone = config.voters.length <= 1
+    const isAlone = !hasOtherNodes
     const added = {
       ...shared,
       name: addedName,
@@ -82,13 +95,17 @@ function listenerSettings(config: BrokerConfig, brokerPort: number): Entry[] {
     listeners.push(added)
     if (advertised.length > 0) advertised.push(endpointText({ ...added, host }))
   }
+  const outgoing = config.outgoingListener ? [`${config.outgoingListener.name}:SSL`] : []
   const forNodes = listeners.filter(each => each.protocol === 'SSL')
   const forClients = listeners.find(each => each.protocol === 'SASL_SSL')
   if (forClients === undefined) throw new MoldauError('ERR_CONFIG', 'listeners: none of them is for clients')
   return [
     ['listeners', listeners.map(endpointText).join(',')],
     ['advertised.listeners', advertised.length === 0 ? null : advertised.join(',')],
-    ['listener.security.protocol.map', listeners.map(each => `${each.name}:${each.protocol}`).join(',')],
+    [
+      'listener.security.protocol.map',
+      [...listeners.map(each => `${each.name}:${each.protocol}`), ...outgoing].join(',')
+    ],
     ['inter.broker.listener.name', isDedicated ? renamed(shared.name) : addedName],
     ['security.inter.broker.protocol', null],
     ...movedSettings(config, renamed('PLAINTEXT')),

@@ -68,10 +68,11 @@ export async function secure(paths: readonly string[], options: SecureOptions): 
     throw new MoldauError('ERR_CONFIG', `${administrator.passwordFile} is missing; ${advice}`)
   }
   const taken = new Set(before.flatMap(portsOf))
+  const hasOtherNodes = before.some(file => file.config.hasOtherNodes)
   const after = before.map(file => {
     const brokerPort = options.brokerPort ?? brokerPortOf(file.config, taken)
     const nodeFile = secrets.nodeFile(file.config.nodeId)
-    return secured(file, { nodeFile, authorityFile: secrets.authorityFile, administrator, brokerPort })
+    return secured(file, { nodeFile, authorityFile: secrets.authorityFile, administrator, brokerPort, hasOtherNodes })
   })
   checkAddressesDiffer(after)
   const certified = await certify(secrets, after, options)
@@ -137,7 +138,7 @@ async function certify(secrets: Secrets, files: readonly NodeFile[], options: Se
 
 function portsOf({ config }: NodeFile): number[] {
   const httpPort = Number(config.get('moldau.http.listener').split(':').at(-1))
-  return [httpPort, ...[...config.listeners, ...config.voters].map(each => each.port)]
+  return [httpPort, ...[...config.listeners, ...config.voters, ...config.bootstrapServers].map(each => each.port)]
 }
 
 /** Nodes on one machine cannot share the port for other brokers. */

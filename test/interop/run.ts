@@ -1,5 +1,6 @@
 // `npm run interop`: tests a real broker with real clients and tools. Starts a broker for each suite. The last line is
 // `N passed, N failed`. If a tool is missing on this machine, its suite is listed as skipped.
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -44,6 +45,7 @@ import { type BrokerKind, startBroker } from './target.ts'
 import { findTools, Tools } from './tools.ts'
 import { transactions } from './transactions.ts'
 import { upgrade } from './upgrade.ts'
+import { voters } from './voters.ts'
 
 const usage = `npm run interop -- [options]
   --fast              one pass of each client and tool, and the quick part of the long suites
@@ -66,6 +68,7 @@ const suites: Suite[] = [
   javaFiles,
   javaCluster,
   replicas,
+  voters,
   runningGroups,
   groupProtocols,
   groupProtocolsThree,

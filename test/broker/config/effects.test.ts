@@ -100,6 +100,7 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'replica.fetch.wait.max.ms': ['test/broker/partitions/replica-fetching.test.ts'],
   'num.replica.fetchers': ['test/broker/partitions/replica-fetching.test.ts'],
   'controller.quorum.voters': ['test/cluster/cluster.test.ts'],
+  'controller.quorum.auto.join.enable': ['test/broker/quorum/changing-voters.test.ts'],
   'controller.quorum.fetch.timeout.ms': ['test/simulate/sick-nodes.test.ts'],
   'controller.quorum.fetch.max.bytes': ['test/broker/quorum/quorum.test.ts'],
   'controller.quorum.fetch.snapshot.max.bytes': ['test/broker/quorum/quorum-world.ts'],
@@ -190,7 +191,7 @@ const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.thread
   num.recovery.threads.per.data.dir log.cleaner.threads
   controlled.shutdown.enable initial.broker.registration.timeout.ms
   controller.quorum.append.linger.ms controller.quorum.retry.backoff.ms
-  controller.quorum.auto.join.enable metadata.max.idle.interval.ms
+  metadata.max.idle.interval.ms
   group.coordinator.threads group.coordinator.append.linger.ms
   transaction.two.phase.commit.enable`.split(/\s+/)
 

@@ -1,5 +1,5 @@
-// Tests how the quorum voters are configured. The list of voters must contain an address at which this node listens. If
-// a settings file was written for several controllers, but names no voters, the node refuses it.
+// Tests how the quorum voters are configured. The list of voters must contain an address at which this node listens. A
+// node whose settings name another controller joins that controller's cluster.
 import { hostname } from 'node:os'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
@@ -92,7 +92,7 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,
 log.dirs=/tmp/kraft-combined-logs
 offsets.topic.replication.factor=1`
 
-test('a node refuses to start if its settings file has the address of another controller and no voters', async t => {
+test('a node joins other nodes if a bootstrap server is not its own controller listener', async t => {
   const own = loadConfig({ file: { path: 's', text: KAFKAS_OWN } })
   t.same(
     [own.config.voters, own.warnings],
@@ -101,33 +101,48 @@ test('a node refuses to start if its settings file has the address of another co
   )
   const load = (servers: string, ...set: string[]) => {
     const text = KAFKAS_OWN.replace('localhost:9093\nlisteners', `${servers}\nlisteners`)
-    return loadConfig({ file: { path: 's', text }, set }).config.nodeId
+    return loadConfig({ file: { path: 's', text }, set }).config.hasOtherNodes
   }
   const told = 'advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://One.example.org:19093'
   for (const good of ['', '127.0.0.1:9093', '[::1]:9093', 'LOCALHOST:9093', `${hostname()}:9093`]) {
-    t.equal(load(good), 1, good)
+    t.equal(load(good), false, good)
   }
-  t.equal(load('one.example.org:19093', told), 1, 'the bootstrap server is the advertised address')
-  t.equal(load('one.example.org:9093', told), 1)
+  t.equal(load('one.example.org:19093', told), false, 'the bootstrap server is the advertised address')
+  t.equal(load('one.example.org:9093', told), false)
   t.equal(
     load('inside:9093', 'listeners=PLAINTEXT://:9092,CONTROLLER://inside:9093'),
-    1,
+    false,
     'the bootstrap server is the address of the controller listener'
   )
-  t.equal(load('host1:9093', 'controller.quorum.voters=1@host0:9093'), 1, 'controller.quorum.voters takes precedence')
+  t.equal(
+    load('host1:9093', 'controller.quorum.voters=1@host0:9093'),
+    false,
+    'controller.quorum.voters takes precedence'
+  )
   const elsewhere: [string, ...string[]][] = [
     ['host1.example.org:9093'],
     ['localhost:9094'],
     ['localhost:9092'],
-    ['localhost'],
     ['one.example.org:9092', told],
     ['a:9092', told],
     ['localhost:9093,localhost:9094'],
     ['localhost:0', 'listeners=PLAINTEXT://:0,CONTROLLER://:0']
   ]
-  for (const [servers, ...set] of elsewhere) {
-    const message =
-      /^controller\.quorum\.bootstrap\.servers=.*dynamic voters is not supported yet; list all controllers in controller\.quorum\.voters as id@host:port.*omit /
-    t.throws(() => load(servers, ...set), { code: 'ERR_CONFIG', message }, servers)
-  }
+  for (const [servers, ...set] of elsewhere) t.equal(load(servers, ...set), true, servers)
+  t.throws(() => load('localhost'), { code: 'ERR_CONFIG', message: /'localhost' must be host:port/ })
+})
+
+test('a node that is only a broker needs an id and the name of the controller listener, and cannot be a voter', async t => {
+  const broker = ['process.roles=broker', 'controller.quorum.bootstrap.servers=a:9093']
+  const named = ['node.id=2', 'controller.listener.names=C']
+  const { config } = loadConfig({ set: [...broker, ...named] })
+  t.match(config, { isController: false, outgoingListener: { name: 'C', protocol: 'PLAINTEXT' } })
+  t.equal(config.get('offsets.topic.replication.factor'), 3)
+  const refusals: [string[], RegExp][] = [
+    [[], /node\.id must be set/],
+    [['node.id=2'], /controller\.listener\.names must be set/],
+    [[...named, 'controller.quorum.voters=2@a:9093'], /it contains this node/],
+    [[...named, 'listeners=PLAINTEXT://:1,C://:2'], /C is in controller\.listener\.names/]
+  ]
+  for (const [set, message] of refusals) t.throws(() => loadConfig({ set: [...broker, ...set] }), { message })
 })

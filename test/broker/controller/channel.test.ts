@@ -77,7 +77,7 @@ test('a slow creation of a topic does not close the connection that other forwar
       activeControllerId: 2,
       onActivation: () => () => {},
       metadata: { image: new MetadataImage() },
-      metadataLog: { ...metadataLog, controllerAddress: () => peer.address }
+      metadataLog: { ...metadataLog, addresses: { of: () => peer.address } }
     }
   } as unknown as ChannelOptions)
   t.teardown(() => channel.close())

@@ -38,7 +38,7 @@ function follower(atJob: AtJob, { answers = 1, isDamaged = false, snapshot = nul
   const answer = () => Promise.resolve({ errorCode: 0, responses: [{ partitions: [partition] }], topics })
   const parts = {
     quorum,
-    nodeId: 2,
+    addresses: { reportedIn() {} },
     clusterId: () => null,
     requestTimeoutMs: () => 1,
     fetchMaxBytes: () => 1,
@@ -67,6 +67,7 @@ function follower(atJob: AtJob, { answers = 1, isDamaged = false, snapshot = nul
         appendAsFollower: (bytes: Buffer) => taken.push(bytes.length)
       },
       lastEpoch: 0,
+      votersRead: { kind: 'voters-read' },
       end: { logEndOffset: 1, lastEpoch: 5 }
     },
     onFetched: () => {},
@@ -97,7 +98,7 @@ test('a follower accepts metadata records from its leader until it votes for ano
     await turns()
     one.stop()
     t.equal(taken.length, count, name)
-    t.equal(inputs.length, count * 2, `${name}: inputs of the quorum`)
+    t.equal(inputs.length, count * 3, `${name}: inputs of the quorum`)
   }
 })
 

@@ -1,8 +1,27 @@
 // Parts of a node in a QuorumWorld. They are in this file because they need only a few modules of the broker.
+import { onBeginQuorumEpoch } from '../../../broker/handlers/begin-quorum-epoch.ts'
+import { onDescribeQuorum } from '../../../broker/handlers/describe-quorum.ts'
+import { onEndQuorumEpoch } from '../../../broker/handlers/end-quorum-epoch.ts'
+import { onFetch } from '../../../broker/handlers/fetch.ts'
+import { onFetchSnapshot } from '../../../broker/handlers/fetch-snapshot.ts'
+import { onAddRaftVoter, onRemoveRaftVoter, onUpdateRaftVoter } from '../../../broker/handlers/raft-voters.ts'
 import type { Services } from '../../../broker/handlers/services.ts'
+import { onVote } from '../../../broker/handlers/vote.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
 import { Stalls } from '../../../broker/runtime/stalls.ts'
+
+export const HANDLERS = [
+  onFetch,
+  onVote,
+  onBeginQuorumEpoch,
+  onEndQuorumEpoch,
+  onDescribeQuorum,
+  onFetchSnapshot,
+  onAddRaftVoter,
+  onRemoveRaftVoter,
+  onUpdateRaftVoter
+]
 
 /** The services of the request handlers that exist before the metadata log is open. The other services for the quorum
  *  are added later. */

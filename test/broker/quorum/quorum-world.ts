@@ -4,15 +4,9 @@
 import { advertisedControllers } from '../../../broker/config/broker-settings.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { bootstrapCheckpoint, hasLived, metadataLogConfig } from '../../../broker/controller/open.ts'
-import { onBeginQuorumEpoch } from '../../../broker/handlers/begin-quorum-epoch.ts'
-import { onDescribeQuorum } from '../../../broker/handlers/describe-quorum.ts'
 import { Dispatch } from '../../../broker/handlers/dispatch.ts'
-import { onEndQuorumEpoch } from '../../../broker/handlers/end-quorum-epoch.ts'
-import { onFetch } from '../../../broker/handlers/fetch.ts'
-import { onFetchSnapshot } from '../../../broker/handlers/fetch-snapshot.ts'
 import type { Handler } from '../../../broker/handlers/handler.ts'
 import type { Services } from '../../../broker/handlers/services.ts'
-import { onVote } from '../../../broker/handlers/vote.ts'
 import { MemoryBudget } from '../../../broker/memory/budget.ts'
 import { Listeners } from '../../../broker/net/listener.ts'
 import { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
@@ -30,12 +24,11 @@ import { Catalog } from '../../../storage/catalog/catalog.ts'
 import { formatMetaProperties } from '../../../storage/catalog/checkpoints.ts'
 import type { Files } from '../../../storage/files/files.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
-import { servicesOf, startedStalls } from './node-parts.ts'
+import { HANDLERS, servicesOf, startedStalls } from './node-parts.ts'
 
 export const DIRECTORY = '/disk/data'
 export const METADATA = `${DIRECTORY}/__cluster_metadata-0`
 export const PORT = 9093
-const HANDLERS = [onFetch, onVote, onBeginQuorumEpoch, onEndQuorumEpoch, onDescribeQuorum, onFetchSnapshot]
 
 export class QuorumWorld {
   readonly agenda = new Agenda()
@@ -136,7 +129,8 @@ export class QuorumNode {
   files: Files | null = null
   failure: Error | null = null
   readonly #world: QuorumWorld
-  readonly #set: readonly string[]
+  /** The settings for the next start. */
+  readonly set: string[]
   #process: SimProcess | null = null
   #lives = 0
 
@@ -145,7 +139,7 @@ export class QuorumNode {
     this.#world = world
     this.id = id
     this.disk = new SimDisk({ agenda, trace, dice: dice.of(`disk ${id}`), directories: ['/disk', '/tmp'] })
-    this.#set = [
+    this.set = [
       ...[`node.id=${id}`, 'process.roles=broker,controller', `controller.quorum.voters=${voters}`],
       `listeners=PLAINTEXT://node-${id}:9092,CONTROLLER://node-${id}:${PORT}`,
       ...['controller.listener.names=CONTROLLER', `log.dirs=${DIRECTORY}`],
@@ -193,7 +187,7 @@ export class QuorumNode {
 
   async #live(process: SimProcess): Promise<void> {
     const { clock, random } = process
-    const { config } = loadConfig({ set: [...this.#set] })
+    const { config } = loadConfig({ set: [...this.set] })
     const logger = createLogger({ level: 'debug', to: { write: line => this.lines.push(line) } })
     const network = this.#world.network.attach(`node-${this.id}`, process)
     const services = servicesOf({ config, logger, clock })
@@ -231,7 +225,7 @@ export class QuorumNode {
       tailCacheBytes: 1 << 20,
       clusterId: config.get('moldau.cluster.id'),
       bootstrapCheckpoint: () => bootstrapCheckpoint(clock.nowMs()),
-      isOneOfSeveral: config.voters.length > 1,
+      isOneOfSeveral: config.hasOtherNodes,
       onEvent: () => {},
       onOffline: onFatal
     })

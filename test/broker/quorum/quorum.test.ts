@@ -14,7 +14,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   t.equal(world.node(1).log?.clusterId, null)
   const facts = (id: number) => world.node(id).log?.quorumFacts
   const troubles = [[3, 'connection refused']]
-  t.match(facts(1), { isFresh: true, leaderId: -1, voters: [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }] })
+  t.match(facts(1), { isFresh: true, leader: null, voters: [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }] })
   t.same([...(facts(1)?.troubles ?? [])], troubles, 'the status contains the unreachable voter and the reason')
   await world.until(world.node(3).start())
   t.ok(
@@ -23,7 +23,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   )
   const clusterId = world.node(1).catalog?.clusterId ?? ''
   t.match(clusterId, /^[\w-]{22}$/)
-  t.match(facts(1), { isFresh: false, leaderId: leaderOf(world).id })
+  t.match(facts(1), { isFresh: false, leader: { nodeId: leaderOf(world).id } })
   t.equal(facts(leaderOf(world).id)?.troubles.size, 0, 'no voter is unreachable')
   leaderOf(world).append('orders')
   t.ok(await world.waitFor(() => world.nodes.every(node => node.topics.includes('orders')), 1000))
@@ -32,7 +32,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   await world.until(world.node(1).start())
   world.network.cut('node-1', 'node-2')
   await world.run(6000)
-  t.match(facts(1), { isFresh: false, leaderId: -1 })
+  t.match(facts(1), { isFresh: false, leader: null })
   t.same(
     [...(facts(1)?.troubles ?? [])],
     [[2, 'no response to Vote within 2000 ms'], ...troubles],

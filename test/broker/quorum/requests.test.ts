@@ -258,6 +258,7 @@ test('metadata fetches of one node use a limited amount of memory', async t => {
   const server = new QuorumServer({
     quorum: { role: { kind: 'unattached' } },
     runner: { take() {} },
+    addresses: { ofNodes: () => [] },
     clock: { monotonicMs: () => 0 },
     log: { log, snapshots, validate: () => ({ kind: 'valid' }) },
     clusterId: () => null,

@@ -1,6 +1,8 @@
 // Runs the simulated quorum with different seeds. QUORUM_SEEDS=5000 runs 5000 seeds, QUORUM_SEED=17 only the seed 17.
+
 import { test } from 'tap'
 import { step, toldHighWatermark } from '../../../replication/quorum/step.ts'
+import { simulateChanges } from './changing-voters.ts'
 import { leaderOf, simulate } from './simulation.ts'
 import { World } from './world.ts'
 
@@ -18,6 +20,19 @@ test('a simulated quorum loses no committed record under random faults', async t
     }
   }
   t.pass(`${seeds.length} seeds, ${events} events`)
+})
+
+test('a simulated quorum whose voters change loses no committed record, and recovers from all faults', async t => {
+  const seeds = one === undefined ? Array.from({ length: count / 2 }, (_, seed) => seed) : [Number(one)]
+  let changes = 0
+  for (const seed of seeds) {
+    try {
+      changes += simulateChanges(seed)
+    } catch (error) {
+      t.fail(`seed ${seed}: ${(error as Error).message}`)
+    }
+  }
+  t.ok(changes > seeds.length, `${seeds.length} seeds, ${changes} committed changes`)
 })
 
 test('a killed quorum leader is replaced, and the new leader has committed a record within half a second', async t => {

@@ -39,7 +39,7 @@ export function simulate(seed: number, planted: Step = step): Outcome {
   return checkPeace(world, absent)
 }
 
-function fault(world: World): void {
+export function fault(world: World): void {
   const node = world.nodes[world.below(world.nodes.length)] as QuorumNode
   const other = world.nodes[world.below(world.nodes.length)] as QuorumNode
   const dice = world.chance()
@@ -87,7 +87,7 @@ function strike(world: World, node: QuorumNode): void {
   }
 }
 
-function cut(world: World, keys: readonly string[]): void {
+export function cut(world: World, keys: readonly string[]): void {
   for (const key of keys) world.cuts.add(key)
   world.after(world.chance() * 4000, null, () => {
     for (const key of keys) world.cuts.delete(key)
@@ -95,12 +95,12 @@ function cut(world: World, keys: readonly string[]): void {
 }
 
 /** Restarts a node, possibly with an empty disk. A disk is wiped only if all other disks are intact, and only if there
- *  are at least three nodes. */
-function restart(world: World, node: QuorumNode, isWiping: boolean): void {
+ *  are at least three nodes, all of them static voters. */
+export function restart(world: World, node: QuorumNode, isWiping: boolean): void {
   if (!node.isUp) return
   world.crash(node)
   const isWhole = world.nodes.every(other => other === node || (!other.isWiped && other.disk.stored !== null))
-  if (isWiping && isWhole && world.nodes.length > 2) node.wipe()
+  if (isWiping && isWhole && world.nodes.length > 2 && world.nodes.length === world.voters.length) node.wipe()
   world.after(world.chance() ** 5 * 3000, null, () => {
     if (!node.isUp) node.start()
   })
@@ -124,13 +124,13 @@ function settle(world: World): QuorumNode | null {
   return absent
 }
 
-function restartNow(world: World, node: QuorumNode): void {
+export function restartNow(world: World, node: QuorumNode): void {
   world.crash(node)
   node.start()
 }
 
 /** Checks that all nodes follow the same leader in the same epoch, and that a new record is committed on every node. */
-function checkProgress(world: World, nodes: readonly QuorumNode[]): QuorumNode {
+export function checkProgress(world: World, nodes: readonly QuorumNode[]): QuorumNode {
   const leader = leaderOf(world)
   assert(leader, 'there is no leader')
   const { epoch } = leader.quorum

@@ -1,0 +1,29 @@
+// Checks that all voters of the metadata quorum follow the leader. A dead voter that is not a broker shows nowhere
+// else.
+import { metadataQuorum } from '../../remote/quorum.ts'
+import type { Remote } from '../../remote/remote.ts'
+import type { Finding } from './finding.ts'
+
+/** A running voter fetches at least twice a second. */
+const SILENT_MS = 5000
+
+export async function checkVoters(remote: Remote): Promise<readonly Finding[]> {
+  const { currentVoters = [], observers = [] } = (await metadataQuorum(remote, { from: 1 })) ?? {}
+  if (currentVoters.length <= 1) return []
+  const sinceMs = Math.max(...currentVoters.map(each => each.lastFetchTimestamp)) - SILENT_MS
+  const silent = currentVoters.filter(each => each.lastFetchTimestamp < sinceMs)
+  if (silent.length === 0) return [{ level: 'ok', text: `all ${currentVoters.length} voters follow the controller` }]
+  return silent.map(({ replicaId: id }) =>
+    observers.some(each => each.replicaId === id && each.lastFetchTimestamp >= sinceMs)
+      ? {
+          level: 'warning',
+          text: `voter ${id} runs with a new directory, and does not vote`,
+          advice: `moldau quorum add ${id}`
+        }
+      : {
+          level: 'warning',
+          text: `voter ${id} does not fetch the metadata`,
+          advice: `start it, or if it will not return: moldau quorum remove ${id}`
+        }
+  )
+}

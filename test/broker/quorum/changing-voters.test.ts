@@ -1,0 +1,166 @@
+// Changes of the voters on simulated disks and a simulated network, with the real files and requests.
+import assert from 'node:assert/strict'
+import { type Test, test } from 'tap'
+import type { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
+import { isSelfVoter } from '../../../replication/quorum/state.ts'
+import {
+  DIRECTORY,
+  formed,
+  leaderOf,
+  METADATA,
+  PORT,
+  type QuorumNode,
+  type QuorumWorld,
+  SMALL
+} from './quorum-world.ts'
+
+const BOOTSTRAP = `controller.quorum.bootstrap.servers=${[1, 2, 3, 4].map(id => `node-${id}:${PORT}`)}`
+const logOf = (node: QuorumNode) => node.log as MetadataLog
+const requestsOf = (world: QuorumWorld) => logOf(leaderOf(world)).voterRequests
+const listenersAt = (id: number, port = PORT) => [{ name: 'CONTROLLER', host: `node-${id}`, port }]
+const keyOf = (node: QuorumNode) => ({
+  clusterId: null,
+  voterId: node.id,
+  voterDirectoryId: logOf(node).quorum.directoryId
+})
+
+function add(world: QuorumWorld, id: number, more: object = {}) {
+  const request = { ...keyOf(world.node(id)), listeners: listenersAt(id), timeoutMs: 2000, ackWhenCommitted: true }
+  return world.until(requestsOf(world).onAdd({ ...request, ...more }))
+}
+
+const remove = (world: QuorumWorld, id: number) => world.until(requestsOf(world).onRemove(keyOf(world.node(id))))
+
+/** Waits until all running nodes follow one leader and know these voters. */
+function agreeOn(world: QuorumWorld, ids: number[]): Promise<boolean> {
+  const knows = (node: QuorumNode) => String([...logOf(node).voters].sort()) === String(ids)
+  return world.waitFor(() => world.isInStep() && world.running.every(knows))
+}
+
+/** Four nodes. Node 1 starts the cluster, and the nodes in `added` become voters. */
+async function grown(t: Test, added: number[], set: string[] = []): Promise<QuorumWorld> {
+  const world = await formed({
+    nodes: 4,
+    set: ['controller.quorum.voters=', ...set],
+    setOf: id => (id > 1 ? [BOOTSTRAP] : [])
+  })
+  t.teardown(() => world.end())
+  assert.equal((await add(world, 2)).errorCode, ErrorCode.UNSUPPORTED_VERSION)
+  await world.until(requestsOf(world).change({ kind: 'upgrade', registered: new Map() }))
+  for (const id of added) assert.equal((await add(world, id)).errorMessage, null)
+  return world
+}
+
+test('the voters survive snapshots and a power failure, and a node that missed all changes finds the leader', async t => {
+  const world = await grown(t, [], SMALL)
+  world.node(4).kill()
+  for (const id of [2, 3]) await add(world, id)
+  t.match(await remove(world, 1), { errorCode: ErrorCode.NONE }, 'the leader removes itself')
+  await world.waitFor(() => (world.leader?.id ?? 1) !== 1)
+  const { endOffset } = logOf(leaderOf(world)).voterSet
+  for (let index = 0; world.running.some(node => logOf(node).logStartOffset <= endOffset); index++) {
+    leaderOf(world).append(`topic-${index}`, 20)
+    await world.run(600)
+  }
+  for (const node of world.running) node.crash()
+  t.match(String(await world.node(2).read(`${METADATA}/quorum-state`)), /"votedDirectoryId".*"data_version":1/)
+  await world.startAll()
+  t.ok(await agreeOn(world, [2, 3]))
+})
+
+test('a truncation undoes a change of the voters', async t => {
+  const world = await grown(t, [2, 3])
+  const [first, others] = [world.node(1), world.followers]
+  const change = { kind: 'remove', voter: logOf(world.node(3)).quorum } as const
+  for (const node of others) node.kill()
+  const outcome = requestsOf(world).change(change, { sinceMs: 0, untilMs: 2 ** 30 })
+  await t.rejects(world.until(outcome), { code: 'ERR_NOT_CONTROLLER' })
+  t.same(logOf(first).voters, [1, 2])
+  first.kill()
+  await world.until(Promise.all(others.map(node => node.start())))
+  await agreeOn(world, [1, 2, 3])
+  await world.until(first.start())
+  t.ok(await agreeOn(world, [1, 2, 3]))
+})
+
+test('with automatic joining, a node joins once, and replaces its lost directory', async t => {
+  const world = await grown(t, [], ['controller.quorum.auto.join.enable=true'])
+  t.ok(await agreeOn(world, [1, 2, 3, 4]))
+  await remove(world, 4)
+  await world.run(5000)
+  t.same([...logOf(leaderOf(world)).voters].sort(), [1, 2, 3], 'the removed node stays an observer')
+  const node = world.node(3)
+  node.wipe()
+  await world.until(node.start())
+  t.ok(await world.waitFor(() => world.isInStep() && isSelfVoter(logOf(node).quorum)))
+})
+
+test('a node with a new directory does not vote in the place of its old one', async t => {
+  const world = await grown(t, [2, 3])
+  world.node(3).wipe()
+  await world.until(world.node(3).start())
+  t.ok(await agreeOn(world, [1, 2, 3]))
+  world.node(1).kill()
+  t.notOk(await world.waitFor(() => world.leader !== null, 5000))
+})
+
+test('a voter that has lost its metadata log but not its directory id votes again when it has caught up', async t => {
+  const world = await grown(t, [2, 3])
+  const node = world.node(3)
+  node.kill()
+  await node.withDisk(async files => {
+    await files.writeFileAtomically(`${DIRECTORY}/moldau-broker-epoch`, Buffer.from('-1'))
+    for (const name of await files.readdir(METADATA))
+      if (name !== 'moldau-state') await files.unlink(`${METADATA}/${name}`)
+  })
+  await world.until(node.start())
+  t.ok(logOf(node).quorum.isFresh)
+  t.ok(await agreeOn(world, [1, 2, 3]))
+  world.node(1).kill()
+  t.ok(await agreeOn(world, [1, 2, 3]), 'the two remaining voters elect a leader')
+})
+
+test('a leader and a follower that restart with other addresses update their entries', async t => {
+  const world = await grown(t, [])
+  for (const id of [1, 3]) {
+    const node = world.node(id)
+    node.kill()
+    node.set.push(`listeners=PLAINTEXT://node-${id}:9092,CONTROLLER://node-${id}:${PORT},SECOND://node-${id}:7000`)
+    node.set.push('controller.listener.names=CONTROLLER,SECOND', BOOTSTRAP)
+    node.set.push('listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECOND:PLAINTEXT')
+    await world.until(node.start())
+    const entry = () => logOf(world.node(4)).voterSet.voters.find(each => each.nodeId === id)
+    t.ok(await world.waitFor(() => entry()?.endpoints[1]?.port === 7000))
+    for (const other of [2, 3]) await add(world, other)
+  }
+})
+
+test('an unusable new voter is refused with the reason, and the voters stay the same', async t => {
+  const world = await grown(t, [])
+  const refusals: [object, number, RegExp][] = [
+    [{ clusterId: 'other' }, ErrorCode.INCONSISTENT_CLUSTER_ID, /this is cluster/],
+    [{ voterDirectoryId: ZERO_UUID }, ErrorCode.INVALID_REQUEST, /directory id/],
+    [{ listeners: [] }, ErrorCode.INVALID_REQUEST, /listener named CONTROLLER/],
+    [{ listeners: listenersAt(2, 0) }, ErrorCode.INVALID_REQUEST, /a host and a port/],
+    [{ listeners: listenersAt(3) }, ErrorCode.INVALID_REQUEST, /another node responds/],
+    [{ listeners: listenersAt(2, 1) }, ErrorCode.REQUEST_TIMED_OUT, /connection refused/],
+    [{ voterId: 9 }, ErrorCode.REQUEST_TIMED_OUT, /does not fetch/],
+    [{ voterId: 1 }, ErrorCode.DUPLICATE_VOTER, /voter already/]
+  ]
+  for (const [more, errorCode, errorMessage] of refusals)
+    t.match(await add(world, 2, more), { errorCode, errorMessage })
+  t.match(await remove(world, 1), { errorMessage: /only voter/ })
+  t.ok(await agreeOn(world, [1]))
+})
+
+test('an observer with the directory of another cluster stops', async t => {
+  const world = await grown(t, [])
+  const node = world.node(4)
+  node.wipe()
+  await node.format('another-cluster')
+  await world.until(node.start())
+  await world.waitFor(() => node.failure !== null)
+  t.match(node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /reports another one/ })
+})

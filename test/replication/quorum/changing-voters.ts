@@ -1,0 +1,108 @@
+// One run of a simulated quorum whose voters change during random faults. It begins with static voters and observers.
+// After the last fault, the quorum must make progress on every node, and must accept all nodes as voters.
+import assert from 'node:assert/strict'
+import { isSelfVoter } from '../../../replication/quorum/state.ts'
+import { step } from '../../../replication/quorum/step.ts'
+import { decideVoterChange, type VoterChange } from '../../../replication/quorum/voter-changes.ts'
+import { findVoter, voterOf } from '../../../replication/quorum/voters.ts'
+import type { QuorumNode } from './node.ts'
+import { checkProgress, cut, fault, leaderOf, restart, restartNow } from './simulation.ts'
+import { World } from './world.ts'
+
+const FAULTS_MS = 15_000
+/** With this time, every node counts as running. Safety must not depend on which nodes the leader has heard from. */
+const ANY_TIME = -1
+
+/** Returns the number of committed changes. */
+export function simulateChanges(seed: number): number {
+  const voters = [1, 3, 2, 4][seed % 4] as number
+  const observers = Math.max(1, 3 + (seed % 3) - voters)
+  const world = new World({ seed, voters, observers, isFormatted: true, step, isCalm: true })
+  for (const node of world.nodes) node.start()
+  world.runUntil(1000)
+  world.isCalm = false
+  world.fetchRecords = [2, 20][world.below(2)] as number
+  world.onSeen = (node, effect) => {
+    if (effect.kind === 'lead') changeAny(world, node)
+  }
+  while (world.nowMs < FAULTS_MS) {
+    if (world.chance() < 0.3) world.append()
+    for (const node of world.nodes) if (world.chance() < 0.3) changeAny(world, node)
+    if (world.chance() < 0.03) fault(world)
+    if (world.chance() < 0.02) wipeAny(world)
+    world.runUntil(world.nowMs + world.chance() * 100)
+  }
+  const changes = world.invariants.committed.filter(entry => entry.voters).length
+  settle(world)
+  return changes
+}
+
+function anyNode(world: World): QuorumNode {
+  return world.nodes[world.below(world.nodes.length)] as QuorumNode
+}
+
+/** Adds or removes a random node. The leader often fails right after the append. */
+function changeAny(world: World, leader: QuorumNode): void {
+  toggle(world, leader, anyNode(world), () => {
+    const dice = world.chance()
+    if (dice < 0.1) world.after(world.chance() * 40, null, () => restart(world, leader, false))
+    else if (dice < 0.25) {
+      const near = [leader, anyNode(world)]
+      const far = world.nodes.filter(node => !near.includes(node))
+      cut(
+        world,
+        near.flatMap(a => far.flatMap(b => [`${a.id}>${b.id}`, `${b.id}>${a.id}`]))
+      )
+      for (const node of far) if (node.isUp) node.give({ kind: 'hinted', leaderId: leader.id })
+    }
+  })
+}
+
+/** Removes the voter with the id of the node, or adds the node. The upgrade and the removal of a voter with a lost disk
+ *  come first. */
+function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended = (): void => {}): void {
+  if (!leader.isUp || leader.leads === -1 || world.paused.has(leader)) return
+  leader.run(() => {
+    const { kraftVersion, voters } = leader.quorum.voterSet
+    const lost = voters.find(each => world.nodes[each.nodeId - 1]?.directoryId !== each.directoryId)
+    const voter = lost ?? voters.find(each => each.nodeId === node.id)
+    const next: VoterChange = voter
+      ? { kind: 'remove', voter }
+      : { kind: 'add', voter: voterOf(node.id, node.directoryId, []) }
+    const change: VoterChange = kraftVersion === 0 ? { kind: 'upgrade', registered: new Map() } : next
+    const decision = decideVoterChange(leader.quorum, change, ANY_TIME)
+    if (decision.kind !== 'append') return
+    leader.append(`voters at ${leader.disk.log.length} in epoch ${leader.leads}`, decision.voters)
+    onAppended()
+  })
+}
+
+/** Gives a node a new disk, if every set of voters that may still count keeps a majority without the old disk. */
+function wipeAny(world: World): void {
+  const node = anyNode(world)
+  const from = world.invariants.committed.findLastIndex(entry => entry.voters)
+  const sets = world.nodes.flatMap(({ disk }) => disk.log.slice(from).flatMap(({ voters }) => (voters ? [voters] : [])))
+  const others = world.nodes.filter(each => each !== node).map(({ id, directoryId }) => ({ nodeId: id, directoryId }))
+  const isSafe = sets.every(voters => others.filter(key => findVoter(voters, key)).length > voters.length / 2)
+  if (from === -1 || !isSafe) return
+  world.crash(node)
+  node.wipe()
+  node.hasList = false
+  node.start()
+}
+
+function settle(world: World): void {
+  world.heal()
+  world.runUntil(world.nowMs + 4500)
+  for (const node of world.nodes)
+    if (node.quorum.isStopping || node.quorum.role.kind === 'absent') restartNow(world, node)
+  world.runUntil(world.nowMs + 4000)
+  checkProgress(world, world.nodes)
+  for (let round = 0; round < 2 * world.nodes.length; round++) {
+    const observer = world.nodes.find(node => !isSelfVoter(node.quorum))
+    if (observer === undefined) return
+    toggle(world, leaderOf(world) as QuorumNode, observer)
+    world.runUntil(world.nowMs + 300)
+  }
+  assert.fail('not all nodes have become voters')
+}

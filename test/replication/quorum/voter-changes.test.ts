@@ -1,0 +1,96 @@
+// The rules for changes of the voters, one at a time on a single node.
+import { test } from 'tap'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { decideVoterChange, type VoterChange } from '../../../replication/quorum/voter-changes.ts'
+import { dynamicVoters, voterOf } from '../../../replication/quorum/voters.ts'
+import { advance, kinds, Node } from './driver.ts'
+
+const voter = (id: number, directoryId = `d${id}`) => voterOf(id, directoryId, [])
+const setOf = (ids: number[], endOffset = 0) =>
+  dynamicVoters(
+    ids.map(id => voter(id)),
+    endOffset
+  )
+const decide = (node: Node, change: VoterChange) => decideVoterChange(node.quorum, change, node.nowMs)
+const REMOVE_3 = { kind: 'remove', voter: voter(3) } as const
+
+/** Appends and syncs one record, which may change the voters. */
+function append(node: Node, ids?: number[]): void {
+  const logEndOffset = node.quorum.logEndOffset + 1
+  node.take({ kind: 'appended', logEndOffset, lastEpoch: node.quorum.epoch })
+  if (ids) node.take({ kind: 'voters-read', voterSet: setOf(ids, logEndOffset) })
+  node.take({ kind: 'synced', syncedEndOffset: logEndOffset })
+}
+
+/** Node 1 as the leader of three voters. The record of its epoch is at offset 5 and is not committed. */
+function elected(): Node {
+  const node = new Node(3, { directoryId: 'd1', voterSet: setOf([1, 2, 3], 5) }, 5, 1)
+  node.begun(2, 2)
+  node.fetchAnswered(5)
+  node.tick()
+  node.answered(2, true)
+  node.answered(2, true)
+  append(node)
+  return node
+}
+
+test('a change waits for a commit in the epoch of the leader, and for the commit of the previous change', async t => {
+  const node = elected()
+  node.fetched(2, 5, 'd2')
+  t.match(decide(node, REMOVE_3), { kind: 'wait', why: /in its epoch/ })
+  node.fetched(2, 6, 'd2')
+  t.same(decide(node, REMOVE_3), { kind: 'append', voters: [voter(1), voter(2)] })
+  append(node, [1, 2])
+  t.match(decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /previous change/ })
+  t.same(node.fetched(3, 7, 'd3'), [], 'the removed voter does not count from the append on')
+  t.same(node.fetched(2, 7, 'new'), [], 'the id of a voter does not count with another directory')
+  t.same(node.fetched(2, 7, 'd2'), [advance(7)])
+})
+
+test('a change waits until the new voter has caught up and a majority of the new set runs', async t => {
+  const node = elected()
+  const add = { kind: 'add', voter: voter(4) } as const
+  node.fetched(2, 6, 'd2')
+  t.match(decide(node, add), { why: /does not fetch/ })
+  node.fetched(4, 2, 'd4')
+  t.match(decide(node, add), { why: /has not caught up/ })
+  node.fetched(4, 6, 'd4')
+  t.match(decide(node, add), { kind: 'append' })
+  t.match(decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /do not respond: 3$/ })
+  t.match(decide(node, { kind: 'add', voter: voter(3, 'new') }), { errorCode: ErrorCode.DUPLICATE_VOTER })
+  t.match(decide(node, { kind: 'remove', voter: voter(3, 'new') }), { errorCode: ErrorCode.VOTER_NOT_FOUND })
+})
+
+test('a leader that removes itself does not count itself, and resigns after the commit', async t => {
+  const node = elected()
+  node.fetched(2, 6, 'd2')
+  append(node, [2, 3])
+  t.same(node.fetched(2, 7, 'd2'), [])
+  t.same(node.fetched(3, 7, 'd3'), [advance(7)])
+  t.same(kinds(node.tick()), ['resigned', 'send-end', 'send-end'])
+  t.same(kinds(node.tick()), ['search'], 'the node is an observer now')
+})
+
+test('a node with an uncommitted removal may be a candidate, but only the votes of voters count', async t => {
+  const voterSet = { ...setOf([2, 3], 5), previous: setOf([1, 2, 3]).voters }
+  const node = new Node(3, { directoryId: 'd1', voterSet }, 5, 1)
+  node.tick()
+  for (const role of ['prospective', 'candidate']) {
+    node.answered(2, true)
+    node.answered(4, true)
+    t.equal(node.role, role)
+    node.answered(3, true)
+  }
+  t.equal(node.role, 'leader')
+})
+
+test('an observer votes only if the request names its directory, and only for one directory of a candidate', async t => {
+  const node = new Node(3, { directoryId: 'new', voterSet: setOf([1, 2, 3]) })
+  const request = { token: 0, candidateId: 4, epoch: 1, lastOffset: 0, lastOffsetEpoch: 0, isPreVote: false }
+  const ask = (voterDirectoryId: string, candidateDirectoryId: string) =>
+    node.take({ kind: 'vote-requested', ...request, voterDirectoryId, candidateDirectoryId }).at(-1)
+  t.notOk(node.grants(2, 1, false), 'a candidate at kraft.version 0')
+  t.match(ask('d1', 'd4'), { errorCode: ErrorCode.INVALID_VOTER_KEY, isGranted: false })
+  t.match(ask('new', 'd4'), { isGranted: true })
+  t.match(ask('new', 'other'), { isGranted: false })
+})
