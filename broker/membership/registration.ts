@@ -52,6 +52,7 @@ export interface RegistrationOptions {
   /** The addresses of this node's controller. */
   readonly controllerEndPoints: readonly Endpoint[]
   readonly isBroker: boolean
+  readonly isController: boolean
   readonly rack: string | null
   readonly machine: string | null
   /** The recent load of clients, by which the controller places new leaders. */
@@ -92,7 +93,6 @@ export class Registration {
   #timer: Timer | null = null
   #wake: (() => void) | null = null
   #isNews = false
-  #isController = false
   #isStopping = false
   #metadata: Pick<MetadataCache, 'image' | 'onChange'> | null = null
 
@@ -147,7 +147,6 @@ export class Registration {
     const { channel, nodeId, incarnationId, controllerEndPoints, logger } = this.#o
     const features = controllerFeatures(this.#o.isBroker)
     const self = { controllerId: nodeId, incarnationId, listeners: [...controllerEndPoints], features }
-    this.#isController = true
     while (!this.#isStopping) {
       const response = await channel.registerController(self).catch(passing)
       if (response?.errorCode === ErrorCode.NONE) return
@@ -176,13 +175,12 @@ export class Registration {
   /** A stopping broker waits until all others have read the metadata about its shutdown. Therefore this broker sends a
    *  heartbeat as soon as it has read that metadata. */
   followMetadata(metadata: Pick<MetadataCache, 'image' | 'onChange'>): void {
-    const { nodeId } = this.#o
+    const { isController, nodeId } = this.#o
     this.#metadata = metadata
     metadata.onChange(({ brokers, controllers }, delta) => {
       // This controller was unregistered while it runs (KIP-1312). It registers again, because a feature level can rise
       // only if every controller is registered.
-      if (this.#isController && delta.controllers.has(nodeId) && !controllers.has(nodeId))
-        void this.registerController()
+      if (isController && delta.controllers.has(nodeId) && !controllers.has(nodeId)) void this.registerController()
       const isStopping = (id: BrokerId) => id !== nodeId && brokers.get(id)?.inControlledShutdown === true
       if ([...delta.brokers].some(isStopping)) this.reportNow()
     })

@@ -8,6 +8,8 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import { METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
+import type { Quorum } from '../../replication/quorum/state.ts'
+import type { VoterAddress } from '../config/config.ts'
 import { addressText } from '../config/endpoints.ts'
 import type { Address } from '../net/network.ts'
 import type { QuorumAddresses } from './addresses.ts'
@@ -15,9 +17,12 @@ import { FETCH_VERSION } from './follower.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import { type QuorumPeers, troubleOf } from './peers.ts'
 import type { QuorumRunner } from './runner.ts'
+import type { QuorumSetup } from './setup.ts'
 
 export interface LeaderSearchOptions {
   readonly nodeId: BrokerId
+  readonly quorum: Quorum
+  readonly setup: QuorumSetup
   readonly addresses: QuorumAddresses
   readonly peers: QuorumPeers
   readonly cluster: NamedCluster
@@ -84,11 +89,19 @@ export class LeaderSearch {
     if (epoch < 0) return 'it is not a controller listener'
     // An epoch without a leader is not passed on, because the election may fail while the previous leader continues.
     if (leaderId < 0) return 'it knows no leader'
-    if (leaderId === nodeId) return `its leader has the node.id of this node, ${nodeId}`
+    if (leaderId === nodeId || this.#isIdTaken(nodeEndpoints)) return `it knows a voter with this node's id, ${nodeId}`
     const isLeader = partition.errorCode === ErrorCode.NONE
     if (isLeader) addresses.note(partition.currentLeader, address, true)
     else addresses.reportedIn(nodeEndpoints, partition.currentLeader)
     runner.take({ kind: 'leader-told', from: isLeader ? leaderId : -1, epoch, leaderId })
     return `it names node ${leaderId} as the leader`
+  }
+
+  /** Whether a static voter at another address has this node's id. The leader would count this node's fetches for it. */
+  #isIdTaken(nodes: readonly VoterAddress[]): boolean {
+    const { nodeId, quorum, setup } = this.#o
+    const own = setup.self.endpoints.map(addressText)
+    const isOther = (node: VoterAddress): boolean => node.nodeId === nodeId && !own.includes(addressText(node))
+    return quorum.voterSet.kraftVersion === 0 && nodes.some(isOther)
   }
 }

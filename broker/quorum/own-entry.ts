@@ -57,7 +57,7 @@ export class OwnEntry {
   look(): void {
     const { quorum, setup, onFailure } = this.#o
     const { highWatermark, voterSet } = quorum
-    if (this.#isBusy || this.#isStopped || voterSet === this.#accepted || quorum.isStopping) return
+    if (this.#isStopped || voterSet === this.#accepted || quorum.isStopping) return
     // While this node catches up, its log shows sets that have been replaced.
     const told = leaderHighWatermark(quorum)
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
@@ -65,8 +65,8 @@ export class OwnEntry {
     this.#hasJoined ||= entry !== undefined
     const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, setup.self)
     const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || (setup.isAutoJoining && !this.#hasJoined))
-    if (mustAsk) this.#ask().catch(onFailure)
-    else this.#accepted = voterSet
+    if (!mustAsk) this.#accepted = voterSet
+    else if (!this.#isBusy) this.#ask().catch(onFailure)
   }
 
   stop(): void {

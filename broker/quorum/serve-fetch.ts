@@ -75,9 +75,10 @@ export class QuorumServer {
     if (!topic || !asked || !isOurs || asked.partition !== 0 || otherTopics.length > 0 || others.length > 0) {
       return { errorCode: ErrorCode.INVALID_REQUEST }
     }
+    const by = request.replicaState.replicaId >= 0 ? request.replicaState.replicaId : request.replicaId
     const answer = (partition: FetchedPartition): FetchResponse => ({
       responses: [{ topic: topic.topic, topicId: topic.topicId, partitions: [partition] }],
-      nodeEndpoints: partition.errorCode === ErrorCode.NONE ? [] : this.#leaderEndpoints()
+      nodeEndpoints: partition.errorCode === ErrorCode.NONE && by >= 0 ? [] : this.#nodeEndpoints()
     })
     const { currentLeaderEpoch, fetchOffset, lastFetchedEpoch } = asked
     if (request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 || lastFetchedEpoch > currentLeaderEpoch) {
@@ -85,7 +86,6 @@ export class QuorumServer {
     }
     const { clock } = this.#o
     const deadlineMs = clock.monotonicMs() + Math.min(request.maxWaitMs, MAX_WAIT_MS)
-    const by = request.replicaState.replicaId >= 0 ? request.replicaState.replicaId : request.replicaId
     this.#o.onOwn(by)
     this.#note(by, asked)
     for (;;) {
@@ -110,7 +110,7 @@ export class QuorumServer {
           partitions: [{ index: asked.partition, snapshotId, ...partition, currentLeader: this.#currentLeader() }]
         }
       ],
-      nodeEndpoints: this.#leaderEndpoints()
+      nodeEndpoints: this.#nodeEndpoints()
     })
     if (topic.name !== METADATA_TOPIC || asked.partition !== 0) {
       return answer({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
@@ -147,8 +147,12 @@ export class QuorumServer {
     return leaderFault(this.#o.view(), epoch)
   }
 
-  #leaderEndpoints() {
-    return this.#o.addresses.ofNodes([this.#o.view().leaderId])
+  /** The leader and all static voters. A node without the list of static voters can then see that its id is in use. */
+  #nodeEndpoints() {
+    const { addresses, quorum, view } = this.#o
+    const { kraftVersion, voters } = quorum.voterSet
+    const ids = kraftVersion === 0 ? voters.map(each => each.nodeId) : []
+    return addresses.ofNodes([...new Set([view().leaderId, ...ids])])
   }
 
   #currentLeader() {

@@ -120,11 +120,11 @@ export class Security {
     return this.#listeners.get(listenerName.toUpperCase())?.tls ?? null
   }
 
-  /** The listeners, other than those of controllers, that need neither a login nor a certificate. */
+  /** The listeners for users that need neither a login nor a certificate. */
   get openListeners(): Listener[] {
-    return this.#o.config.listeners.filter(({ name, controller }) => {
-      const secure = this.#listeners.get(name)
-      return !controller && !secure?.sasl && secure?.tls?.current.clientAuth !== 'required'
+    return this.#o.config.listeners.filter(listener => {
+      const secure = this.#listeners.get(listener.name)
+      return this.#isForUsers(listener) && !secure?.sasl && secure?.tls?.current.clientAuth !== 'required'
     })
   }
 
@@ -163,7 +163,14 @@ export class Security {
   }
 
   #saslOfClients(): ListenerSasl[] {
-    return [...this.#listeners.values()].flatMap(({ listener, sasl }) => (listener.controller ? [] : (sasl ?? [])))
+    return [...this.#listeners.values()].flatMap(({ listener, sasl }) =>
+      this.#isForUsers(listener) ? (sasl ?? []) : []
+    )
+  }
+
+  /** A node that is only a controller has no other listeners from which its HTTP server could take users. */
+  #isForUsers({ controller }: Listener): boolean {
+    return !controller || !this.#o.config.isBroker
   }
 
   /** Schedules the next poll, and warns once a day of certificates that expire soon. */

@@ -169,6 +169,7 @@ function registrationOf(
     logger,
     clusterId: () => catalog.clusterId,
     isBroker: config.isBroker,
+    isController: config.isController,
     rack: config.get('broker.rack'),
     machine: config.get('moldau.machine'),
     load: recentLoad(measures, clock),

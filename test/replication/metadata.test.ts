@@ -268,15 +268,14 @@ test("the first metadata batch of a leader epoch equals Kafka's", async t => {
   shows(t, batch, { baseOffset: 0, endOffset: 9, leaderEpoch: 9, maxTimestamp: 5 })
 })
 
-test('a cluster with dynamic voters is refused, and the error names the feature', async t => {
+test('a cluster with an unknown kraft.version is refused, and the error names the feature', async t => {
   const control = (type: number, value: string) => {
     const key = Buffer.from([0, 0, 0, type])
     return buildBatch({ control: true, records: [{ timestamp: 0, key, value: Buffer.from(value, 'hex') }] })
   }
   t.doesNotThrow(() => [...metadataBatches(control(5, '0000000000'))], 'kraft.version 0 is accepted')
-  for (const batch of [control(5, '0000000100'), control(6, '00000100')]) {
-    t.throws(() => [...metadataBatches(batch)], { code: 'ERR_WRONG_DIRECTORY', message: /kraft\.version at 1/ })
-  }
+  const refusal = { code: 'ERR_WRONG_DIRECTORY', message: /kraft\.version at 2/ }
+  t.throws(() => [...metadataBatches(control(5, '0000000200'))], refusal)
 })
 
 test('a cluster with unsupported features is refused, and the error names them', async t => {

@@ -113,6 +113,7 @@ export class Life {
     this.channel = openChannel({ ...surroundings, settled: () => Promise.resolve() })
     this.registration = new Registration({
       isBroker: true,
+      isController: true,
       channel: this.channel,
       nodeId: 1,
       clusterId: () => catalog.clusterId,

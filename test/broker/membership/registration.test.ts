@@ -36,6 +36,7 @@ class Story {
   looks = 0
   readonly registration = new Registration({
     isBroker: true,
+    isController: true,
     channel: {
       registerBroker: ({ previousBrokerEpoch }) => {
         this.asked.push(`r${previousBrokerEpoch}`)

@@ -164,3 +164,16 @@ test('an observer with the directory of another cluster stops', async t => {
   await world.waitFor(() => node.failure !== null)
   t.match(node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /reports another one/ })
 })
+
+test('a broker with the id of a static voter does not fetch, and says why', async t => {
+  const world = await formed()
+  t.teardown(() => world.end())
+  const node = world.followers[0] as QuorumNode
+  node.wipe()
+  node.set.push('process.roles=broker', 'listeners=PLAINTEXT://:9092', 'controller.quorum.voters=')
+  node.set.push(`controller.quorum.bootstrap.servers=node-${leaderOf(world).id}:${PORT}`)
+  await world.until(node.start())
+  await world.run(1000)
+  t.equal(logOf(node).logEndOffset, 0)
+  t.match([...(logOf(node).quorumFacts.searched?.values() ?? [])], [/a voter with this node's id/])
+})

@@ -256,7 +256,7 @@ test('metadata fetches of one node use a limited amount of memory', async t => {
     }
   }
   const server = new QuorumServer({
-    quorum: { role: { kind: 'unattached' } },
+    quorum: { role: { kind: 'unattached' }, voterSet: { kraftVersion: 1 } },
     runner: { take() {} },
     addresses: { ofNodes: () => [] },
     clock: { monotonicMs: () => 0 },

@@ -67,7 +67,7 @@ test('a leader that removes itself does not count itself, and resigns after the 
   append(node, [2, 3])
   t.same(node.fetched(2, 7, 'd2'), [])
   t.same(node.fetched(3, 7, 'd3'), [advance(7)])
-  t.same(kinds(node.tick()), ['resigned', 'send-end', 'send-end'])
+  t.same(kinds(node.tick()), ['resigned', 'unattached', 'send-end', 'send-end'])
   t.same(kinds(node.tick()), ['search'], 'the node is an observer now')
 })
 
