@@ -25,8 +25,8 @@ for (const kind of FAULTS) {
         isOver = true
       }
       node.start().then(end, end)
-      // A node that cannot read its metadata only reports that its process must end.
-      await until(() => isOver || (kind.operation === 'read' && node.fatal !== null))
+      // After a disk error, the broker may only report that its process must end.
+      await until(() => isOver || (kind.code === 'EIO' && node.fatal !== null))
       node.cutPower()
       if (fault.times === 1) return void t.ok(step > 0, `${step} steps`)
       node.files.heal()
