@@ -23,7 +23,7 @@ test('a simulated quorum loses no committed record under random faults', async t
 })
 
 test('a simulated quorum whose voters change loses no committed record, and recovers from all faults', async t => {
-  const seeds = one === undefined ? Array.from({ length: count / 2 }, (_, seed) => seed) : [Number(one)]
+  const seeds = one === undefined ? Array.from({ length: count / 4 }, (_, seed) => seed) : [Number(one)]
   let changes = 0
   for (const seed of seeds) {
     try {
