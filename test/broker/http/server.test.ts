@@ -115,7 +115,7 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     quotas: services.quotas,
     clock: systemClock,
     catalog: { isOffline: false, refusals: () => new Map([['orders-4', new Error()]]), diskSpace: { usage: null } },
-    controller: { isActive: true }
+    controller: { isActive: true, metadataLog: services.controller.metadataLog }
   }
   const figures = async () => {
     const said = await metricsText({ ...measured, replicas: replicas as unknown as typeof services })
