@@ -1,5 +1,6 @@
 // Checks for partitions that refuse requests now, or would refuse them after one more failure.
 
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -14,7 +15,7 @@ interface Named extends PartitionInfo {
 export async function checkPartitions(remote: Remote): Promise<readonly Finding[]> {
   // A finding names only its first partitions, and those of the user's topics are of more interest.
   const topics = [...(await topicsOf(remote, null))].sort((a, b) => Number(a.isInternal) - Number(b.isInternal))
-  const { brokers } = await remote.metadata([])
+  const { brokers } = await remote.any(describeCluster, { includePlacement: true })
   const all = topics.flatMap(({ name, partitions }) =>
     partitions.map(each => ({ ...each, name: `${name}-${each.partition}` }))
   )
@@ -32,8 +33,9 @@ export async function checkPartitions(remote: Remote): Promise<readonly Finding[
       .filter(each => each.partitions.some(({ isr, replicas }) => isr.length < replicas.length))
       .map((each, index) => [each.name, Number(settings?.[index]?.[0]?.value ?? 1)])
   )
-  const running = new Set(brokers.map(each => each.nodeId))
-  return partitionFindings({ all, behind, topics, minimum, running })
+  const running = new Set(brokers.map(each => each.brokerId))
+  const machines = new Set(brokers.map(each => each.machine ?? each.brokerId)).size
+  return partitionFindings({ all, behind, topics, minimum, running, machines })
 }
 
 interface Observed {
@@ -43,9 +45,11 @@ interface Observed {
   /** min.insync.replicas by topic. */
   readonly minimum: ReadonlyMap<string, number>
   readonly running: ReadonlySet<number>
+  /** The number of machines with a running broker. */
+  readonly machines: number
 }
 
-export function partitionFindings({ all, behind, topics, minimum, running }: Observed): readonly Finding[] {
+export function partitionFindings({ all, behind, topics, minimum, running, machines }: Observed): readonly Finding[] {
   const findings: Finding[] = []
   const down = [...new Set(behind.flatMap(each => each.replicas.filter(id => !running.has(id))))].sort((a, b) => a - b)
   const start =
@@ -83,12 +87,12 @@ export function partitionFindings({ all, behind, topics, minimum, running }: Obs
   if (findings.length === 0)
     findings.push({ level: 'ok', text: `all replicas of ${plural(all.length, 'partition')} are in sync` })
   const single = topics.filter(each => each.partitions.some(({ replicas }) => replicas.length === 1))
-  if (running.size > 1 && single.length > 0) {
+  if (machines > 1 && single.length > 0) {
+    const factor = Math.min(3, machines)
     findings.push({
       level: 'warning',
       text: `${plural(single.length, 'topic')} with a single replica, lost with the disk of its broker: ${listed(single.map(each => each.name))}`,
-      advice:
-        'create topics with --replicas 3, or set default.replication.factor=3; kafka-reassign-partitions adds replicas'
+      advice: `run 'moldau cluster balance --replication-factor ${factor}', and set default.replication.factor=${factor}`
     })
   }
   return findings
