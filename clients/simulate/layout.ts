@@ -52,7 +52,7 @@ export interface Layout {
 export function layoutOf({ brokers, machines = brokers, features = [] }: LayoutOptions, seed = 0): Layout {
   const sharesMachines = machines < brokers
   const isPlain = brokers <= SMALL && !sharesMachines && features.length === 0
-  const replicationFactor = isPlain ? brokers : Math.min(USUAL_COPIES, brokers)
+  const replicationFactor = isPlain ? brokers : Math.min(USUAL_COPIES, machines)
   const changesVoters = features.includes('voters')
   const ids = Array.from({ length: brokers + (changesVoters ? CANDIDATES.controllers : 0) }, (_, index) => index + 1)
   const machineOf = (id: number): number => (id > brokers ? id : Math.floor(((id - 1) * machines) / brokers))

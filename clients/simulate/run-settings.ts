@@ -21,11 +21,11 @@ export function copiesFor(seed: number, replicationFactor: number): number {
 
 /** Returns those kinds of faults that the cluster can have, and must survive without a loss. */
 export function kindsFor(kinds: readonly FaultKind[], layout: Layout, copies: number): FaultKind[] {
-  const { features, replicationFactor, candidates } = layout
+  const { features, replicationFactor, nodes } = layout
   return kinds.filter(kind => {
     if (kind === 'failed-directory' && !features.includes('directories')) return false
-    if (NEEDS_COPIES.has(kind) && Math.min(replicationFactor, candidates.length) < LEAST_FOR_LOSS) return false
-    return copies > 1 || replicationFactor === 1 || !LOSES_A_COPY.has(kind)
+    if (NEEDS_COPIES.has(kind) && replicationFactor < LEAST_FOR_LOSS) return false
+    return copies > 1 || nodes.length === 1 || !LOSES_A_COPY.has(kind)
   })
 }
 

@@ -92,9 +92,9 @@ class Run {
 
   constructor(options: RunOptions) {
     this.#o = options
-    const { seed, brokers, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = CLIENT_KINDS } = options
-    const copies = copiesFor(seed, brokers)
+    const { seed, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = CLIENT_KINDS } = options
     const layout = layoutOf(options, seed)
+    const copies = copiesFor(seed, layout.replicationFactor)
     this.#world = new World({ seed, layout, settings: settingsFor(seed, layout, rest, clients), skewMs: SKEW_MS })
     this.#availability = new Availability(copies, node => this.#arena.machineOf(node))
     this.#watch = new Watch({

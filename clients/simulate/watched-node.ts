@@ -53,11 +53,12 @@ export class WatchedNode implements Watched {
     const { nodeId, directoryId, voterSet, epoch, role, logEndOffset } = quorum
     // A leader does not keep its vote for itself.
     const votedId = role.kind === 'leader' ? nodeId : quorum.votedId
+    const electedBy = role.kind === 'leader' ? role.grantingVoters : []
     if (this.#keys?.voterSet !== voterSet) {
       const voters = voterSet.voters.map(each => voterKey(each.nodeId, each.directoryId))
       this.#keys = { voterSet, self: voterKey(nodeId, directoryId), voters }
     }
-    return { self: this.#keys.self, voters: this.#keys.voters, epoch, votedId, logEndOffset }
+    return { self: this.#keys.self, voters: this.#keys.voters, epoch, votedId, electedBy, logEndOffset }
   }
 
   get image(): Services['metadata']['image'] | null {

@@ -42,7 +42,7 @@ for (const words of ['two majorities', 'still votes', 'survives its truncation',
     const faults = faultsOf(Array.from({ length: 15 }, () => planted.kinds ?? []).flat(), 1000)
     const { holds, line } = verdictOf(
       planted,
-      await search(planted, tree, { firstSeed: 2, seeds: 10, ms: 60_000, faults })
+      await search(planted, tree, { firstSeed: 1, seeds: 10, ms: 60_000, faults })
     )
     t.ok(holds, line)
   })

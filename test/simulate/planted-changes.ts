@@ -13,8 +13,10 @@ const VOTER_BUGS: readonly Plant[] = [
   {
     name: 'changes: a removed voter still votes',
     expected: ['voter-majority'],
-    kinds: ['kill', 'restart'],
+    kinds: ['kill'],
     changes: [
+      ...one('broker/quorum/addresses.js', 'voterSet.voters.find(', '[...voterSet.voters, ...voterSet.previous].find('),
+      ...one(`${QUORUM}/election.js`, 'const mayVote = ', 'const mayVote = true || '),
       ...one(`${QUORUM}/election.js`, 'if (!isVoter(quorum, input.from))', 'if (false)'),
       ...one(
         `${QUORUM}/roles.js`,

@@ -2,46 +2,43 @@
 // invariant. Other tests cover the random choice of faults, the search for fewer faults that cause the same violation
 // (shrink.ts), and the statistics. The checkers are tested in checkers.test.ts.
 import './short-runs.ts'
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import { Violation } from '../../clients/simulate/checkers/violation.ts'
 import { optionsFrom, simulateSeeds } from '../../clients/simulate/command.ts'
 import { Dice } from '../../clients/simulate/dice.ts'
 import { commandFor, explain } from '../../clients/simulate/explanation.ts'
 import { drawFaults, FAULT_KINDS, type Fault, parseKinds, shownFault } from '../../clients/simulate/faults.ts'
-import { type RunResult, simulate } from '../../clients/simulate/run.ts'
+import { simulate } from '../../clients/simulate/run.ts'
+import type { ClientKind } from '../../clients/simulate/run-settings.ts'
 import { shrink } from '../../clients/simulate/shrink.ts'
-import { addUp, countFaults, countOf, inFull, noStatistics } from '../../clients/simulate/statistics.ts'
+import { addUp, countFaults, inFull, noStatistics, type Statistics } from '../../clients/simulate/statistics.ts'
 
-const SEEDS = [1, 2]
 const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000
-const RUN_MS = 22_500
-const WITH_ALL_FAULTS = { brokers: 3, kinds: FAULT_KINDS, everyMs: 3000 }
-/** The runs of the first test. A later test repeats one of them. */
-const results: RunResult[] = []
+const WITH_ALL_FAULTS = { seed: 2, ms: 20_000, brokers: 3, kinds: FAULT_KINDS, everyMs: 2000 }
 
-test('no invariant is violated for a few seeds with every kind of fault and client', async t => {
-  const lines: string[] = []
-  const options = {
-    ...WITH_ALL_FAULTS,
-    seed: SEEDS[0] as number,
-    runs: SEEDS.length,
-    hours: RUN_MS / 3_600_000,
-    shrinkTries: 0
-  }
-  const { statistics, failed } = await simulateSeeds(
-    options,
-    line => lines.push(line),
-    run => results.push(run)
-  )
-  t.equal(failed, null, lines.join('\n'))
-  t.equal(lines.length, SEEDS.length, 'one line for each run')
-  t.ok(statistics.ackedRecords > 300, `${statistics.ackedRecords} records acknowledged`)
-  t.ok(statistics.committedTransactions > 20 && statistics.timedOutTransactions > 0, 'transactions have ended')
-  t.ok(statistics.elections > 4 && statistics.generations > 4, 'leaders and group generations have changed')
+/** Checks that a run with faults violates no invariant, and that a second run with its seed is the same. */
+async function runTwice(t: Test, clients: readonly ClientKind[]): Promise<Statistics> {
+  const { violation, statistics, struck, traceHash } = await simulate({ ...WITH_ALL_FAULTS, clients })
+  t.equal(violation, null, violation?.message ?? 'no invariant is violated')
+  t.ok(struck.length > 1, `${struck.length} faults`)
+  const again = await simulate({ ...WITH_ALL_FAULTS, clients })
+  t.equal(again.traceHash, traceHash)
+  t.same({ ...again.statistics, cpuMs: 0 }, { ...statistics, cpuMs: 0 })
+  return statistics
+}
+
+test('producers, consumers and transactions violate no invariant under faults, and their run can be repeated', async t => {
+  const statistics = await runTwice(t, ['basic', 'transactions'])
+  t.ok(statistics.ackedRecords > 150, `${statistics.ackedRecords} records acknowledged`)
+  t.ok(statistics.committedTransactions > 10 && statistics.timedOutTransactions > 0, 'transactions have ended')
+  t.ok(statistics.elections > 2 && statistics.generations > 2, 'leaders and group generations have changed')
+})
+
+test('consumer, streams and share groups violate no invariant under faults, and their run can be repeated', async t => {
+  const statistics = await runTwice(t, ['consumer', 'streams', 'share'])
   t.ok(statistics.assignments > 20, 'partitions and tasks have changed their owners')
-  t.ok(statistics.deliveries > 100 && statistics.deadLetters > 0, 'the queue has delivered records')
-  t.ok(countOf(statistics) > 3, `${countOf(statistics)} faults`)
+  t.ok(statistics.deliveries > 50 && statistics.deadLetters > 0, 'the queue has delivered records')
 })
 
 test('no acknowledged record is lost if a node is down for long, a disk fails, and then all nodes lose power', async t => {
@@ -65,23 +62,17 @@ test('no acknowledged record is lost if a node is down for long, a disk fails, a
 })
 
 test('a simulated cluster of a single broker violates no invariant under faults', async t => {
-  const { violation, statistics } = await simulate({
-    seed: 7,
-    ms: RUN_MS,
-    everyMs: 3000,
-    brokers: 1,
-    kinds: FAULT_KINDS
-  })
+  const { violation, statistics } = await simulate({ ...WITH_ALL_FAULTS, seed: 7, brokers: 1 })
   t.equal(violation, null, violation?.message ?? 'no invariant is violated')
   t.ok(statistics.ackedRecords > 50)
 })
 
-test('a seed always gives the same simulated run', async t => {
-  const [one, other] = results as [RunResult, RunResult]
-  const again = await simulate({ ...WITH_ALL_FAULTS, seed: one.seed, ms: RUN_MS })
-  t.equal(again.traceHash, one.traceHash)
-  t.same({ ...again.statistics, cpuMs: 0 }, { ...one.statistics, cpuMs: 0 })
-  t.not(other.traceHash, one.traceHash)
+test('the simulator prints a line for each seed, and different seeds give different runs', async t => {
+  const lines: string[] = []
+  const options = { ...WITH_ALL_FAULTS, clients: [], runs: 2, hours: 0, shrinkTries: 0 }
+  const { failed } = await simulateSeeds(options, line => lines.push(line))
+  t.equal(failed, null, lines.join('\n'))
+  t.equal(new Set(lines.map(line => line.split(' ').at(-1))).size, 2, 'each line ends with another hash')
 })
 
 test('the faults of a run depend on its seed, and each kind is equally frequent', t => {

@@ -14,6 +14,8 @@ export interface QuorumView {
   readonly voters: readonly VoterKey[]
   readonly epoch: LeaderEpoch
   readonly votedId: number
+  /** The nodes whose votes a leader has counted. */
+  readonly electedBy: readonly number[]
   readonly logEndOffset: Offset
 }
 
@@ -51,8 +53,8 @@ export class Voters {
   }
 
   checkElected(nodeId: number): void {
-    const { epoch, voters } = this.#viewOf(nodeId)
-    const votes = this.#votes.get(`${epoch}/${nodeId}`) ?? []
+    const { epoch, voters, electedBy } = this.#viewOf(nodeId)
+    const votes = this.#votes.get(`${epoch}/${nodeId}`)?.filter(key => electedBy.includes(idOfVoter(key))) ?? []
     demand(
       isMajority(voters, key => votes.some(node => isVoter(node, key))),
       'voter-majority',

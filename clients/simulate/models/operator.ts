@@ -129,7 +129,7 @@ export class Operator {
     if (name === undefined) return
     // The new value is at least 2. With min.insync.replicas=1, a disk fault could destroy the only in-sync replica, and
     // the partition would have no leader.
-    const least = Math.min(2, this.#brokers.length)
+    const least = Math.min(2, this.#o.replicationFactor)
     const value = String(least + random.below(this.#o.replicationFactor - least + 1))
     const configs = [{ name: 'min.insync.replicas', configOperation: SET, value }]
     const request = { resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configs }], validateOnly: false }
