@@ -1,6 +1,7 @@
 // Reads the metadata of a stopped node without changing any file. Unlike a start, it continues after a record that it
 // does not know, so that all such records can be named.
 import path from 'node:path'
+import { decodeControlRecord } from '../../protocol/cluster/control.ts'
 import { decodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { batchesOf, checkBatch, isControl, lastOffset } from '../../protocol/records/batch.ts'
@@ -16,8 +17,6 @@ import { wholeBytes } from '../../storage/log/scan.ts'
 
 /** Larger than the largest batch of metadata, which has 8 MiB. */
 const READ_BYTES = 16 * 1024 * 1024
-/** The type of the control record with kraft.version (ControlRecordType.java). */
-const KRAFT_VERSION = 5
 
 export interface StoredMetadata {
   /** Its features include kraft.version. */
@@ -71,8 +70,8 @@ function applyBatch({ image, unknown }: StoredMetadata, bytes: Buffer, at: numbe
   for (const { key, value } of decodeRecords(bytes, at)) {
     if (value === null) continue
     if (isControl(bytes, at)) {
-      const isVersion = key?.length === 4 && key.readInt16BE(2) === KRAFT_VERSION && value.length >= 4
-      if (isVersion) image.features.set('kraft.version', value.readInt16BE(2))
+      const control = key && decodeControlRecord(key, value)
+      if (control?.type === 'KRAFT_VERSION') image.features.set('kraft.version', control.record.kRaftVersion)
       continue
     }
     try {

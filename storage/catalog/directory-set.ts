@@ -3,7 +3,7 @@ import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Files } from '../files/files.ts'
 import type { MetaProperties } from './checkpoints.ts'
-import { formatAhead, type Owner, readMeta, refuseForeignOwner } from './log-directory.ts'
+import { formatAhead, holdsNoLog, type Owner, readMeta, refuseForeignOwner } from './log-directory.ts'
 import { METADATA_TOPIC, takeStock } from './partition-names.ts'
 
 export interface DirectorySet extends Owner {
@@ -72,7 +72,7 @@ export async function checkDirectories(
   if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
   const [first, ...others] = directories
   const used = others.find(each => takeStock(each.names).partitions.size > 0)
-  if (first?.meta === null && used && !o.isOneOfSeveral) {
+  if (first && used && !o.isOneOfSeveral && (await holdsNoLog(o.files, first.directory, first.names))) {
     throw new MoldauError(
       'ERR_WRONG_DIRECTORY',
       `log directory ${first.directory}: it has no readable metadata, but ${used.directory} holds partitions, ` +
