@@ -88,11 +88,13 @@ export async function formatDirectories(
 ): Promise<string[]> {
   const { directories, faults } = await surveyDirectories(o)
   if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
+  const asGiven = (directory: string) =>
+    [o.directory, ...(o.logDirectories ?? [])].find(each => path.resolve(each) === directory)
   const formatted = directories.find(each => each.meta?.directoryId)
   if (formatted && !o.ignoreFormatted) {
     throw new MoldauError(
       'ERR_WRONG_DIRECTORY',
-      `log directory ${formatted.directory}: it is formatted already; --ignore-formatted accepts that`
+      `log directory ${asGiven(formatted.directory)}: it is formatted already; --ignore-formatted accepts that`
     )
   }
   const lines: string[] = []
@@ -100,8 +102,8 @@ export async function formatDirectories(
     const isNew = await formatAhead({ ...o, directory, isWithoutMetadata: index > 0 })
     lines.push(
       isNew
-        ? `formatted log directory ${directory} for node ${o.nodeId} of cluster ${o.clusterId}`
-        : `log directory ${directory} is formatted already`
+        ? `formatted log directory ${asGiven(directory)} for node ${o.nodeId} of cluster ${o.clusterId}`
+        : `log directory ${asGiven(directory)} is formatted already`
     )
   }
   return lines

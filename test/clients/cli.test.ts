@@ -104,7 +104,7 @@ test('moldau start with invalid settings prints one line, exits with code 1, and
       ['start', '--set', 'num.partitons=1'],
       /^moldau: --set: unknown setting num\.partitons; did you mean num\.partitions\?\n$/
     ],
-    [['start', '--set', 'log.dirs=/a,/a'], /^moldau: .*is named twice\n$/]
+    [['start', '--set', 'log.dirs=/a,/a/'], /^moldau: .*is named twice\n$/]
   ]
   for (const [args, err] of cases) t.match(await run(args, directory).ended, { code: 1, out: '', err }, args.join(' '))
   t.notOk(existsSync(`${directory}/moldau-data`))

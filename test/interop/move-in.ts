@@ -66,8 +66,11 @@ async function moveInAndBack(target: Target, tools: Tools, layout: Layout): Prom
   const nodes = new MovedNodes(tools.program, target.scratch, layout)
   await nodes.format(settingsOf(layout))
   const { bootstrap } = nodes
-  // These checks expect a single broker with all features.
-  const hasAll = layout.roles.length === 1 && !layout.format?.includes('--release-version')
+  // These checks expect a single broker with all features and the newest versions of requests.
+  const hasAll =
+    layout.kafkaVersion === SINGLE.kafkaVersion &&
+    layout.roles.length === 1 &&
+    !layout.format?.includes('--release-version')
   const coordinated = hasAll ? [new MovedGroups(), new MovedTransactions()] : []
   for (const [turn, kind] of (['kafka', 'moldau', 'kafka', 'moldau'] as const).entries()) {
     if (kind === 'moldau') await nodes.checkData()

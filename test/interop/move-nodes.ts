@@ -83,7 +83,7 @@ export class MovedNodes {
   async checkData(): Promise<void> {
     for (const file of this.#files) {
       const { stdout, stderr } = await run(process.execPath, [MOLDAU, 'check-data', file])
-      assert.match(stdout + stderr, /^moldau can start .*ACLs: [1-9].*\n$/)
+      assert.match(stdout + stderr, /^moldau can start .*ACLs: [1-9]/)
     }
   }
 

@@ -124,7 +124,7 @@ test('a setting without effect causes one warning with the reason, unless it has
 
 test('the broker refuses to start with an unsupported setting, and the error names it', async t => {
   const refusals: [string, RegExp][] = [
-    ['log.dirs=/a,/a', /is named twice/],
+    ['log.dirs=/a,/a/', /is named twice/],
     ['log.dirs=', /a directory is needed/],
     ['cordoned.log.dirs=/elsewhere', /is not in log.dirs/],
     ['process.roles=broker', /must name the controllers/],

@@ -104,7 +104,10 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     metadata: {
       image: { topicsById: new Map([['x', topic]]), topicsByName: new Map([['orders', topic]]), brokers: new Map() }
     },
-    partitions: { get: (_: string, index: number) => ({ 1: short, 3: failed })[index] },
+    partitions: {
+      isOffline: (_topic: unknown, index: number): boolean => index >= 3,
+      get: (_: string, index: number) => ({ 1: short, 3: failed })[index]
+    },
     measures: new Measures(),
     groups: { listGroups: () => ({ groups: [] }) },
     transactions: services.transactions,
@@ -114,8 +117,8 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     authorizer: services.authorizer,
     quotas: services.quotas,
     clock: systemClock,
-    catalog: { isOffline: false, refusals: () => new Map([['orders-4', new Error()]]), diskSpace: { usage: null } },
-    controller: { isActive: true, metadataLog: services.controller.metadataLog }
+    controller: { isActive: true, metadataLog: services.controller.metadataLog },
+    catalog: { offlineCount: 0, online: [] }
   }
   const figures = async () => {
     const said = await metricsText({ ...measured, replicas: replicas as unknown as typeof services })
@@ -125,7 +128,8 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
       .map(name => valueIn(said, `moldau_${name}`))
   }
   t.same(await figures(), [5, 3, 1, 1, 2, 0, 1, 1])
-  replicas.catalog.isOffline = true
+  replicas.catalog.offlineCount = 1
+  replicas.partitions.isOffline = () => true
   replicas.controller.isActive = false
   t.same(await figures(), [5, 3, 1, 1, 5, 1, 0, 0])
 })
