@@ -92,8 +92,9 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
   }
 }
 
-/** Parses controller.quorum.bootstrap.servers. Throws ERR_CONFIG. */
-export function bootstrapServersOf(texts: readonly string[]): Address[] {
+/** Parses controller.quorum.bootstrap.servers. Throws ERR_CONFIG, unless the node can use its list of voters instead. */
+export function bootstrapServersOf(texts: readonly string[], voters: readonly VoterAddress[]): Address[] {
+  if (voters.length > 0) return texts.flatMap(text => addressOf(text) ?? [])
   const servers = texts.map(text => addressOf(text) ?? fail(texts, `'${text}' must be host:port`, BOOTSTRAP))
   const placeholder = servers.find(each => isPlaceholder(each.host))?.host
   if (placeholder)

@@ -129,6 +129,7 @@ test('a node joins other nodes if a bootstrap server is not its own controller l
     ['localhost:0', 'listeners=PLAINTEXT://:0,CONTROLLER://:0']
   ]
   for (const [servers, ...set] of elsewhere) t.equal(load(servers, ...set), true, servers)
+  t.equal(load('1@a:9093', 'controller.quorum.voters=1@a:9093'), false, 'beside voters, an invalid server is ignored')
   t.throws(() => load('localhost'), { code: 'ERR_CONFIG', message: /'localhost' must be host:port/ })
 })
 
