@@ -20,13 +20,12 @@ export interface ClusterStory {
   readonly longestGapMs: number
 }
 
-export const FAULTS = ['kill', 'crash', 'power-off', 'stop', 'pause', 'isolate', 'one-way', 'reset'] as const
-export type FaultName = (typeof FAULTS)[number]
+export type FaultName = 'kill' | 'crash' | 'power-off' | 'stop' | 'pause' | 'isolate' | 'one-way' | 'reset'
 
 export interface StoryOptions {
   readonly seed: number
   readonly rounds: number
-  readonly faults?: readonly FaultName[]
+  readonly faults: readonly FaultName[]
   readonly onLine?: (line: string) => void
   readonly brokers?: number
   /** The maximum duration of a fault. */
@@ -90,7 +89,7 @@ class Story {
   async #disturb(): Promise<void> {
     const { world } = this
     const node = world.dice.pick(world.nodes)
-    const fault = world.dice.pick(this.#o.faults ?? FAULTS)
+    const fault = world.dice.pick(this.#o.faults)
     // The links between the brokers become slow, so that some records are not replicated yet when the fault begins.
     const slowMs = world.dice.below(30)
     for (const one of world.nodes)

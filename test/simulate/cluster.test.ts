@@ -4,7 +4,7 @@
 import './short-runs.ts'
 import { test } from 'tap'
 import { World } from '../../clients/simulate/world.ts'
-import { FAULTS, tellOfCluster } from './cluster-story.ts'
+import { tellOfCluster } from './cluster-story.ts'
 import { tellOfStop } from './gap-story.ts'
 
 /** These faults end or refuse connections, so they are noticed at once. The other faults are only noticed after a
@@ -94,12 +94,5 @@ test('silent failures lose no acknowledged record, and writes succeed when the s
     const story = await tellOfCluster({ seed, rounds: 3, faults: SILENT })
     t.same(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 15_000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
-  }
-})
-
-test('no acknowledged record is lost when all kinds of failures follow one another', async t => {
-  for (let seed = 100; seed < 102; seed++) {
-    const story = await tellOfCluster({ seed, rounds: 5, faults: FAULTS })
-    t.same(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
   }
 })

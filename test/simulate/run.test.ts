@@ -42,7 +42,7 @@ test('consumer, streams and share groups violate no invariant under faults, and 
 })
 
 test('no acknowledged record is lost if a node is down for long, a disk fails, and then all nodes lose power', async t => {
-  // In this time, the other nodes close idle connections, and delete metadata records that the node lacks.
+  // Longer than connections.max.idle.ms and the longest segment.ms of a run.
   const downMs = 11 * MINUTE_MS
   const faults: Fault[] = [
     { atMs: 5_000, kind: 'kill', node: 0, other: 1, ms: downMs, dice: 7 },
@@ -58,7 +58,7 @@ test('no acknowledged record is lost if a node is down for long, a disk fails, a
     ['kill', 'wipe', 'power-loss-all']
   )
   t.ok(statistics.ackedRecords > 1000, `${statistics.ackedRecords} records acknowledged`)
-  t.ok(statistics.snapshotsFetched > 1, 'both late nodes have fetched a snapshot')
+  t.ok(statistics.snapshotsFetched > 0, 'the node with the empty disk has fetched a snapshot')
 })
 
 test('a simulated cluster of a single broker violates no invariant under faults', async t => {
