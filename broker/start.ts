@@ -138,11 +138,13 @@ async function giveUp(broker: Broker, logger: Logger): Promise<void> {
 /** Stops the broker when its parent process has ended. The stop has a time limit, because no process is left that
  *  would kill this one. */
 function endWithParent(logger: Logger, end: () => void): void {
-  process.on('disconnect', () => {
+  const onGone = (): void => {
     logger.info('parent-gone')
     setTimeout(() => process.exit(1), GIVE_UP_MS).unref()
     end()
-  })
+  }
+  if (process.connected === false) onGone()
+  else process.on('disconnect', onGone)
 }
 
 /** A broker under a parent process ignores a second signal, because systemd sends SIGTERM to both of them. */

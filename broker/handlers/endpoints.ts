@@ -1,5 +1,5 @@
 // Chooses which address of a broker a client gets. The address belongs to the listener to which the client is
-// connected. In a cluster, it is always the registered address. A single broker without a configured host returns the
+// connected. With several machines, it is the registered address. A single machine without a configured host returns the
 // local address of the client's connection. There is one exception: clients on the machine that runs the broker's
 // container cannot use this address, so they get localhost.
 import type { BrokerId } from '../../protocol/types.ts'
@@ -27,13 +27,15 @@ export function endpointOf(brokerId: number, context: Client, services: Needs): 
   const registered = broker.endPoints.find(each => each.name === context.listenerName)
   if (registered === undefined) return null
   const { rack } = broker
-  const withoutHost = isAlone(brokerId, services) ? listenerWithoutHost(context.listenerName, services) : undefined
+  const withoutHost = listenerWithoutHost(context.listenerName, services)
   if (withoutHost !== undefined) {
     const { clientHost, localAddress, localPort } = context
     const isOnContainerHost = services.hostGateway !== null && clientHost === services.hostGateway
+    const host = isOnContainerHost ? 'localhost' : localAddress
     // The advertised port is the port that the container publishes.
-    if (isOnContainerHost) return { nodeId: brokerId, host: 'localhost', port: withoutHost.port || localPort, rack }
-    return { nodeId: brokerId, host: localAddress, port: localPort, rack }
+    const ownPort = (isOnContainerHost && withoutHost.port) || localPort
+    if (isAlone(brokerId, services)) return { nodeId: brokerId, host, port: ownPort, rack }
+    if (isOnlyMachine(services)) return { nodeId: brokerId, host, port: registered.port, rack }
   }
   return { nodeId: brokerId, host: registered.host, port: registered.port, rack }
 }
@@ -87,6 +89,13 @@ export function controllerEndpoints(context: Client, services: Needs): NodeEndpo
  *  not be registered yet. */
 function isAlone(brokerId: BrokerId, { config, metadata, nodeId }: Needs): boolean {
   return !config.hasOtherNodes && metadata.image.brokers.size === 1 && brokerId === nodeId
+}
+
+/** Whether all brokers of the cluster run under the parent process of this one. */
+function isOnlyMachine({ config, metadata }: Needs): boolean {
+  if (config.get('moldau.brokers') === '1') return false
+  const machine = config.get('moldau.machine')
+  return machine !== null && [...metadata.image.brokers.values()].every(each => each.machine === machine)
 }
 
 /** Returns the listener if it is bound to every address and has no advertised host. */

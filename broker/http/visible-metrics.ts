@@ -11,7 +11,8 @@ type Resource = readonly [type: 'TOPIC' | 'GROUP', name: string]
 const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g
 /** The lines of one metric for the partitions of one topic, or any other single line. Most of the text has the first
  *  form, which needs only one decision. */
-const SECTION = /(\w+\{topic="[\w.-]+",partition=")\d+"\} \d+\n(?:\1\d+"\} \d+\n)*|[^\n]*\n/g
+const SECTION =
+  /(\w+\{topic="[\w.-]+",partition=")\d+"(?:,node="\d+")?\} \d+\n(?:\1\d+"(?:,node="\d+")?\} \d+\n)*|[^\n]*\n/g
 
 /** Each piece must consist of whole lines. */
 export async function visiblePieces(

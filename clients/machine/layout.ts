@@ -14,6 +14,7 @@ export interface PlannedBroker {
   readonly nodeId: number
   /** The first listener for clients. */
   readonly listener: Listener
+  readonly ports: readonly number[]
   readonly directories: readonly string[]
   /** These override the settings of the machine. */
   readonly settings: Readonly<Record<string, string>>
@@ -45,8 +46,7 @@ export function layoutOf(config: BrokerConfig, count: number, host: Host): Plann
   }
   const common = {
     'moldau.machine': config.get('moldau.machine') ?? `node-${config.nodeId}`,
-    ...(added && controllerSettings(config)),
-    ...(http.endsWith(':0') && { 'moldau.http.listener': `${http.slice(0, -1)}${host.freePort()}` })
+    ...(added && controllerSettings(config))
   }
   return Array.from({ length: count }, (_, index) => {
     const nodeId = brokerIdOf(config, index)
@@ -69,7 +69,13 @@ export function layoutOf(config: BrokerConfig, count: number, host: Host): Plann
       // The last broker creates the first topics, when all others can get partitions of them.
       ...(index < count - 1 && { 'moldau.topics': '', 'moldau.topics.file': '' })
     }
-    return { nodeId, listener: listeners.find(each => !each.controller) as Listener, directories, settings }
+    return {
+      nodeId,
+      listener: listeners.find(each => !each.controller) as Listener,
+      ports: listeners.map(each => each.port),
+      directories,
+      settings
+    }
   })
 }
 

@@ -5,21 +5,22 @@ import { ANSWER_MS } from '../../broker/http/parent.ts'
 import { type Logger, readableLine } from '../../broker/runtime/logger.ts'
 import type { Starting } from '../../broker/start.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { freePorts } from '../free-ports.ts'
+import { freePort, freePorts, isFree } from '../free-ports.ts'
 import { Greeting } from './greeting.ts'
 import { directoryOf } from './host.ts'
-import { layoutOf } from './layout.ts'
+import { layoutOf, type PlannedBroker } from './layout.ts'
 import { mergedMetrics } from './merged-metrics.ts'
 import { Supervised } from './supervised.ts'
 
 export async function runBrokers(o: Starting, count: number): Promise<void> {
   const { config, logger, sources } = o
-  // Two of them are for the controller and the HTTP server.
-  const ports = await freePorts(2 + count * config.listeners.filter(each => each.port === 0).length)
+  // One of them is for the controller.
+  const ports = await freePorts(1 + count * config.listeners.filter(each => each.port === 0).length)
   const layout = layoutOf(config, count, { directoryOf, freePort: () => ports.pop() as number })
+  const http = `moldau.http.listener=${await httpListener(o, layout)}`
   const greeting = new Greeting(layout)
   const brokers: Supervised[] = layout.map(({ nodeId, settings }, index) => {
-    const set = [...(sources.set ?? []), ...Object.entries(settings).map(entry => entry.join('='))]
+    const set = [...(sources.set ?? []), http, ...Object.entries(settings).map(entry => entry.join('='))]
     return new Supervised({
       nodeId,
       logger,
@@ -47,6 +48,18 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
   }
   const failed = brokers.filter(each => each.exitCode).map(each => each.process.nodeId)
   if (failed.length > 0) throw new MoldauError('ERR_CLOSED', `broker ${failed.join(', ')} ended with an error`)
+}
+
+/** The first broker must not choose a free port itself: it could take that of a further broker, or another one after
+ *  each restart. */
+async function httpListener({ config }: Starting, layout: readonly PlannedBroker[]): Promise<string> {
+  const listener = config.get('moldau.http.listener')
+  const [, host, wanted] = /^(.*):(\d+)$/.exec(listener) ?? []
+  if (wanted === '0') return `${host}:${await freePort()}`
+  if (wanted === undefined || config.isGiven('moldau.http.listener')) return listener
+  let port = Number(wanted)
+  while (layout.some(each => each.ports.includes(port)) || !(await isFree(port))) port++
+  return `${host}:${port}`
 }
 
 /** The first broker locks the machine's directory before the others start. The last one creates the first topics. */

@@ -37,6 +37,7 @@ export class FileSpan implements Holdable {
   async send(socket: number, from: number, length: number): Promise<number> {
     this.#checkUnchanged()
     const sent = await this.#log.options.files.sendfile?.(socket, this.#file.fd, this.#position + from, length)
+    this.#checkUnchanged()
     return Math.max(0, sent ?? 0)
   }
 

@@ -97,12 +97,18 @@ test('a single broker becomes the first of two, and each is started again after 
 
   const machine = spawnMachine(t, directory, {
     'moldau.brokers': 2,
+    'advertised.listeners': 'PLAINTEXT://:0',
     'moldau.topics': 'new:4',
     'moldau.http.listener': '127.0.0.1:0'
   })
   await machine.ready()
-  const { topics } = await (await machine.connect()).send(metadata, 7, { topics: [{ name: 'new' }] })
+  const { brokers, topics } = await (await machine.connect()).send(metadata, 7, { topics: [{ name: 'new' }] })
   t.same(topics[0]?.partitions.map(each => each.leaderId).sort(), [1, 1, 1001, 1001])
+  t.same(
+    brokers.map(each => each.host),
+    ['127.0.0.1', '127.0.0.1'],
+    'the address to which the client has connected'
+  )
   const [, http] = await machine.prints(/(http:\S+)\/readyz/)
   const get = (path: string) =>
     fetch(`${http}${path}`).then(
