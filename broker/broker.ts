@@ -182,6 +182,8 @@ async function startBehind(
     await enter(parts, running, progress)
     return running
   } catch (error) {
+    await running?.partitions.moves.stop()
+    running?.partitions.directories.stop()
     running?.channel.close()
     running?.controller.stop()
     running?.stalls.stop()
@@ -235,6 +237,8 @@ async function enter(
  *  tells clients who the new leaders are. */
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
+  // A move may need the controller to end.
+  await partitions.moves.stop()
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {
     await registration.stop()

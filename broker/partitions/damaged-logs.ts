@@ -31,8 +31,9 @@ export class DamagedLogs {
 
   /** True if the log exists but is damaged. Storage could not open it and has not changed it. */
   isRefused(topic: string, partition: number): boolean {
-    const refusals = this.#o.catalog.refusals()
-    return refusals.size > 0 && refusals.has(partitionName({ topic, partition }))
+    return this.#o.catalog.online.some(
+      each => each.refusals().size > 0 && each.refusals().has(partitionName({ topic, partition }))
+    )
   }
 
   /** True if the log is damaged and other replicas have all records: another broker leads, and this broker is neither

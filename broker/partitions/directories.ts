@@ -27,6 +27,9 @@ export interface ReplicaDirectoriesOptions extends DirectoryReportsOptions {
   readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
+/** The counts of replicas are reused for a time that grows with their number, so that counting stays cheap. */
+const REPLICAS_PER_MS = 20
+
 type Replica = readonly [topic: Topic, index: number, assigned: Uuid]
 
 export class ReplicaDirectories {
@@ -44,8 +47,11 @@ export class ReplicaDirectories {
   readonly #onAgreed = new Set<() => void>()
   /** Directories that AlterReplicaLogDirs has named for replicas that do not exist yet. */
   readonly #preferred = new Map<string, Catalog>()
+  /** The topics with a replica that could not be opened before the metadata was current. */
+  readonly #postponed = new Set<Uuid>()
   readonly #lost: TopicCounts
   #counts = new Map<Uuid, number>()
+  #recountAtMs = 0
   #isCaughtUp = false
   /** True if the node has one directory, which the cluster does not know. The registration then assigns all replicas to
    *  it as empty ones (decideReturn in replication/controller/brokers.ts). */
@@ -76,8 +82,8 @@ export class ReplicaDirectories {
     return catalog.online.filter(each => isCordonedDirectory(config, each.directory)).map(each => each.directoryId)
   }
 
-  /** Called when the metadata is current. Returns false if all replicas are in the only directory. */
-  async caughtUp(): Promise<boolean> {
+  /** Called when the metadata is current. Returns the replicas that have to be placed again. */
+  async caughtUp(): Promise<[Topic, number][]> {
     const { catalog, metadata, nodeId } = this.#o
     const only = this.#only
     if (only === undefined && metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES) {
@@ -85,15 +91,16 @@ export class ReplicaDirectories {
     }
     const before = metadata.image.brokers.get(nodeId)?.logDirs ?? []
     this.#isReplaced = only === catalog.ofMetadata && !before.includes(only.directoryId)
-    let isAnyElsewhere = false
+    const undecided: [Topic, number][] = []
     for (const [topic, index, assigned] of this.#replicas()) {
-      if (assigned === only?.directoryId && only.futures.size === 0) continue
-      isAnyElsewhere = true
+      const isHome = assigned === only?.directoryId && only.futures.size === 0
+      if (!isHome || this.#postponed.has(topic.topicId)) undecided.push([topic, index])
+      if (isHome) continue
       if (!this.#isReplaced && isMissing(assigned, this.#known)) this.#missing.add(assigned)
       await this.#setAsideOlderTopics([topic, index, assigned])
     }
     this.#isCaughtUp = true
-    return isAnyElsewhere
+    return undecided
   }
 
   /** Files of a deleted topic with the same name must not count as files of the replica. */
@@ -121,6 +128,7 @@ export class ReplicaDirectories {
   /** The catalog of a replica. Undefined if this broker has no such replica, or if its directory is not determined. */
   homeOf(topic: Topic, index: number): Catalog | undefined {
     const plan = this.#plan(topic, index)
+    if (plan === null && !this.#isCaughtUp) this.#postponed.add(topic.topicId)
     return plan?.kind === 'use' ? this.#o.catalog.members[this.#known.indexOf(plan.directory)] : undefined
   }
 
@@ -207,7 +215,13 @@ export class ReplicaDirectories {
     if (assigned === null) return null
     const only = this.#only
     const isImplied = isUnassigned(assigned) ? this.#impliesDirectory : this.#isReplaced && assigned !== LOST_DIRECTORY
-    if (only && (isImplied || (assigned === only.directoryId && only.futures.size === 0))) {
+    const isHome = isImplied || (assigned === only?.directoryId && only.futures.size === 0)
+    // Old metadata may not show that the replica was moved to a directory that has been removed since.
+    if (
+      only &&
+      isHome &&
+      (this.#isCaughtUp || only.holdsUnopened(partitionName({ topic: topic.name, partition: index })))
+    ) {
       return { kind: 'use', directory: only.directoryId }
     }
     const name = partitionName({ topic: topic.name, partition: index })
@@ -235,7 +249,7 @@ export class ReplicaDirectories {
     const { online } = catalog
     const earlier = online.find(each => each.directoryId === this.#awaited.get(key))
     if (earlier) return earlier.directoryId
-    if (this.isAgreed || this.#counts.size === 0) this.#count()
+    if (this.#counts.size === 0 || (this.isAgreed && this.#o.clock.monotonicMs() >= this.#recountAtMs)) this.#count()
     const countOf = (member: Catalog): number => this.#counts.get(member.directoryId) ?? 0
     const isAvoided = (member: Catalog): boolean =>
       member.diskSpace.wasLow || isCordonedDirectory(config, member.directory)
@@ -249,6 +263,8 @@ export class ReplicaDirectories {
   #count(): void {
     this.#counts = new Map()
     for (const [, , assigned] of this.#replicas()) this.#counts.set(assigned, (this.#counts.get(assigned) ?? 0) + 1)
+    const total = [...this.#counts.values()].reduce((sum, count) => sum + count, 0)
+    this.#recountAtMs = this.#o.clock.monotonicMs() + Math.floor(total / REPLICAS_PER_MS)
   }
 
   #assigned(topic: Topic, index: number): Uuid | null {

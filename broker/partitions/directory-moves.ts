@@ -1,7 +1,7 @@
 // Runs the moves of replicas between the log directories of this broker (KIP-113); storage/catalog/future-log.ts moves
 // the files. The controller records the new directory before the switch. As long as the metadata may name the new
 // directory of an unfinished move, the `-future` directory stays: it shows a later start that the replica is not empty.
-import { MoldauError } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { dropFuture, FutureLog } from '../../storage/catalog/future-log.ts'
@@ -13,6 +13,8 @@ import type { ReplicaDirectories, ReplicaDirectoriesOptions } from './directorie
 import type { Partition } from './partition.ts'
 
 const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
+/** How long a stopping broker waits until the controller has recorded the old directory of a replica again. */
+const STOP_MS = 2000
 
 /** cancelled: the replica stays or moves elsewhere. removed: the replica is deleted. stopped: the broker stops. */
 type Ending = 'cancelled' | 'removed' | 'stopped'
@@ -132,7 +134,12 @@ export class DirectoryMoves {
       if (move.ending === null) logger.error({ ...facts, err: error }, 'replica-move-failed')
       else logger.info({ ...facts, why: move.ending }, 'replica-move-ended')
       move.ending ??= 'cancelled'
-      await this.#undo(move, source, future)
+      const isRecorded = await this.#withdraw(move, source)
+      // If the original cannot be read, the copy may be all that is left of its records.
+      const fate = partition.log.isOffline || isFailure(error, 'ERR_LOG_CORRUPT') ? 'stray' : 'delete'
+      if (!this.#isStopped) await dropFuture(target, partition.topicPartition, fate)
+      // The next start copies everything again. Apache Kafka would trust a segment that ends within a batch.
+      else if (isRecorded && fate === 'delete') await future.copy.clear().catch(() => {})
     }
   }
 
@@ -143,14 +150,19 @@ export class DirectoryMoves {
     checkRunning(move)
   }
 
-  async #undo(move: Move, source: Catalog, future: FutureLog): Promise<void> {
-    if (this.#directories.switching.delete(move.partition)) {
-      const answered = this.#report(move, source)
-      while (move.ending === 'cancelled' && !(await unlessWoken(move, answered)));
-    }
-    // The next start copies everything again. Apache Kafka would trust a segment that ends within a batch.
-    if (move.ending === 'stopped') await future.copy.clear().catch(() => {})
-    else await dropFuture(move.target, move.partition.topicPartition, 'delete')
+  /** Undoes `#announce`. Returns false if the metadata may still name the new directory. Apache Kafka would then
+   *  replace the log by the copy. */
+  async #withdraw(move: Move, source: Catalog): Promise<boolean> {
+    const { metadata, clock } = this.#o
+    const { partition } = move
+    if (!this.#directories.switching.delete(partition)) return true
+    const topic = metadata.image.topicsById.get(partition.topicId)
+    if (topic && move.ending !== 'removed') this.#directories.review(topic, partition.topicPartition.partition)
+    const answered = this.#report(move, source)
+    while (move.ending === 'cancelled') if (await unlessWoken(move, answered)) return true
+    if (move.ending === 'removed') return false
+    const limit = clock.after(STOP_MS, () => move.wake())
+    return await unlessWoken(move, answered).finally(() => limit.cancel())
   }
 
   #report({ partition }: Move, { directoryId }: Catalog): Promise<void> {

@@ -122,7 +122,8 @@ export class Partitions {
   /** Called when the metadata is current, before the registration. Resolves when all logs are open. */
   async openLogs(): Promise<void> {
     await this.#applied()
-    if (await this.directories.caughtUp()) this.#placeAgain()
+    const undecided = await this.directories.caughtUp()
+    this.#enqueue(() => this.#placeAll(undecided))
     await this.#applied()
     await this.directories.setAsideStrays()
   }
@@ -135,10 +136,6 @@ export class Partitions {
     await this.moves.resume()
   }
 
-  #placeAgain(): void {
-    this.#enqueue(() => this.#placeAll(allPartitions(this.#options.metadata.image)))
-  }
-
   #directoryFailed(): void {
     for (const partition of this.all()) {
       if (!partition.log.isOffline) continue
@@ -146,7 +143,7 @@ export class Partitions {
       this.#roles.resign(partition, partition.leaderEpoch, NO_LEADER)
       this.#roles.dropped(partition.topicPartition.topic, partition.topicPartition.partition)
     }
-    this.#placeAgain()
+    this.#enqueue(() => this.#placeAll(allPartitions(this.#options.metadata.image)))
   }
 
   /** Called when this process is registered. If later metadata names this broker as a leader, this process is meant,
@@ -267,7 +264,6 @@ export class Partitions {
   async stop(): Promise<void> {
     this.#stopped = true
     this.#ticking?.cancel()
-    await this.moves.stop()
     await this.#applied()
     this.directories.stop()
     this.#fetchers?.stop()

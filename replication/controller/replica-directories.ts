@@ -3,12 +3,12 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { assignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
-import type { Uuid } from '../../protocol/types.ts'
+import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
 import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Partition } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isUnassigned } from '../metadata/replica-directory.ts'
-import { brokerEpochFault, type Decision, RECORDS_MAX, type Rules } from './decision.ts'
+import { brokerEpochFault, type Decision, isActive, RECORDS_MAX, type Rules } from './decision.ts'
 import type { Wish } from './election.ts'
 import { LEVEL_WITH_DIRECTORIES, partitionChange } from './partition-change.ts'
 
@@ -31,7 +31,8 @@ export function decideAssignReplicasToDirs(image: MetadataImage, request: Reques
     seen.add(partition)
     const wish = wishFor(partition, broker, directory)
     if (wish === null) return ErrorCode.INVALID_REQUEST
-    const record = partitionChange(image, topic, index, wish, rules)
+    const isLive = (id: BrokerId) => isActive(image.brokers.get(id)) && !wish.emptyReplicas?.includes(id)
+    const record = partitionChange(image, topic, index, wish, rules, isLive)
     if (record) records.push(record)
     return ErrorCode.NONE
   }
@@ -65,6 +66,7 @@ function wishFor(partition: Partition, { brokerId, logDirs }: Broker, directory:
     return wasLost && partition.leader !== NO_LEADER ? { ...outOfSync, uncleanReplicas: [brokerId] } : null
   }
   if (!logDirs.includes(directory)) return outOfSync
-  // The broker has found files of a lost replica. They may be an old copy.
-  return wasLost ? { directories, uncleanReplicas: [brokerId] } : { directories }
+  if (!wasLost) return { directories }
+  // The broker has found files of a lost replica. They may be an old copy, to which other replicas must not truncate.
+  return { directories, uncleanReplicas: [brokerId], emptyReplicas: partition.replicas.length > 1 ? [brokerId] : [] }
 }

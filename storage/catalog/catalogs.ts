@@ -158,7 +158,6 @@ export class Catalogs {
 
   /** The logs that could not be opened, with the error. */
   refusals(): ReadonlyMap<string, unknown> {
-    if (this.#all.length === 1) return this.ofMetadata.refusals()
     return new Map(this.online.flatMap(each => [...each.refusals()]))
   }
 

@@ -14,6 +14,8 @@ import { partitionName } from './partition-names.ts'
 
 /** The copy has caught up when a round copies at most this many bytes. */
 const CAUGHT_UP_BYTES = 4 * 1024 * 1024
+/** Under heavy load the rounds stay larger. If they no longer shrink, this size is accepted. */
+const STEADY_BYTES = 64 * 1024 * 1024
 
 export class FutureLog {
   readonly copy: LogCopy
@@ -66,7 +68,11 @@ export class FutureLog {
       diskSpace.note(bytes)
       if (diskSpace.isLow) throw new MoldauError('ERR_NO_SPACE', `log directory ${directory} has too little free space`)
     }
-    while ((await this.#onTarget(() => this.copy.round(checked))) > CAUGHT_UP_BYTES);
+    for (let previous = Number.POSITIVE_INFINITY; ; ) {
+      const bytes = await this.#onTarget(() => this.copy.round(checked))
+      if (bytes <= (bytes < previous ? CAUGHT_UP_BYTES : STEADY_BYTES)) break
+      previous = bytes
+    }
     await checked(0)
   }
 

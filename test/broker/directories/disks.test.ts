@@ -5,6 +5,7 @@ import { freePorts } from '../../../clients/free-ports.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { UNASSIGNED_DIRECTORY } from '../../../replication/metadata/partition.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 import { DiskNode, nodeWithTopics } from './disk-node.ts'
 
@@ -159,4 +160,18 @@ test('a replica that a reassignment adds is created in the directory that was na
   await first.send(alterPartitionReassignments, { topics: [{ name: 'three', partitions: [{ replicas: [1, 2] }] }] })
   await until(() => first.stateOf('three').isr.length === 2)
   t.same(await second.layout(), { '/a': 'one', '/b': 'two,three' })
+})
+
+test('a replica does not begin empty in the directory that older metadata names', async t => {
+  const [first, second] = await pair(t, 'metadata.log.max.record.bytes.between.snapshots=1')
+  await second.stop()
+  await second.start('metadata.log.max.record.bytes.between.snapshots=1000000')
+  await second.move('one', '/b')
+  await second.logged('replica-moved')
+  await second.stop()
+  const { metadata: cache } = first.services
+  const seen = new Set<string | undefined>()
+  cache.onChange(() => seen.add(first.stateOf('one').directories[0]))
+  await second.start('log.dirs=/a')
+  t.ok(seen.has(UNASSIGNED_DIRECTORY), 'the broker reports an empty replica')
 })

@@ -192,3 +192,24 @@ test('a coordinator keeps working when its partition moves, and resigns when its
   while ((await fetched())?.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS);
   t.equal((await fetched())?.topics[0]?.partitions[0]?.committedOffset, offset)
 })
+
+test('after a stop just before the switch, the metadata names the old directory', async t => {
+  const node = await nodeWithTopics(t)
+  const { directories } = node.stateOf('one')
+  const announced = new Promise(resolve => node.services.metadata.onChange(resolve))
+  await Promise.all([node.move('one', '/b'), announced.then(() => node.stop())])
+  t.ok(node.events.includes('replica-move-ended'))
+  t.same(node.stateOf('one').directories, directories)
+})
+
+test('if the old directory fails, the copy is kept, and no report stays awaited', async t => {
+  const node = await nodeWithTopics(t)
+  const { directories } = node.services.partitions
+  await copied(node, 'one')
+  node.breakDisk('/a')
+  await node.write('one', 'refused')
+  await until(() => node.stateOf('one').leader === -1)
+  directories.reports.start()
+  await until(() => !hasFuture(node) && directories.isAgreed)
+  t.match(node.files.filesUnder('/b').join(), /-stray\/0+\.log/)
+})

@@ -46,3 +46,12 @@ test('a lost replica begins empty only while another broker leads, and is then n
   heartbeat(on, 2, { wantFence: true })
   shows(t, partition(on), { leader: -1, elr: [2] })
 })
+
+test('files of a lost replica may be an old copy, so it does not lead as the last known leader', async t => {
+  const on = withTopic([1, 2], [1, 2])
+  heartbeat(on, 2, { wantFence: true })
+  assign(on, 1, LOST_DIRECTORY)
+  t.equal(assign(on, 1, directoryOf(1)), 'NONE')
+  heartbeat(on, 2)
+  shows(t, partition(on), { leader: -1, elr: [], lastKnownElr: [] })
+})
