@@ -80,6 +80,11 @@ export const replicationSettings = {
       update: 'cluster-wide'
     }
   ),
+  'moldau.balance.cordoned': list(
+    '',
+    'Set by moldau cluster drain and replace: the brokers that the running command has cordoned, each with its earlier cordoned.log.dirs.',
+    { update: 'cluster-wide' }
+  ),
   'moldau.balance.rate': long(
     NEVER,
     'Set by moldau cluster balance, drain and replace: the bytes per second that each broker sends, and that it fetches, for the new replicas of moldau.balance.partitions.',

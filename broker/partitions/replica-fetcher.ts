@@ -201,6 +201,7 @@ export class ReplicaFetcher {
     }
     if (this.#session.isFull) {
       this.#session.restart()
+      this.#changed.clear()
       for (const entry of this.#entries.values()) this.#changed.add(entry)
     }
     this.#updateSession()
@@ -314,12 +315,20 @@ export class ReplicaFetcher {
         entry.following.answered(entry.sent, isDropped ? { ...answer, records: null } : answer)
         this.#throttling.answered(entry, answer)
         this.#refresh(entry)
+        if (sessionId === 0 && (answer.records?.length ?? 0) > 0) this.#moveToEnd(entry)
         if (isDropped) this.#waitForRoom(entry)
         if (this.#busy.has(entry) && !this.#throttling.isThrottled(entry)) this.#round.add(entry)
       }
     }
     for (const entry of this.#short) this.#waitForRoom(entry)
     return true
+  }
+
+  /** Only the first partition with records gets a batch that exceeds its limit. Without a session the leader does not
+   *  rotate the partitions, so the follower does. */
+  #moveToEnd(entry: Entry): void {
+    const key = keyOf(entry.topicId, entry.index)
+    if (this.#entries.delete(key)) this.#entries.set(key, entry)
   }
 
   async #locate(entry: Entry, following: Following): Promise<void> {

@@ -66,7 +66,8 @@ export class ReplicaSession {
 
   /** The session fields of the next request. */
   request(): Pick<RequestDraft<typeof fetch>, 'sessionId' | 'sessionEpoch' | 'topics' | 'forgottenTopicsData'> {
-    const topics = byTopic(this.#named).map(([topicId, members]) => ({
+    const groups = this.isFull ? inOrder(this.#named) : byTopic(this.#named)
+    const topics = groups.map(([topicId, members]) => ({
       topicId,
       partitions: members.map(({ index, sent, maxBytes: partitionMaxBytes, highWatermark }) => {
         const { leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset } = sent as FetchAsk
@@ -99,6 +100,17 @@ export class ReplicaSession {
   lost(): void {
     this.#epoch = 0
   }
+}
+
+/** Groups only adjacent partitions of a topic, because the leader reads a full request in its order. */
+function inOrder(members: Iterable<SessionMember>): [Uuid, SessionMember[]][] {
+  const groups: [Uuid, SessionMember[]][] = []
+  for (const each of members) {
+    const last = groups.at(-1)
+    if (last?.[0] === each.topicId) last[1].push(each)
+    else groups.push([each.topicId, [each]])
+  }
+  return groups
 }
 
 function byTopic<T extends { readonly topicId: Uuid }>(members: Iterable<T>): [Uuid, T[]][] {

@@ -4,7 +4,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { electPreferred, reassign, reassignmentsOf } from '../remote/reassignments.ts'
 import { addedBy, bytesToCopy, type Move, nameOf } from './layout.ts'
-import { storePartitions } from './run-state.ts'
+import { addPartitions, removePartitions } from './run-state.ts'
 import { nextMoves } from './schedule.ts'
 import { type ClusterAccess, disksOf } from './survey.ts'
 
@@ -13,17 +13,25 @@ export interface MoveProgress {
   readonly finishedMoves: number
   readonly bytes: number
   readonly copiedBytes: number
-  /** Brokers that should receive a replica and do not respond. */
+  /** Brokers for which a move waits, and which do not respond. */
   readonly missing: readonly BrokerId[]
 }
 
 /** How long after the end of a reassignment the metadata may still show other replicas or another leader. */
 const SETTLE_MS = 10_000
 
+type Metadata = Awaited<ReturnType<ClusterAccess['remote']['metadata']>>
+
+function partitionOf({ topic, partition }: Move, topics: Metadata['topics']) {
+  return topics.find(each => each.name === topic)?.partitions.find(each => each.partitionIndex === partition)
+}
+
 export class Execution {
   readonly finished: Move[] = []
   /** Finished moves whose planned leader could not be elected. */
   readonly notElected: Move[] = []
+  /** Whether a move was left out, because its partition no longer had the replicas that the plan assumed. */
+  hasSkipped = false
   readonly #access: ClusterAccess
   readonly #moves: readonly Move[]
   readonly #waiting: Set<Move>
@@ -48,32 +56,47 @@ export class Execution {
     return this.#waiting.size === 0 && this.#running.size === 0
   }
 
-  /** Begins the moves for which there is room, and finishes those whose replicas are in sync. */
-  async advance(rate: number): Promise<void> {
+  /** Begins the moves for which there is room, and finishes those whose replicas are in sync. `stored` are the
+   *  partitions in the state of the run. */
+  async advance(rate: number, stored: readonly string[]): Promise<void> {
     const { remote } = this.#access
-    const next = [...this.#resumed, ...nextMoves(this.#waiting, this.running, rate)]
+    const next = [...this.#resumed, ...(await this.#takeWaiting(rate))]
     this.#resumed = []
-    for (const move of next) {
-      this.#waiting.delete(move)
-      this.#running.set(move, null)
-    }
-    if (next.length > 0) await storePartitions(remote, this.running)
+    for (const move of next) this.#running.set(move, null)
+    const unlisted = this.running.filter(move => next.includes(move) || !stored.includes(nameOf(move)))
+    await addPartitions(remote, unlisted.map(nameOf))
     await reassign(remote, next)
     const unfinished = new Set((await reassignmentsOf(remote)).map(nameOf))
     const ended = this.running.filter(move => !unfinished.has(nameOf(move)))
     if (ended.length > 0) await this.#finish(ended)
   }
 
+  /** Returns the moves that begin now. A move that was planned for other replicas could remove some, and is skipped. */
+  async #takeWaiting(rate: number): Promise<readonly Move[]> {
+    const due = nextMoves(this.#waiting, this.running, rate)
+    if (due.length === 0) return due
+    const { topics } = await this.#metadataOf(due)
+    for (const move of due) this.#waiting.delete(move)
+    const valid = due.filter(move => `${partitionOf(move, topics)?.replicaNodes}` === `${move.from}`)
+    if (valid.length < due.length) this.hasSkipped = true
+    return valid
+  }
+
+  #metadataOf(moves: readonly Move[]): Promise<Metadata> {
+    const { remote } = this.#access
+    return remote.persist(() => remote.metadata([...new Set(moves.map(each => each.topic))]))
+  }
+
   async #finish(ended: readonly Move[]): Promise<void> {
     const { remote, clock } = this.#access
-    const { topics } = await remote.persist(() => remote.metadata([...new Set(ended.map(each => each.topic))]))
+    const { topics } = await this.#metadataOf(ended)
     const toElect: Move[] = []
     for (const move of ended) {
       const endedMs = this.#running.get(move) ?? clock.monotonicMs()
       this.#running.set(move, endedMs)
       const isLate = clock.monotonicMs() - endedMs > SETTLE_MS
       const topic = topics.find(each => each.name === move.topic)
-      const found = topic?.partitions.find(each => each.partitionIndex === move.partition)
+      const found = partitionOf(move, topics)
       if (topic?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.#running.delete(move)
       else if (`${found?.replicaNodes}` !== `${move.to}`) {
         if (isLate)
@@ -88,18 +111,31 @@ export class Execution {
       } else toElect.push(move)
     }
     await electPreferred(remote, toElect)
+    await removePartitions(remote, ended.filter(move => !this.#running.has(move)).map(nameOf))
   }
 
   async progress(): Promise<MoveProgress> {
     const receivers = [...new Set(this.running.flatMap(addedBy))]
     const received = await Promise.all(receivers.map(id => this.#receivedBy(id)))
+    const silent = receivers.filter((_, index) => received[index] === null)
     return {
       moves: this.#moves.length,
       finishedMoves: this.finished.length,
       bytes: bytesToCopy(this.#moves),
       copiedBytes: received.reduce((sum: number, each) => sum + (each ?? 0), bytesToCopy(this.finished)),
-      missing: receivers.filter((_, index) => received[index] === null)
+      missing: [...new Set([...silent, ...(await this.#awaitedReplicas())])]
     }
+  }
+
+  /** The stopped brokers that keep a replica of a move whose copying is complete. The controller does not complete a
+   *  move that would leave too few replicas in sync. */
+  async #awaitedReplicas(): Promise<readonly BrokerId[]> {
+    const { brokers, topics } = await this.#metadataOf(this.running)
+    const copied = this.running.filter(move => {
+      const { replicaNodes = [], isrNodes = [] } = partitionOf(move, topics) ?? {}
+      return replicaNodes.length > move.to.length && addedBy(move).every(id => isrNodes.includes(id))
+    })
+    return copied.flatMap(move => move.to).filter(id => !brokers.some(each => each.nodeId === id))
   }
 
   /** The bytes of the running moves that a broker has; null if it does not respond. */

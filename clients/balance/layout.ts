@@ -9,6 +9,8 @@ export interface BrokerFacts {
   readonly isLive: boolean
   /** The space for new replicas; 0 if the broker accepts none. */
   readonly freeBytes: number
+  /** The other brokers that use a file system of this broker, and so its free space. */
+  readonly sharesSpaceWith?: readonly BrokerId[]
 }
 
 export interface PartitionFacts extends TopicPartition {

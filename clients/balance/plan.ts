@@ -90,7 +90,10 @@ class Planner {
     this.#staying = brokers
       .filter(({ id }) => !this.#leaving.includes(id))
       .map(each => ({ ...each, rack: each.rack ?? noRack }))
-    const live = this.#staying.filter(each => each.isLive)
+    // A drained broker stays empty, so it must not lower the averages.
+    const live = this.#staying.filter(
+      ({ id, isLive, freeBytes }) => isLive && (freeBytes > 0 || partitions.some(each => each.replicas.includes(id)))
+    )
     this.#imbalance = new Imbalance(partitions, Math.max(1, live.length), each => this.#factorOf(each))
     for (const each of partitions) this.#count(each, 1)
   }
@@ -99,11 +102,11 @@ class Planner {
     return this.#planned.get(partition) ?? partition.replicas
   }
 
-  /** Returns true if the partition has got better replicas. */
-  improve(partition: PartitionFacts): boolean {
+  /** Returns true if the partition has got better replicas. The brokers in `full` get none of them. */
+  improve(partition: PartitionFacts, full: readonly BrokerId[] = []): boolean {
     this.#count(partition, -1)
     const factor = this.#factorOf(partition)
-    const candidates = this.#candidatesFor(partition)
+    const candidates = this.#candidatesFor(partition).filter(each => !full.includes(each.broker.id))
     if (candidates.length < factor || !candidates.some(each => each.broker.isLive)) {
       throw this.#tooFewBrokers(partition, candidates)
     }
@@ -121,7 +124,14 @@ class Planner {
         best.map(each => each.broker.id)
       )
     this.#count(partition, 1)
-    return isChanged
+    if (!isChanged) return false
+    // A shared file system may have room for one new replica of the partition, but not for two.
+    const overfull = best.findLast(({ broker }) => !partition.replicas.includes(broker.id) && this.#roomOn(broker) <= 0)
+    return overfull === undefined || this.improve(partition, [...full, overfull.broker.id])
+  }
+
+  #roomOn({ id, freeBytes, sharesSpaceWith = [] }: BrokerFacts): number {
+    return [id, ...sharesSpaceWith].reduce((room, each) => room - (this.#incoming.get(each) ?? 0), freeBytes)
   }
 
   #factorOf({ replicas }: PartitionFacts): number {
@@ -134,8 +144,7 @@ class Planner {
 
   #candidatesFor(partition: PartitionFacts): Candidate[] {
     const replacement = this.#goal.kind === 'replace' ? this.#goal.replacement : null
-    const hasRoom = ({ id, freeBytes }: BrokerFacts): boolean =>
-      (this.#incoming.get(id) ?? 0) + partition.bytes < freeBytes
+    const hasRoom = (broker: BrokerFacts): boolean => partition.bytes < this.#roomOn(broker)
     return this.#staying
       .filter(broker => partition.replicas.includes(broker.id) || (broker.isLive && hasRoom(broker)))
       .map(broker => {

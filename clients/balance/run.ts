@@ -1,8 +1,10 @@
 // One run of balance, drain or replace: measures the cluster, plans the moves, and carries them out. No plan is stored.
 // A later run continues by planning again, and takes over the reassignments that are still in progress.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import type { BrokerId } from '../../protocol/types.ts'
 import { type Reassignment, reassignmentsOf } from '../remote/reassignments.ts'
 import type { Requests } from '../remote/remote.ts'
+import { cordon } from './cordons.ts'
 import { Execution, type MoveProgress } from './execution.ts'
 import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf, namesText } from './layout.ts'
 import { planMoves } from './plan.ts'
@@ -40,6 +42,8 @@ export interface Rebalanced {
   readonly plan: Plan
   readonly finished: readonly Move[]
   readonly notElected: readonly Move[]
+  /** The emptied brokers that stay cordoned. */
+  readonly cordoned: readonly BrokerId[]
 }
 
 const POLL_MS = 100
@@ -57,16 +61,21 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
   if (o.dryRun || o.signal?.aborted) {
     o.onPlan?.(plan)
     checkNothingIsLeft(plan, o.goal)
-    return { outcome: o.dryRun ? 'planned' : 'stopped', plan, finished: [], notElected: [] }
+    return { outcome: o.dryRun ? 'planned' : 'stopped', plan, finished: [], notElected: [], cordoned: [] }
   }
   const earlier = await runStateOf(remote)
   await begin(access, o)
   const executions: Execution[] = []
-  const running = (): readonly string[] => executions.at(-1)?.running.map(nameOf) ?? earlier.partitions
+  const leaving = leavingOf(o.goal)
+  const end = (drained: readonly BrokerId[]): Promise<number | null> =>
+    endRun(remote, { runId: o.runId, running: executions.at(-1)?.running.map(nameOf) ?? [], drained })
   let outcome: Outcome = 'done'
+  let cordoned: readonly BrokerId[] = []
   try {
-    // The earlier run may have begun further moves before it saw this one.
-    if (earlier.runId !== null) plan = await planOf(remote, o.goal, loads)
+    cordoned = await cordon(remote, leaving)
+    // The earlier run may have begun further moves before it saw this one, and topics may have been created before the
+    // brokers were cordoned.
+    if (earlier.runId !== null || cordoned.length > 0) plan = await planOf(remote, o.goal, loads)
     o.onPlan?.(plan)
     await o.beforeMoves?.()
     let rest = plan
@@ -74,17 +83,20 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
       const execution = new Execution(access, rest.moves, rest.resumed)
       executions.push(execution)
       outcome = await execute(access, execution, o)
-      if (outcome !== 'done' || o.goal.kind === 'balance') break
-      // Topics that were created meanwhile may have replicas on the brokers that must become empty.
+      if (outcome !== 'done' || (o.goal.kind === 'balance' && !execution.hasSkipped)) break
+      // A broker that was not running could not be cordoned, and may have got replicas of new topics.
+      cordoned = await cordon(remote, leaving)
       rest = await planOf(remote, o.goal, loads)
     }
     if (outcome === 'done') checkNothingIsLeft(rest, o.goal)
   } catch (error) {
-    await endAfter(error, remote, running())
+    await throwAfter(end([]), error)
   }
-  if (outcome !== 'taken over') await endRun(remote, running())
+  if (outcome === 'done' && (await runStateOf(remote)).runId === null) outcome = 'stopped'
+  if (outcome !== 'taken over' && (await end(outcome === 'done' ? leaving : [])) === null) outcome = 'taken over'
   const finished = executions.flatMap(each => each.finished)
-  return { outcome, plan, finished, notElected: executions.flatMap(each => each.notElected) }
+  const notElected = executions.flatMap(each => each.notElected)
+  return { outcome, plan, finished, notElected, cordoned: outcome === 'done' ? cordoned : [] }
 }
 
 async function begin({ remote, clock }: ClusterAccess, { runId, rate }: RebalanceOptions): Promise<void> {
@@ -96,10 +108,10 @@ async function begin({ remote, clock }: ClusterAccess, { runId, rate }: Rebalanc
 async function execute({ remote, clock }: ClusterAccess, execution: Execution, o: RebalanceOptions): Promise<Outcome> {
   let reportedMs = Number.NEGATIVE_INFINITY
   for (;;) {
-    const { runId, rate } = await runStateOf(remote)
+    const { runId, rate, partitions } = await runStateOf(remote)
     if (runId !== null && runId !== o.runId) return 'taken over'
     if (runId === null || o.signal?.aborted) return 'stopped'
-    await execution.advance(rate)
+    await execution.advance(rate, partitions)
     if (execution.isDone) return 'done'
     if (o.onProgress !== undefined && clock.monotonicMs() - reportedMs >= PROGRESS_MS) {
       o.onProgress(await execution.progress())
@@ -109,9 +121,9 @@ async function execute({ remote, clock }: ClusterAccess, execution: Execution, o
   }
 }
 
-/** Ends the run after a failure, and throws that failure. */
-async function endAfter(error: unknown, remote: Requests, running: readonly string[]): Promise<never> {
-  await endRun(remote, running).catch(cause => {
+/** Waits for the end of a failed run, and throws its failure. */
+async function throwAfter(ended: Promise<unknown>, error: unknown): Promise<never> {
+  await ended.catch(cause => {
     if (!isFailure(error)) return
     const advice = 'moves may still be running: repeat the command to continue, or add --stop'
     throw new MoldauError(error.code, `${error.message}; ${advice}`, { cause })

@@ -21,9 +21,12 @@ export type Loads = ReadonlyMap<string, Pick<PartitionFacts, 'load' | 'bytesIn'>
 
 interface Disks {
   readonly freeBytes: number
+  /** The file systems that have the free space. Their names are unique only on one machine. */
+  readonly volumes: readonly string[]
   readonly replicas: readonly (TopicPartition & { readonly bytes: number })[]
 }
 
+const NO_DISKS: Disks = { freeBytes: 0, volumes: [], replicas: [] }
 const IDLE = { load: 0, bytesIn: 0 }
 const OF_ONE_BROKER = { timeoutMs: 5000 }
 
@@ -108,12 +111,16 @@ export async function surveyLayout(remote: Requests, loads: Loads): Promise<Layo
 
 async function brokersWithDisks(remote: Requests): Promise<{ broker: BrokerFacts; replicas: Disks['replicas'] }[]> {
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true, includePlacement: true })
-  return await Promise.all(
-    brokers.map(async ({ brokerId: id, rack, machine, isFenced }) => {
-      const { freeBytes, replicas } = isFenced ? { freeBytes: 0, replicas: [] } : await disksOf(remote, id, null)
-      return { broker: { id, rack, machine, isLive: !isFenced, freeBytes }, replicas }
-    })
+  const all = await Promise.all(
+    brokers.map(async each => ({ ...each, ...(each.isFenced ? NO_DISKS : await disksOf(remote, each.brokerId, null)) }))
   )
+  return all.map(({ brokerId: id, rack, machine, isFenced, freeBytes, volumes, replicas }) => {
+    const sharesSpaceWith = all
+      .filter(other => other.brokerId !== id && machine !== null && other.machine === machine)
+      .filter(other => other.volumes.some(each => volumes.includes(each)))
+      .map(other => other.brokerId)
+    return { broker: { id, rack, machine, isLive: !isFenced, freeBytes, sharesSpaceWith }, replicas }
+  })
 }
 
 /** These topics are on a disk, but not in the list of topics. Throws if that is because the user may not see them: a
@@ -132,7 +139,12 @@ export async function disksOf(
   wanted: readonly TopicPartition[] | null
 ): Promise<Disks> {
   const asked = wanted?.map(({ topic, partition }) => ({ topic, partitions: [partition] })) ?? null
-  const { errorCode, results } = await remote.to(id, describeLogDirs, { topics: asked }, OF_ONE_BROKER)
+  const { errorCode, results } = await remote.to(
+    id,
+    describeLogDirs,
+    { topics: asked, includeDevices: true },
+    OF_ONE_BROKER
+  )
   if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `broker ${id}`, null, 'DESCRIBE')
   const usable = results.filter(each => each.errorCode === ErrorCode.NONE && !each.isCordoned)
   const replicas = results
@@ -143,6 +155,11 @@ export async function disksOf(
         .map(each => ({ topic: name, partition: each.partitionIndex, bytes: each.partitionSize }))
     )
   // A negative number means that the free space is unknown.
-  const free = usable.map(({ usableBytes }) => (usableBytes < 0 ? Number.POSITIVE_INFINITY : usableBytes))
-  return { freeBytes: free.reduce((sum, each) => sum + each, 0), replicas }
+  const free = new Map(
+    usable.map(({ device, logDir, usableBytes }) => [
+      device || logDir,
+      usableBytes < 0 ? Number.POSITIVE_INFINITY : usableBytes
+    ])
+  )
+  return { freeBytes: [...free.values()].reduce((sum, each) => sum + each, 0), volumes: [...free.keys()], replicas }
 }

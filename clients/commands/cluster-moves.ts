@@ -132,12 +132,12 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
     signal: interrupt.signal,
     beforeMoves: () => perform(first)
   })
-  const { outcome, plan, finished, notElected } = result
+  const { outcome, plan, finished, notElected, cordoned } = result
   if (isTable) printOutcome(result)
   if (notElected.length > 0) note(`moldau: the planned leaders of ${namesText(notElected)} could not be elected`)
   const isComplete = outcome === 'done' || outcome === 'planned'
   if (isComplete) await perform(await stepsNow())
-  if (!isTable) printJson({ outcome, moves: plan.moves, finishedMoves: finished.length, steps })
+  if (!isTable) printJson({ outcome, moves: plan.moves, finishedMoves: finished.length, cordoned, steps })
   else if (flags.dryRun) note('nothing was changed')
   if (!isComplete) process.exitCode = interrupt.exitCode ?? 1
 }
@@ -159,7 +159,8 @@ async function moveWithProgress(
     const missing = progress.missing.filter(id => !latest?.missing.includes(id))
     if (latest === null || missing.length > 0) {
       line.stop()
-      for (const id of missing) note(`moldau: waiting for broker ${id}, which does not respond`)
+      for (const id of missing)
+        note(`moldau: waiting for broker ${id}, which does not respond; start it, or drain it too`)
       line = new Progress(() => movesText(latest ?? progress))
     }
     latest = progress
@@ -172,9 +173,12 @@ function movesText({ finishedMoves, moves, copiedBytes, bytes }: MoveProgress): 
   return `${finishedMoves} of ${plural(moves, 'move')}, ${bytesText(copiedBytes)} of ${bytesText(bytes)}`
 }
 
-function printOutcome({ outcome, finished }: Rebalanced): void {
+function printOutcome({ outcome, finished, cordoned }: Rebalanced): void {
   const moves = plural(finished.length, 'move')
   if (outcome === 'stopped') printLine(`stopped after ${moves}; repeat the command to continue`)
   else if (outcome === 'taken over') printLine(`another command has taken over after ${moves}`)
   else if (finished.length > 0) printLine(`finished ${moves}, copied ${bytesText(bytesToCopy(finished))}`)
+  for (const id of cordoned) {
+    printLine(`broker ${id} gets no new replicas; to use it again: moldau config delete broker:${id} cordoned.log.dirs`)
+  }
 }

@@ -14,6 +14,7 @@ export interface Resource {
   readonly name: string
 }
 
+export const ALL_BROKERS: Resource = { type: 'broker', name: '' }
 export const ofTopic = (name: string): Resource => ({ type: 'topic', name })
 export const ofGroup = (name: string): Resource => ({ type: 'group', name })
 
@@ -45,6 +46,12 @@ const SET_HERE: Readonly<Record<Resource['type'], readonly number[]>> = { topic:
 const ASKED_MAX = 100
 const SET = 0
 const DELETE = 1
+const LIST_OPERATIONS = { append: 2, subtract: 3 } as const
+
+/** A request about one broker goes to that broker, because only that broker knows the settings in its file. */
+function receiverOf(resource: Resource | undefined): BrokerId | null {
+  return resource?.type === 'broker' && resource.name !== '' ? Number(resource.name) : null
+}
 
 /** Returns the settings of each resource, ordered by name: all of them, or only those in `names`. */
 export async function settingsOf(
@@ -66,13 +73,9 @@ export async function settingsOf(
       })),
       includeSynonyms: false
     }
-    // A request about one broker goes to that broker, because only that broker knows the settings in its file.
-    const [first] = resources
-    const nodeId = first?.type === 'broker' && first.name !== '' ? Number(first.name) : null
+    const nodeId = receiverOf(resources[0])
     const { results } =
-      nodeId === null
-        ? await remote.any(describeConfigs, request)
-        : await remote.to(nodeId as BrokerId, describeConfigs, request)
+      nodeId === null ? await remote.any(describeConfigs, request) : await remote.to(nodeId, describeConfigs, request)
     return resources.map(({ type, name }) => {
       const found = results.find(each => each.resourceType === TYPES[type] && each.resourceName === name)
       if (found === undefined) return []
@@ -102,9 +105,40 @@ export async function alterSettings(
     ...set.map(({ name, value }) => ({ name, value, configOperation: SET })),
     ...unset.map(name => ({ name, value: null, configOperation: DELETE }))
   ]
+  await alter(remote, resource, configs, validateOnly)
+}
+
+/** Changes a list without overwriting the entries that another client adds at the same time. */
+export async function alterList(
+  remote: Requests,
+  resource: Resource,
+  name: string,
+  operation: keyof typeof LIST_OPERATIONS,
+  entries: readonly string[]
+): Promise<void> {
+  if (entries.length === 0) return
+  await alter(
+    remote,
+    resource,
+    [{ name, value: entries.join(','), configOperation: LIST_OPERATIONS[operation] }],
+    false
+  )
+}
+
+async function alter(
+  remote: Requests,
+  resource: Resource,
+  configs: readonly { name: string; value: string | null; configOperation: number }[],
+  validateOnly: boolean
+): Promise<void> {
+  const nodeId = receiverOf(resource)
   const resources = [{ resourceType: TYPES[resource.type], resourceName: resource.name, configs }]
   await remote.persist(async () => {
-    const { responses } = await remote.any(incrementalAlterConfigs, { resources, validateOnly })
+    const request = { resources, validateOnly }
+    const { responses } =
+      nodeId === null
+        ? await remote.any(incrementalAlterConfigs, request)
+        : await remote.to(nodeId, incrementalAlterConfigs, request)
     for (const { errorCode, errorMessage } of responses) {
       if (errorCode !== ErrorCode.NONE)
         throw new ResponseError(errorCode, titleOf(resource), errorMessage, 'ALTER_CONFIGS')

@@ -17,7 +17,8 @@ export const describeLogDirs = api({
       partitions: array(i32)
     }).orNull(),
     /** Asks for the size and the age of each replica's oldest segment. Retention deletes this segment next. */
-    includeOldestSegments: bool.tag(1000, 2)
+    includeOldestSegments: bool.tag(1000, 2),
+    includeDevices: bool.tag(1001, 2)
   },
   response: {
     throttleTimeMs: i32,
@@ -40,7 +41,9 @@ export const describeLogDirs = api({
       }),
       totalBytes: i64.since(4).default(-1),
       usableBytes: i64.since(4).default(-1),
-      isCordoned: bool.since(5)
+      isCordoned: bool.since(5),
+      /** Equal for the directories of one machine that are on one file system. Empty if it is unknown. */
+      device: text.tag(1000, 2)
     })
   }
 })

@@ -169,6 +169,8 @@ function placementOf(image: MetadataImage, rules: Rules): Placement {
   const takesRecords = takersAmong(image, [...image.brokers.keys()], rules)
   const brokers = [...image.brokers.values()]
     .filter(one => !isCordoned(one))
+    // A broker reports this setting only with its next heartbeat, and a drain may have ended by then.
+    .filter(one => image.configs(ResourceType.BROKER, String(one.brokerId)).get('cordoned.log.dirs') !== '*')
     .map(one => ({ ...one, fenced: !takesRecords.includes(one.brokerId), load: rules.loadOf(one.brokerId) }))
   // With one broker there is no choice, so the existing topics are not counted.
   return new Placement(brokers, brokers.length > 1 ? image.topicsById.values() : [], rules.random)

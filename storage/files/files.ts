@@ -18,6 +18,8 @@ export interface FileStat {
 export interface DiskUsage {
   readonly freeBytes: number
   readonly totalBytes: number
+  /** Identifies the file system on this machine. */
+  readonly device?: string
 }
 
 export interface Files {

@@ -28,8 +28,8 @@ async function pass(cluster: Cluster, ms: number): Promise<void> {
 }
 
 /** Partition 0 has 100 KB on broker 1. Partition 1 is empty on broker 1, and partition 2 is in sync on 1 and 2. */
-async function filled(t: Test): Promise<Cluster> {
-  const cluster = await Cluster.start([1, 2, 3])
+async function filled(t: Test, settings: readonly string[] = []): Promise<Cluster> {
+  const cluster = await Cluster.start([1, 2, 3], settings)
   t.teardown(() => cluster.stop())
   await cluster.create('a', [[1], [1], [1]], { 'min.insync.replicas': '2' })
   await Promise.all(Array.from({ length: 100 }, () => cluster.node(1).produce(RECORD)))
@@ -100,6 +100,19 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     for (let round = 0; round < 4; round++) t.match(await cluster.node(1).produce(RECORD.repeat(600)), { errorCode: 0 })
   })
 }
+
+test('without a fetch session, a partition that got records is fetched last, so that large batches of others pass', async t => {
+  const cluster = await filled(t, ['max.incremental.fetch.session.cache.slots=0'])
+  await cluster.node(1).produce(RECORD.repeat(500), { index: 1 })
+  THROTTLES.follower?.(cluster, '10000')
+  await reassign(cluster, [1, 2], [1])
+  await cluster.until(() => cluster.registered('a', 1).isr.length === 2)
+  for (const index of [2, 1, 2]) {
+    await cluster.node(1).produce(RECORD, { index })
+    await cluster.pass(10)
+    t.match(cluster.requests.at(-1), { request: { topics: [{ partitions: [{}, { partition: index }] }] } })
+  }
+})
 
 test('a rate does not apply to replicas that are not listed', async t => {
   const cluster = await filled(t)

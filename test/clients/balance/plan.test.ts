@@ -197,3 +197,15 @@ test('moves of a broker run together only while they are small and their new rec
   }
   t.same([{}, { bytes: 10 * MB }, { bytes: 9000 * MB }, { bytesIn: MB }].map(together), [50, 2, 1, 4])
 })
+
+test('brokers on one file system share its free space', async t => {
+  const drain = (freeBytes: number, partitions: PartitionFacts[]) => {
+    const brokers = brokersOf(4, id => (id < 2 ? {} : { freeBytes, sharesSpaceWith: [id === 2 ? 3 : 2] }))
+    return planned({ brokers, partitions }, { kind: 'drain', nodes: [0, 1] })
+  }
+  for (const factor of [1, 2]) {
+    const partitions = topicOf('a', [2 / factor, factor, 2], () => ({ bytes: 2 * MB }))
+    t.throws(() => drain(3 * MB, partitions), /with room for/)
+    t.equal(drain(5 * MB, partitions).copies, 2)
+  }
+})

@@ -1,12 +1,13 @@
 // Runs of balance and drain on three real brokers: stopping, continuing, and the settings that remain.
 import { test } from 'tap'
 import { systemClock } from '../../../broker/runtime/clock.ts'
+import { Execution } from '../../../clients/balance/execution.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../../clients/balance/run.ts'
-import { runStateOf, stopRun } from '../../../clients/balance/run-state.ts'
-import { measureLoads } from '../../../clients/balance/survey.ts'
+import { addPartitions, beginRun, endRun, runStateOf, stopRun } from '../../../clients/balance/run-state.ts'
+import { measureLoads, pause } from '../../../clients/balance/survey.ts'
 import { startCluster } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
-import { alterSettings, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
+import { ALL_BROKERS, alterSettings, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { reassign, reassignmentsOf } from '../../../clients/remote/reassignments.ts'
 import { Remote, ResponseError } from '../../../clients/remote/remote.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
@@ -88,15 +89,49 @@ test('a second run takes over the moves of the first, and the throttle settings 
   t.match(await settingsOf(remote, [ofTopic('a')], [THROTTLED.name]), [[THROTTLED]])
 })
 
-test('a drain also moves topics that are created while it runs', async t => {
-  const { ended } = await blocked({ goal: { kind: 'drain', nodes: [2, 3] } })
-  await create('late', [3])
-  await alterSettings(remote, { type: 'broker', name: '' }, [], ['moldau.balance.rate'])
+test('an earlier run neither overwrites nor removes the state of a later one', async t => {
+  await beginRun(remote, 'later', 5)
+  await addPartitions(remote, ['a:0'])
+  await addPartitions(remote, ['a:1'])
+  t.equal(await endRun(remote, { runId: 'earlier' }), null)
+  t.same(await runStateOf(remote), { runId: 'later', partitions: ['a:0', 'a:1'], rate: 5 })
+  await stopRun(remote)
+})
+
+test('a move that was planned for other replicas is skipped', async t => {
+  const before = await partitions()
+  const move = { topic: 'a', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 2], to: [2, 3] }
+  const execution = new Execution({ remote, clock: systemClock }, [move], [])
+  await execution.advance(0, [])
+  t.same([execution.hasSkipped, execution.isDone, await partitions()], [true, true, before])
+})
+
+test('a stopped drain restores the cordoned directories', async t => {
+  const broker = { type: 'broker', name: '2' } as const
+  const own = { name: 'cordoned.log.dirs', value: '' }
+  await alterSettings(remote, broker, [own], [])
+  const { ended } = await blocked({ goal: { kind: 'drain', nodes: [2] } })
+  t.equal((await settingsOf(remote, [broker], [own.name]))[0]?.[0]?.value, '*')
+  await stopRun(remote)
   await ended
+  t.match(await settingsOf(remote, [broker], [own.name]), [[{ value: /^$/, isSetHere: true }]])
+})
+
+test('drained brokers get no replicas until the operator takes them back', async t => {
+  const { ended } = await blocked({ goal: { kind: 'drain', nodes: [2, 3] } })
+  await alterSettings(remote, ALL_BROKERS, [], ['moldau.balance.rate'])
+  t.same((await ended).cordoned.toSorted(), [2, 3])
+  const late = { name: 'late', numPartitions: 3, replicationFactor: 1, assignments: [], configs: [] }
+  await remote.any(createTopics, { topics: [late], timeoutMs: 10_000 })
+  await start()
   t.same(
     (await partitions()).flatMap(each => each.replicas),
-    [1, 1, 1, 1]
+    [1, 1, 1, 1, 1, 1]
   )
+  for (const name of ['2', '3']) await alterSettings(remote, { type: 'broker', name }, [], ['cordoned.log.dirs'])
+  // The controller learns of the change with the next heartbeats.
+  const probe = { topics: [{ ...late, name: 'probe', replicationFactor: 3 }], timeoutMs: 10_000, validateOnly: true }
+  while ((await remote.any(createTopics, probe)).topics[0]?.errorCode !== 0) await pause(systemClock, 20)
 })
 
 test('a higher replication factor is reached, and the planned leaders are elected', async t => {
@@ -105,10 +140,23 @@ test('a higher replication factor is reached, and the planned leaders are electe
   t.equal(new Set((await partitions()).map(each => each.leader)).size, 3)
 })
 
-test('a dead node is removed only after the partitions that have no other replica were deleted', async t => {
+test('a move that would leave too few replicas in sync names the stopped broker', async t => {
+  const assignments = [{ partitionIndex: 0, brokerIds: [1, 3] }]
+  const configs = [{ name: 'min.insync.replicas', value: '2' }]
+  const topics = [{ name: 'pair', numPartitions: -1, replicationFactor: -1, assignments, configs }]
+  await remote.any(createTopics, { topics, timeoutMs: 10_000 })
   await create('single', [3])
   await create('foreign', [1])
   await cluster.node(3).stop()
+  const move = { topic: 'pair', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 3], to: [2, 3] }
+  const execution = new Execution({ remote, clock: systemClock }, [move], [])
+  await execution.advance(0, [])
+  while (!(await topicsOf(remote, ['pair']))[0]?.partitions[0]?.isr.includes(2)) await pause(systemClock, 20)
+  t.same((await execution.progress()).missing, [3])
+  t.equal(await stopRun(remote), 1)
+})
+
+test('a dead node is removed only after the partitions that have no other replica were deleted', async t => {
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: [3] }])
   await t.rejects(start(), /another tool is moving foreign:0/)
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: null }])
