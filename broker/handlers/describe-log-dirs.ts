@@ -23,7 +23,8 @@ export const onDescribeLogDirs = handler(describeLogDirs, async (request, _conte
     const logDir = member.directory
     if (member.isOffline) return offline(logDir)
     const topics = [...(found.get(member) ?? [])].map(([name, partitions]) => ({ name, partitions }))
-    return { logDir, topics, ...volumes[index], isCordoned: isCordonedDirectory(config, logDir) }
+    const device = request.includeDevices ? (volumes[index]?.device ?? '') : ''
+    return { logDir, topics, ...volumes[index], device, isCordoned: isCordonedDirectory(config, logDir) }
   })
   return { results: [...results, ...[...catalog.unopened.keys()].map(offline)] }
 })

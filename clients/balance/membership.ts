@@ -12,7 +12,7 @@ import { topicsOf } from '../remote/topics.ts'
 import { type Goal, leavingOf } from './layout.ts'
 
 export interface NodeStep {
-  /** 'stop' is left to the operator: a broker that runs would register again. */
+  /** 'stop' is left to the operator: a node that runs would register again. */
   readonly action: 'add voter' | 'remove voter' | 'unregister' | 'stop'
   readonly nodeId: BrokerId
 }
@@ -25,6 +25,9 @@ const UNREGISTERED: readonly number[] = [
   ErrorCode.UNSUPPORTED_VERSION
 ]
 
+/** A controller that has not fetched the metadata for this time counts as stopped. */
+const SILENT_MS = 5000
+
 /** Throws if the goal names a node that the cluster does not know, or replaces a node by itself. */
 export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
   if (goal.kind === 'balance') return
@@ -32,11 +35,12 @@ export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
     throw new MoldauError('ERR_USAGE', 'OLD and NEW must be different nodes')
   }
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
-  const { voters, observers } = await remote.persist(() => describeQuorum(remote))
+  const { voters, observers, controllers } = await remote.persist(() => describeQuorum(remote))
   const replicas = (await topicsOf(remote, null)).flatMap(topic => topic.partitions.flatMap(each => each.replicas))
   const known = new Set([
     ...brokers.map(each => each.brokerId),
     ...[...voters, ...observers].map(each => each.nodeId),
+    ...controllers,
     ...replicas
   ])
   const unknown = (goal.kind === 'drain' ? goal.nodes : [goal.old, goal.replacement]).find(id => !known.has(id))
@@ -45,11 +49,16 @@ export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
   throw new MoldauError('ERR_UNKNOWN_NAME', `the cluster has no node ${unknown}; its nodes are ${list}`)
 }
 
-/** The steps that take the leaving nodes of the goal out of the cluster. Throws if they are not possible. */
-export async function removalSteps(remote: Remote, goal: Goal): Promise<readonly NodeStep[]> {
+/** The steps that take the leaving nodes of the goal out of the cluster. Throws if they are not possible. `earlier` are
+ *  the steps that were planned before the voters changed. */
+export async function removalSteps(
+  remote: Remote,
+  goal: Goal,
+  earlier: readonly NodeStep[]
+): Promise<readonly NodeStep[]> {
   const leaving = leavingOf(goal)
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
-  const { voters, observers, leaderId } = await remote.persist(() => describeQuorum(remote))
+  const { voters, observers, controllers, leaderId } = await remote.persist(() => describeQuorum(remote))
   // Dead voters go first, so that the remaining ones always have a majority. The leader goes last, so that there is
   // only one election.
   const removed = voters
@@ -71,6 +80,17 @@ export async function removalSteps(remote: Remote, goal: Goal): Promise<readonly
   for (const { nodeId } of removed) steps.push({ action: 'remove voter', nodeId })
   for (const { brokerId, isFenced } of brokers) {
     if (leaving.includes(brokerId)) steps.push({ action: isFenced ? 'unregister' : 'stop', nodeId: brokerId })
+  }
+  const members = [...voters, ...observers]
+  const latestMs = Math.max(...members.map(each => each.lastFetchTimestamp))
+  // A running node is missing from the quorum between the removal of its vote and its next fetch.
+  const running = [
+    ...members.filter(each => each.nodeId === leaderId || latestMs - each.lastFetchTimestamp < SILENT_MS),
+    ...earlier.filter(each => each.action === 'stop')
+  ]
+  for (const nodeId of controllers) {
+    if (!leaving.includes(nodeId) || brokers.some(each => each.brokerId === nodeId)) continue
+    steps.push({ action: running.some(each => each.nodeId === nodeId) ? 'stop' : 'unregister', nodeId })
   }
   return steps
 }

@@ -112,10 +112,10 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   const interrupt = interrupts()
   const isTable = flags.output === 'table'
   await checkNodes(remote, goal)
-  const stepsNow = async (): Promise<readonly NodeStep[]> =>
-    goal.kind === 'replace' || flags.remove ? await removalSteps(remote, goal) : []
+  const stepsNow = async (earlier: readonly NodeStep[]): Promise<readonly NodeStep[]> =>
+    goal.kind === 'replace' || flags.remove ? await removalSteps(remote, goal, earlier) : []
   // Fails before any partition has moved if the voters cannot be changed.
-  const planned = await stepsNow()
+  const planned = await stepsNow([])
   const steps: NodeStep[] = []
   const perform = async (list: readonly NodeStep[]): Promise<void> => {
     for (const step of list) {
@@ -136,7 +136,7 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   if (isTable) printOutcome(result)
   if (notElected.length > 0) note(`moldau: the planned leaders of ${namesText(notElected)} could not be elected`)
   const isComplete = outcome === 'done' || outcome === 'planned'
-  if (isComplete) await perform(await stepsNow())
+  if (isComplete) await perform(await stepsNow(planned))
   if (!isTable) printJson({ outcome, moves: plan.moves, finishedMoves: finished.length, cordoned, steps })
   else if (flags.dryRun) note('nothing was changed')
   if (!isComplete) process.exitCode = interrupt.exitCode ?? 1

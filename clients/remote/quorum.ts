@@ -35,6 +35,8 @@ export interface QuorumDescription {
   readonly kraftVersion: number
   readonly voters: readonly QuorumMember[]
   readonly observers: readonly QuorumMember[]
+  /** The voters and the other registered controllers, whether they run or not. */
+  readonly controllers: readonly BrokerId[]
 }
 
 const REQUEST = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
@@ -73,7 +75,8 @@ export async function describeQuorum(remote: Remote): Promise<QuorumDescription>
     highWatermark,
     kraftVersion,
     voters: membersOf(currentVoters),
-    observers: membersOf(observers)
+    observers: membersOf(observers),
+    controllers: nodes.map(each => each.nodeId)
   }
 }
 

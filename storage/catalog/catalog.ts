@@ -168,9 +168,11 @@ export class Catalog {
     return this.#refused
   }
 
-  async volume(): Promise<{ totalBytes: number; usableBytes: number }> {
-    const usage = await this.#o.files.diskUsage(this.directory).catch(() => ({ totalBytes: -1, freeBytes: -1 }))
-    return { totalBytes: usage.totalBytes, usableBytes: usage.freeBytes }
+  async volume(): Promise<{ totalBytes: number; usableBytes: number; device?: string }> {
+    const { freeBytes, ...rest } = await this.#o.files
+      .diskUsage(this.directory)
+      .catch(() => ({ totalBytes: -1, freeBytes: -1 }))
+    return { ...rest, usableBytes: freeBytes }
   }
 
   /** The last recorded high watermark of the partition, 0 if none is recorded. */

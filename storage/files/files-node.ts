@@ -274,7 +274,8 @@ export class NodeFiles implements Files {
 
   async diskUsage(directory: string): Promise<DiskUsage> {
     const stat = await attempt('statfs', directory, fs.promises.statfs(directory))
-    return { freeBytes: stat.bavail * stat.bsize, totalBytes: stat.blocks * stat.bsize }
+    const { dev } = await attempt('stat', directory, fs.promises.stat(directory))
+    return { freeBytes: stat.bavail * stat.bsize, totalBytes: stat.blocks * stat.bsize, device: String(dev) }
   }
 
   async writeFileAtomically(file: string, bytes: Uint8Array, urgent = false): Promise<void> {

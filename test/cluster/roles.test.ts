@@ -47,5 +47,6 @@ test('a secured cluster grows from one controller to three, and continues after 
   t.match(await admin('doctor'), /voter 1 does not fetch the metadata/)
   t.equal(await admin('quorum remove 1'), 'removed voter 1\nvoters: 2, 3; the cluster needs 2 of them\n')
   t.match(await admin('quorum describe'), /kraft.version 1\n.*\n +2 .*\n +3 .*\n +4 +observer +- /)
+  t.match(await admin('cluster drain 1 --remove --measure 0s'), /node 1 is unregistered/)
   t.equal(await nodes.end(4, 'SIGTERM'), 0)
 })
