@@ -1,11 +1,11 @@
 // Brokers with several log directories: the choice of a directory, and directories that fail, fill up or disappear.
 import { type Test, test } from 'tap'
 import { Replicas } from '../../../broker/http/replicas.ts'
+import { ReplicaDirectories } from '../../../broker/partitions/directories.ts'
 import { freePorts } from '../../../clients/free-ports.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
-import { UNASSIGNED_DIRECTORY } from '../../../replication/metadata/partition.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 import { DiskNode, nodeWithTopics } from './disk-node.ts'
 
@@ -163,15 +163,11 @@ test('a replica that a reassignment adds is created in the directory that was na
 })
 
 test('a replica does not begin empty in the directory that older metadata names', async t => {
-  const [first, second] = await pair(t, 'metadata.log.max.record.bytes.between.snapshots=1')
-  await second.stop()
-  await second.start('metadata.log.max.record.bytes.between.snapshots=1000000')
-  await second.move('one', '/b')
-  await second.logged('replica-moved')
-  await second.stop()
-  const { metadata: cache } = first.services
-  const seen = new Set<string | undefined>()
-  cache.onChange(() => seen.add(first.stateOf('one').directories[0]))
-  await second.start('log.dirs=/a')
-  t.ok(seen.has(UNASSIGNED_DIRECTORY), 'the broker reports an empty replica')
+  const node = await new DiskNode(t, 'log.dirs=/m').start()
+  await node.create('one')
+  const topic = node.services.metadata.image.topicsByName.get('one')!
+  const starting = new ReplicaDirectories({ ...node.services, openPartition: () => undefined })
+  t.equal(starting.homeOf(topic, 0)?.directory, undefined)
+  t.same(await starting.caughtUp(), [[topic, 0]])
+  t.equal(starting.homeOf(topic, 0)?.directory, '/m')
 })

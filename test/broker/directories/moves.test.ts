@@ -202,7 +202,7 @@ test('after a stop just before the switch, the metadata names the old directory'
   t.same(node.stateOf('one').directories, directories)
 })
 
-test('if the old directory fails, the copy is kept, and no report stays awaited', async t => {
+test('if the old directory fails, the copy is kept', async t => {
   const node = await nodeWithTopics(t)
   const { directories } = node.services.partitions
   await copied(node, 'one')
@@ -210,6 +210,17 @@ test('if the old directory fails, the copy is kept, and no report stays awaited'
   await node.write('one', 'refused')
   await until(() => node.stateOf('one').leader === -1)
   directories.reports.start()
-  await until(() => !hasFuture(node) && directories.isAgreed)
+  await until(() => !hasFuture(node))
   t.match(node.files.filesUnder('/b').join(), /-stray\/0+\.log/)
+})
+
+test('after a cancelled move, the broker does not wait for metadata with the new directory', async t => {
+  const node = await nodeWithTopics(t)
+  const { directories } = node.services.partitions
+  await copied(node, 'one')
+  directories.review(node.services.metadata.image.topicsByName.get('one')!, 0)
+  await node.move('one', '/a')
+  directories.reports.start()
+  await until(() => !hasFuture(node))
+  t.ok(directories.isAgreed)
 })
