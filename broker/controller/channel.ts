@@ -26,8 +26,6 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
 import type { ControllerChannel } from './controller-channel.ts'
 
-export type { ControllerChannel }
-
 export interface ChannelOptions {
   readonly controller: Controller
   readonly network: Network

@@ -3,7 +3,7 @@
 
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
-import type { VoterEndpoint } from '../../replication/quorum/voters.ts'
+import { findVoter, type Voter, type VoterEndpoint } from '../../replication/quorum/voters.ts'
 import type { VoterAddress } from '../config/config.ts'
 import { addressText } from '../config/endpoints.ts'
 import type { Address } from '../net/network.ts'
@@ -27,6 +27,15 @@ export class QuorumAddresses {
     this.#quorum = quorum
     this.#setup = setup
     this.#registered = registered
+  }
+
+  /** The entry that this node should have as a voter. The name of this machine does not replace a listed address,
+   *  because other nodes may be unable to resolve it. */
+  get own(): Voter {
+    const { hostlessListeners, self } = this.#setup
+    const listed = findVoter(this.#quorum.voterSet.voters, self)?.endpoints ?? []
+    const kept = listed.filter(each => hostlessListeners.includes(each.name) && each.port !== 0)
+    return { ...self, endpoints: self.endpoints.map(own => kept.find(each => each.name === own.name) ?? own) }
   }
 
   /** The address of a voter or of the leader. Null for any other node. */
@@ -57,13 +66,13 @@ export class QuorumAddresses {
   /** All addresses at which another controller may run, each once. */
   get all(): Address[] {
     const { voters } = this.#quorum.voterSet
-    const { bootstrapServers, configuredVoters, self } = this.#setup
+    const { bootstrapServers, configuredVoters } = this.#setup
     const lists = [...voters, ...configuredVoters].map(each => each.endpoints)
     // At kraft.version 0 the log does not name the voters, and the bootstrap servers may be only some of them.
     if (voters.length === 0) for (const { endPoints } of this.#registered()) lists.push(endPoints)
     const found = [...lists.map(each => this.among(each)), ...bootstrapServers, this.#leader?.address]
     const byText = new Map(found.flatMap(each => (each ? [[addressText(each), each] as const] : [])))
-    for (const own of self.endpoints) byText.delete(addressText(own))
+    for (const own of this.own.endpoints) byText.delete(addressText(own))
     return [...byText.values()]
   }
 

@@ -12,7 +12,7 @@ import { METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import { metadataBatches, type SnapshotId, snapshotName, snapshotRecords } from '../../replication/metadata/batches.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import type { Input } from '../../replication/quorum/inputs.ts'
-import type { Quorum } from '../../replication/quorum/state.ts'
+import { fetchingDirectory, type Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
@@ -143,7 +143,7 @@ export class QuorumFollower {
       lastFetchedEpoch: log.lastEpoch,
       logStartOffset: log.log.logStartOffset,
       partitionMaxBytes: fetchMaxBytes(),
-      replicaDirectoryId: quorum.directoryId,
+      replicaDirectoryId: fetchingDirectory(quorum),
       highWatermark
     }
     return {

@@ -9,7 +9,6 @@ import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import { METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
-import type { VoterAddress } from '../config/config.ts'
 import { addressText } from '../config/endpoints.ts'
 import type { Address } from '../net/network.ts'
 import type { QuorumAddresses } from './addresses.ts'
@@ -17,12 +16,10 @@ import { FETCH_VERSION } from './follower.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import { type QuorumPeers, troubleOf } from './peers.ts'
 import type { QuorumRunner } from './runner.ts'
-import type { QuorumSetup } from './setup.ts'
 
 export interface LeaderSearchOptions {
   readonly nodeId: BrokerId
   readonly quorum: Quorum
-  readonly setup: QuorumSetup
   readonly addresses: QuorumAddresses
   readonly peers: QuorumPeers
   readonly cluster: NamedCluster
@@ -81,7 +78,7 @@ export class LeaderSearch {
 
   /** Passes a reported leader to the quorum, and returns the result in words. */
   #take(address: Address, { errorCode, responses, nodeEndpoints }: ResponseOf<typeof fetch>): string {
-    const { addresses, nodeId, runner } = this.#o
+    const { addresses, nodeId, quorum, runner } = this.#o
     const partition = responses[0]?.partitions[0]
     if (errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) return FOREIGN
     if (errorCode !== ErrorCode.NONE || !partition) return `it responds with ${errorName(errorCode)}`
@@ -89,19 +86,15 @@ export class LeaderSearch {
     if (epoch < 0) return 'it is not a controller listener'
     // An epoch without a leader is not passed on, because the election may fail while the previous leader continues.
     if (leaderId < 0) return 'it knows no leader'
-    if (leaderId === nodeId || this.#isIdTaken(nodeEndpoints)) return `it knows a voter with this node's id, ${nodeId}`
+    if (leaderId === nodeId) return `its leader has this node's id, ${nodeId}`
+    // The leader would count the fetches of this node for the static voter, although this node does not vote.
+    if (quorum.voterSet.kraftVersion === 0 && nodeEndpoints.some(each => each.nodeId === nodeId)) {
+      return `it knows a voter with this node's id, ${nodeId}: change node.id, or set controller.quorum.voters`
+    }
     const isLeader = partition.errorCode === ErrorCode.NONE
     if (isLeader) addresses.note(partition.currentLeader, address, true)
     else addresses.reportedIn(nodeEndpoints, partition.currentLeader)
     runner.take({ kind: 'leader-told', from: isLeader ? leaderId : -1, epoch, leaderId })
     return `it names node ${leaderId} as the leader`
-  }
-
-  /** Whether a static voter at another address has this node's id. The leader would count this node's fetches for it. */
-  #isIdTaken(nodes: readonly VoterAddress[]): boolean {
-    const { nodeId, quorum, setup } = this.#o
-    const own = setup.self.endpoints.map(addressText)
-    const isOther = (node: VoterAddress): boolean => node.nodeId === nodeId && !own.includes(addressText(node))
-    return quorum.voterSet.kraftVersion === 0 && nodes.some(isOther)
   }
 }

@@ -1,5 +1,6 @@
 // Loads the voters and this node's vote at the start. Voters in the log or in a snapshot come first, then those with
 // which the directory was formatted, then those of the settings.
+
 import type { QuorumState } from '../../protocol/cluster/quorum-state.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
@@ -15,6 +16,7 @@ import {
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { growthMarkFile, hasGrowthMark } from './growth-mark.ts'
 import type { LoadedSnapshot } from './metadata-snapshots.ts'
 import type { QuorumSetup } from './setup.ts'
 import { forgetQuorumState, quorumStateFile } from './state-file.ts'
@@ -39,25 +41,44 @@ export interface LoadedVote {
   readonly isFormatted: boolean
 }
 
+export interface LoadedVoters {
+  readonly voters: VoterHistory
+  /** True if this node is certainly the only voter. */
+  readonly isAlone: boolean
+}
+
 /** Throws ERR_WRONG_DIRECTORY if the settings contradict the directory. */
 export async function loadVoters(
   o: LoadOptions,
   state: QuorumState | null,
   snapshot: LoadedSnapshot | null,
   batches: readonly MetadataBatch[]
-): Promise<VoterHistory> {
-  const { log, setup } = o
+): Promise<LoadedVoters> {
+  const { files, log, setup } = o
+  const { directory } = log.state
+  // Until such a node has caught up again, its log may end at a time when it was the only voter.
+  const hasLostPast = (state === null || log.logEndOffset === 0) && (await hasGrowthMark(files, directory))
   const isStatic = batches.length > 0 && batches.every(batch => batch.voters === null)
   const formatted = snapshot || isStatic ? null : await formattedVoters(o)
-  const history = new VoterHistory(formatted ?? configuredVoters(setup, state))
+  const history = new VoterHistory(formatted ?? configuredVoters(setup, hasLostPast ? null : state))
   if (snapshot) history.restart(snapshot.voters, snapshot.endOffset)
   for (const { voters, endOffset } of batches) if (voters) history.append(voters, endOffset)
-  if (state !== null && history.latest.kraftVersion === 0) checkStaticVoters(o, state, history.latest)
-  if (!setup.isController && isOnlyVoter(history.latest, setup.self)) {
-    const why = 'this node is the only voter of its cluster, so process.roles must contain controller'
-    throw new MoldauError('ERR_WRONG_DIRECTORY', `${log.state.directory}: ${why}`)
+  const { latest } = history
+  const isOnly = isOnlyVoter(latest, setup.self)
+  if (state !== null && !hasLostPast && latest.kraftVersion === 0) checkStaticVoters(o, state, latest)
+  if (isOnly && hasLostPast && latest.kraftVersion === 0) {
+    const why = `the metadata is lost, and ${growthMarkFile(directory)} shows that the cluster has had other voters`
+    throw new MoldauError(
+      'ERR_WRONG_DIRECTORY',
+      `${directory}: ${why}; name them in controller.quorum.bootstrap.servers`
+    )
   }
-  return history
+  const isAlone = isOnly && !hasLostPast
+  if (isAlone && !setup.isController) {
+    const why = 'this node is the only voter of its cluster, so process.roles must contain controller'
+    throw new MoldauError('ERR_WRONG_DIRECTORY', `${directory}: ${why}`)
+  }
+  return { voters: history, isAlone }
 }
 
 async function formattedVoters({
@@ -102,12 +123,17 @@ function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumS
  *  directory, even if meta.properties exists. Otherwise this node could vote for a leader that lacks records which this
  *  node had acknowledged. If the records are lost, the vote is deleted too, because the next start may find some of the
  *  records again. */
-export async function loadVote(o: LoadOptions, stored: StoredVote | null, set: VoterSet): Promise<LoadedVote> {
-  const { files, log, isFormatted, hasLived, logger, setup } = o
+export async function loadVote(
+  o: LoadOptions,
+  stored: StoredVote | null,
+  { voters, isAlone }: LoadedVoters
+): Promise<LoadedVote> {
+  const { files, log, isFormatted, hasLived, logger } = o
   const hasRecords = log.logEndOffset > 0
-  if (isOnlyVoter(set, setup.self) || (stored !== null && hasRecords)) return { stored, isFormatted }
+  if (isAlone || (stored !== null && hasRecords)) return { stored, isFormatted }
   // Without a list of voters, a node can vote only under the id of its directory, and this directory is new.
-  if (!hasRecords && !(await hasLived())) return { stored, isFormatted: isFormatted || set.voters.length === 0 }
+  if (!hasRecords && !(await hasLived()))
+    return { stored, isFormatted: isFormatted || voters.latest.voters.length === 0 }
   if (stored !== null) await forgetQuorumState(files, log.state.directory)
   const lost = hasRecords ? 'vote' : 'records'
   if (isFormatted) logger.warn({ directory: log.state.directory, lost }, 'metadata-quorum-past-lost')

@@ -8,7 +8,7 @@ import { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
-import { isOnlyVoter, type VoterHistory } from '../../replication/quorum/voters.ts'
+import type { VoterHistory } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
 import { type LoadedVote, type LoadOptions, loadVote, loadVoters } from './load-voters.ts'
@@ -29,7 +29,7 @@ export interface LoadedMetadata {
 }
 
 export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots): Promise<LoadedMetadata> {
-  const { files, log, setup } = o
+  const { files, log } = o
   const snapshot = await snapshots.newest(log.logStartOffset)
   const image = new MetadataImage()
   const delta = new MetadataDelta()
@@ -39,8 +39,7 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   const batches: MetadataBatch[] = []
   for await (const batch of batchesFrom(log, snapshotEndOffset)) batches.push(batch)
   const state = await readQuorumState(files, log.state.directory)
-  const voters = await loadVoters(o, state, snapshot, batches)
-  const isAlone = isOnlyVoter(voters.latest, setup.self)
+  const { voters, isAlone } = await loadVoters(o, state, snapshot, batches)
   if (snapshotEndOffset > log.logEndOffset) await beginAtSnapshot(log, snapshotEndOffset, isAlone)
   const uncommitted = new UncommittedBatches()
   let sizeInBytes = 0
@@ -51,7 +50,7 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   }
   checkFeatures(image)
   const cache = new MetadataCache(image, isAlone ? log.logEndOffset : snapshotEndOffset, delta)
-  const vote = await loadVote(o, state, voters.latest)
+  const vote = await loadVote(o, state, { voters, isAlone })
   return { cache, uncommitted, voters, vote, snapshotEndOffset, sizeInBytes }
 }
 

@@ -1,11 +1,14 @@
 // Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader.
 // With controller.quorum.auto.join.enable, an observer removes the voter with its own node id and an earlier directory,
 // and then adds itself. A process joins only once, so that an operator can remove it while it runs.
+
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
+import { describeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { updateRaftVoter } from '../../protocol/messages/update-raft-voter.ts'
+import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
 import { findVoter, isSameEntry, type VoterSet } from '../../replication/quorum/voters.ts'
 import type { PeerLink } from '../net/peers.ts'
@@ -34,6 +37,10 @@ interface Answer {
   readonly errorMessage?: string | null
 }
 
+const ID_IN_USE: Answer = {
+  errorCode: ErrorCode.DUPLICATE_VOTER,
+  errorMessage: 'a voter with this node.id and another directory has fetched recently'
+}
 const PAUSE_MS = 500
 const REQUEST_MS = 2 * CHANGE_LIMIT_MS
 
@@ -55,7 +62,7 @@ export class OwnEntry {
 
   /** Called when the state of the quorum may have changed. */
   look(): void {
-    const { quorum, setup, onFailure } = this.#o
+    const { addresses, quorum, setup, onFailure } = this.#o
     const { highWatermark, voterSet } = quorum
     if (this.#isStopped || voterSet === this.#accepted || quorum.isStopping) return
     // While this node catches up, its log shows sets that have been replaced.
@@ -63,7 +70,7 @@ export class OwnEntry {
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
     const entry = findVoter(voterSet.voters, setup.self)
     this.#hasJoined ||= entry !== undefined
-    const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, setup.self)
+    const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, addresses.own)
     const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || (setup.isAutoJoining && !this.#hasJoined))
     if (!mustAsk) this.#accepted = voterSet
     else if (!this.#isBusy) this.#ask().catch(onFailure)
@@ -95,10 +102,10 @@ export class OwnEntry {
     })
   }
 
-  #send(): Promise<Answer> {
-    const { addresses, cluster, peers, quorum, requests, setup } = this.#o
-    const { nodeId, directoryId, endpoints: listeners, kraftVersions } = setup.self
-    if (quorum.role.kind === 'leader') return requests.change({ kind: 'update', voter: setup.self })
+  async #send(): Promise<Answer> {
+    const { addresses, cluster, peers, quorum, requests } = this.#o
+    const { nodeId, directoryId, endpoints: listeners, kraftVersions } = addresses.own
+    if (quorum.role.kind === 'leader') return requests.change({ kind: 'update', voter: addresses.own })
     // The response may take seconds, and must not delay requests for votes.
     const link = peers.newLink(addresses.of(quorum.leaderId))
     this.#link = link
@@ -106,9 +113,19 @@ export class OwnEntry {
     const listed = quorum.voterSet.voters.find(each => each.nodeId === nodeId)
     if (!listed) return link.send(addRaftVoter, 1, { ...key, listeners, timeoutMs: CHANGE_LIMIT_MS }, REQUEST_MS)
     if (listed.directoryId !== directoryId) {
+      if (!(await this.#isListedVoterSilent(link))) return ID_IN_USE
       return link.send(removeRaftVoter, 0, { ...key, voterDirectoryId: listed.directoryId }, REQUEST_MS)
     }
     const update = { listeners, currentLeaderEpoch: quorum.epoch, kRaftVersionFeature: kraftVersions }
     return link.send(updateRaftVoter, 0, { ...key, ...update })
+  }
+
+  /** A node.id that was copied by mistake must not remove a running voter. */
+  async #isListedVoterSilent(link: PeerLink): Promise<boolean> {
+    const { nodeId, timeouts } = this.#o.quorum
+    const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
+    const voters = (await link.send(describeQuorum, 2, { topics })).topics[0]?.partitions[0]?.currentVoters ?? []
+    const sinceMs = Math.max(...voters.map(each => each.lastFetchTimestamp)) - timeouts.fetchMs
+    return voters.some(each => each.replicaId === nodeId && each.lastFetchTimestamp < sinceMs)
   }
 }

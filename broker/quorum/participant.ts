@@ -2,6 +2,7 @@
 // need: the quorum-state file, connections to the other voters, fetching from a leader, and serving followers. Notifies
 // the metadata log of the results. Invariant: other nodes are told only of a leader and an epoch (`view`) that are
 // already on the disk.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import type { Effect } from '../../replication/quorum/inputs.ts'
@@ -12,7 +13,7 @@ import {
   type QuorumTimeouts,
   type StoredVote
 } from '../../replication/quorum/state.ts'
-import type { Voter, VoterSet } from '../../replication/quorum/voters.ts'
+import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -22,6 +23,7 @@ import { QuorumAddresses, type RegisteredControllers } from './addresses.ts'
 import { QuorumAnswers } from './answers.ts'
 import type { QuorumFacts } from './facts.ts'
 import { type FollowerOptions, QuorumFollower } from './follower.ts'
+import { writeGrowthMark } from './growth-mark.ts'
 import { LeaderSearch } from './leader-search.ts'
 import { NamedCluster } from './named-cluster.ts'
 import { OwnEntry } from './own-entry.ts'
@@ -95,6 +97,7 @@ export class Participant {
   readonly #foreign = new Set<BrokerId>()
   #view: QuorumView
   #loggedVoters: VoterSet
+  #isGrowthMarked = false
   #ending: Promise<void>[] = []
 
   constructor(o: ParticipantOptions) {
@@ -207,6 +210,16 @@ export class Participant {
     this.requests.wake()
     part.settled()
     this.#ownEntry.look()
+    this.#markGrowth()
+  }
+
+  #markGrowth(): void {
+    const { files, log } = this.#o
+    const { isController, voterSet } = this.quorum
+    // A set from the settings or from formatting has the end offset 0.
+    if (this.#isGrowthMarked || !isController || voterSet.endOffset === 0 || isOnlyVoter(voterSet, this.quorum)) return
+    this.#isGrowthMarked = true
+    this.runner.run(() => writeGrowthMark(files, log.directory).then(() => []))
   }
 
   #perform(effect: Effect): Promise<undefined> | undefined {

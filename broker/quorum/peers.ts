@@ -21,7 +21,6 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
-import type { QuorumSetup } from './setup.ts'
 import { VoterLevels } from './voter-levels.ts'
 
 const VOTE_VERSION = 2
@@ -33,7 +32,6 @@ const PROBE_MS = 500
 export interface QuorumPeersOptions {
   readonly nodeId: BrokerId
   readonly quorum: Quorum
-  readonly setup: QuorumSetup
   readonly addresses: QuorumAddresses
   readonly network: Network
   readonly clock: Clock
@@ -133,7 +131,7 @@ export class QuorumPeers {
 
   /** Returns a refusal unless a controller with this node id and directory responds at the voter's address. A voter that
    *  fetches but cannot be reached would be missed only at the next election. */
-  async checkNewVoter(voter: Voter, epoch: LeaderEpoch): Promise<Outcome | null> {
+  async checkAddress(voter: Voter, epoch: LeaderEpoch): Promise<Outcome | null> {
     const address = this.#o.addresses.among(voter.endpoints) as Address
     const link = this.newLink(address)
     const what = `the leader cannot reach node ${voter.nodeId} at ${addressText(address)}`
@@ -160,7 +158,7 @@ export class QuorumPeers {
     }))
     const partition = { partitionIndex: 0, leaderId: nodeId, leaderEpoch: epoch, preferredCandidates }
     const topics = [{ topicName: METADATA_TOPIC, partitions: [partition] }]
-    const request = { clusterId: cluster.clusterId, topics, leaderEndpoints: this.#o.setup.self.endpoints }
+    const request = { clusterId: cluster.clusterId, topics, leaderEndpoints: this.#o.addresses.own.endpoints }
     await this.#ask(to, link => link.send(endQuorumEpoch, END_QUORUM_EPOCH_VERSION, request))
   }
 
@@ -198,10 +196,15 @@ export class QuorumPeers {
   }
 
   #announce(link: PeerLink, to: ReplicaKey, leaderEpoch: LeaderEpoch) {
-    const { nodeId, cluster, setup } = this.#o
+    const { addresses, nodeId, cluster } = this.#o
     const partition = { partitionIndex: 0, leaderId: nodeId, leaderEpoch, voterDirectoryId: to.directoryId }
     const topics = [{ topicName: METADATA_TOPIC, partitions: [partition] }]
-    const request = { clusterId: cluster.clusterId, voterId: to.nodeId, topics, leaderEndpoints: setup.self.endpoints }
+    const request = {
+      clusterId: cluster.clusterId,
+      voterId: to.nodeId,
+      topics,
+      leaderEndpoints: addresses.own.endpoints
+    }
     return link.send(beginQuorumEpoch, BEGIN_QUORUM_EPOCH_VERSION, request)
   }
 

@@ -7,6 +7,8 @@ import type { Address } from '../net/network.ts'
 export interface QuorumSetup {
   /** The entry that this node has, or would have, in a set of voters. */
   readonly self: Voter
+  /** The listeners for which the settings name no host. In `self`, they have the name of this machine. */
+  readonly hostlessListeners: readonly string[]
   readonly isController: boolean
   /** The listener of the other controllers to which this node connects. */
   readonly listenerName: string
@@ -29,6 +31,9 @@ export function quorumSetupOf(
   const endpoints = advertised.map(each => (listed && each.name === name ? { ...listed, name } : each))
   return {
     self: voterOf(nodeId, directoryId, endpoints),
+    hostlessListeners: listed
+      ? []
+      : config.advertisedControllers.filter(each => each.host === null).map(each => each.name),
     isController,
     listenerName: name,
     configuredVoters: hasOtherNodes

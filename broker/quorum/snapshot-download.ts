@@ -6,7 +6,7 @@ import { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import type { SnapshotId } from '../../replication/metadata/batches.ts'
-import type { ReplicaKey } from '../../replication/quorum/voters.ts'
+import { fetchingDirectory, type Quorum } from '../../replication/quorum/state.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { QuorumPeers } from './peers.ts'
 
@@ -14,7 +14,7 @@ const FETCH_SNAPSHOT_VERSION = 1
 
 export interface SnapshotDownload {
   readonly peers: QuorumPeers
-  readonly quorum: ReplicaKey
+  readonly quorum: Quorum
   readonly logger: Logger
   readonly clusterId: () => Uuid | null
   readonly snapshotMaxBytes: () => number
@@ -38,7 +38,7 @@ export async function downloadSnapshot(
       currentLeaderEpoch: epoch,
       snapshotId,
       position,
-      replicaDirectoryId: quorum.directoryId
+      replicaDirectoryId: fetchingDirectory(quorum)
     }
     const topics = [{ name: METADATA_TOPIC, partitions: [partition] }]
     const request = { clusterId: clusterId(), replicaId: quorum.nodeId, maxBytes: snapshotMaxBytes(), topics }

@@ -65,7 +65,7 @@ export class VoterRequests {
     const decision = await this.#decided(change, period)
     if (decision.kind !== 'append') return outcomeOf(decision)
     if (!view().isLeader) throw notLeader()
-    const unreachable = await peers.checkNewVoter(change.voter, view().epoch)
+    const unreachable = await peers.checkAddress(change.voter, view().epoch)
     return unreachable ?? (await this.change(change, period, ackWhenCommitted))
   }
 
@@ -74,10 +74,10 @@ export class VoterRequests {
     return this.#keyFault(request) ?? (await this.change({ kind: 'remove', voter }))
   }
 
-  /** Does not wait, because the voter repeats its request until it reads the new entry in its log. */
+  /** Does not wait for the quorum, because the voter repeats its request until it reads the new entry in its log. */
   async onUpdate(request: RequestOf<typeof updateRaftVoter>): Promise<ResponseDraft<typeof updateRaftVoter>> {
     const { voterId, voterDirectoryId, listeners, currentLeaderEpoch, kRaftVersionFeature: kraftVersions } = request
-    const { addresses, quorum, view } = this.#o
+    const { addresses, peers, quorum, view } = this.#o
     const { epoch, leaderId } = view()
     const currentLeader = { leaderId, leaderEpoch: epoch, ...addresses.of(leaderId) }
     const { kraftVersion } = quorum.voterSet
@@ -88,7 +88,10 @@ export class VoterRequests {
       invalid?.errorCode ?? (isSupported ? leaderFault(view(), currentLeaderEpoch) : ErrorCode.INVALID_REQUEST)
     if (fault !== ErrorCode.NONE) return { errorCode: fault, currentLeader }
     const voter = { ...voterOf(voterId, voterDirectoryId, listeners), kraftVersions }
-    const { errorCode } = await this.change({ kind: 'update', voter }, this.#period(0), false)
+    const change = { kind: 'update', voter } as const
+    const isNew = (await this.#decided(change, this.#period(0))).kind === 'append'
+    const unreachable = isNew ? await peers.checkAddress(voter, epoch) : null
+    const { errorCode } = unreachable ?? (await this.change(change, this.#period(0), false))
     return { errorCode, currentLeader }
   }
 

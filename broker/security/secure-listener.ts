@@ -15,7 +15,7 @@ import { checkBuiltIn, failSetting } from './properties.ts'
 import { jaasText } from './sasl/jaas.ts'
 import { LoginFailure } from './sasl/mechanism.ts'
 import { type LoginCounts, ServerSession } from './sasl/server-session.ts'
-import { ListenerTls } from './tls/listener-tls.ts'
+import { ListenerTls, type TlsParts } from './tls/listener-tls.ts'
 
 const RECEIVE_SIZE = 'sasl.server.max.receive.size'
 
@@ -24,13 +24,13 @@ export class SecureListener {
   readonly counts: LoginCounts = { succeeded: 0, failed: 0, reauthenticated: 0, expired: 0 }
   tls: ListenerTls | null = null
   sasl: ListenerSasl | null = null
-  readonly #o: SaslParts
+  readonly #o: SaslParts & TlsParts
   /** The dynamic SASL settings with which `sasl` was made. */
   #saslSettings = ''
   #credentials: Credentials | null = null
   #lastFault: string | null = null
 
-  constructor(listener: Listener, parts: SaslParts) {
+  constructor(listener: Listener, parts: SaslParts & TlsParts) {
     this.listener = listener
     this.#o = parts
   }
@@ -171,7 +171,7 @@ export class SecureListener {
     const { name, protocol } = this.listener
     if (!usesSasl(protocol) || dynamicSaslSettings(config) === this.#saslSettings) return null
     const sasl = await openListenerSasl(this.listener, { ...this.#o, config })
-    const mustLogIn = config.hasOtherNodes && [config.interBrokerListener, config.controllerListener].includes(name)
+    const mustLogIn = this.#o.isInCluster() && [config.interBrokerListener, config.controllerListener].includes(name)
     try {
       if (mustLogIn) credentialsOf(this.clientProperties(config, sasl), this.#o.files, this.#o.clock)
     } catch (error) {

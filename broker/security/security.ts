@@ -48,9 +48,14 @@ export class Security {
       tokenSecret: config.get('delegation.token.secret.key'),
       nowMs: () => clock.nowMs()
     })
+    const isInCluster = (): boolean => {
+      const image = this.#metadata?.image
+      const nodeIds = image ? [...image.brokers.keys(), ...image.controllers.keys()] : []
+      return config.hasOtherNodes || nodeIds.some(id => id !== config.nodeId)
+    }
     for (const each of config.listeners.concat(config.outgoingListener ?? [])) {
       if (each.protocol === 'PLAINTEXT') continue
-      this.#listeners.set(each.name, new SecureListener(each, { ...parts, accounts: this.#accounts }))
+      this.#listeners.set(each.name, new SecureListener(each, { ...parts, accounts: this.#accounts, isInCluster }))
     }
   }
 

@@ -3,7 +3,7 @@
 import { SHARE_GROUP_STATE } from '../../replication/controller/topic-names.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { ControllerChannel } from '../controller/channel.ts'
+import type { ControllerChannel } from '../controller/controller-channel.ts'
 import { linkTo } from '../controller/links.ts'
 import type { CallOptions } from '../coordination/broker-calls.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'

@@ -1,7 +1,7 @@
 // The parts of the broker that the files of this folder use. This file contains only types.
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import type { ControllerChannel } from '../controller/channel.ts'
+import type { ControllerChannel } from '../controller/controller-channel.ts'
 import type { Network } from '../net/network.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock } from '../runtime/clock.ts'

@@ -8,7 +8,7 @@ import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { readSettingsFile } from '../config/file-text.ts'
 import { type FirstTopic, parseFirstTopics } from '../config/first-topics.ts'
-import type { ControllerChannel } from '../controller/channel.ts'
+import type { ControllerChannel } from '../controller/controller-channel.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 

@@ -1,6 +1,7 @@
 // The metadata quorum of a cluster: its state, and changes of its voters (KIP-853). The controller in Metadata and
 // DescribeCluster responses is not used, because Apache Kafka names a random broker there.
 
+import { setTimeout as pause } from 'node:timers/promises'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
@@ -41,6 +42,8 @@ export interface QuorumDescription {
 
 const REQUEST = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
 const TIMEOUT_MS = 20_000
+/** A running voter fetches several times in this period. */
+const SILENT_MS = 2000
 const UPGRADE = 1
 
 /** Returns the state of the quorum from its leader, the active controller. */
@@ -86,16 +89,17 @@ export async function upgradeQuorum(remote: Remote): Promise<void> {
   check(await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 }), 'kraft.version')
 }
 
-/** Makes a running controller a voter. A voter with the same id and an earlier directory is removed first. Raises
+/** Makes a running controller a voter. A silent voter with the same id and another directory is removed first. Raises
  *  kraft.version if necessary. Returns false if the node is a voter already. */
 export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
   const { kraftVersion, voters, observers } = await describeQuorum(remote)
   const voter = voters.find(each => each.nodeId === nodeId)
   const observer = observers.find(each => each.nodeId === nodeId)
-  if (voter && voter.lastFetchTimestamp >= (observer?.lastFetchTimestamp ?? -1)) return false
+  if (voter && (!observer || (await isFetching(remote, voter)))) return false
   if (!observer) fail(`node ${nodeId} does not fetch the metadata; start it with controller.quorum.bootstrap.servers`)
   const { directoryId, listeners } = observer
-  if (listeners.length === 0) fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
+  if (listeners.length === 0 || (voter && directoryId === ZERO_UUID))
+    fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
   if (kraftVersion === 0) await upgradeQuorum(remote)
   if (voter) await removeVoter(remote, nodeId)
   const request = { clusterId: null, timeoutMs: TIMEOUT_MS, voterId: nodeId, voterDirectoryId: directoryId, listeners }
@@ -103,6 +107,13 @@ export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolea
   // A request is repeated if the leader changes. The first attempt may then have made the change.
   if (response.errorCode !== ErrorCode.DUPLICATE_VOTER) check(response, `node ${nodeId}`)
   return true
+}
+
+async function isFetching(remote: Remote, { nodeId, lastFetchTimestamp }: QuorumMember): Promise<boolean> {
+  await pause(SILENT_MS)
+  const { voters } = await describeQuorum(remote)
+  // The leader computes the timestamp for each response, so the same fetch may get a slightly different one.
+  return voters.some(each => each.nodeId === nodeId && each.lastFetchTimestamp > lastFetchTimestamp + SILENT_MS / 4)
 }
 
 /** Makes a voter an observer. Raises kraft.version if necessary. Returns false if the node is not a voter. */

@@ -156,7 +156,7 @@ export interface QuorumOptions extends ReplicaKey {
 
 export function createQuorum(options: QuorumOptions): Quorum {
   const { nodeId, directoryId, isController, voterSet, timeouts, stored, isFormatted } = options
-  const mayHaveVoted = isController && !isOnlyVoter(voterSet, options)
+  const mayHaveVoted = isController && (voterSet.kraftVersion === 1 || !isOnlyVoter(voterSet, options))
   return {
     nodeId,
     directoryId,
@@ -189,6 +189,12 @@ export function majority(quorum: Quorum): number {
 
 export function isSelfVoter(quorum: Quorum): boolean {
   return quorum.isController && findVoter(quorum.voterSet.voters, quorum) !== undefined
+}
+
+/** The directory id in the fetches of this node. A listed voter that runs without the controller role cannot vote. It
+ *  names no directory, so that the leader does not take it for a running voter. */
+export function fetchingDirectory(quorum: Quorum): Uuid {
+  return !quorum.isController && findVoter(quorum.voterSet.voters, quorum) ? ZERO_UUID : quorum.directoryId
 }
 
 export function newReplica({ nodeId, directoryId }: ReplicaKey): Replica {

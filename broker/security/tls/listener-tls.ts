@@ -13,6 +13,8 @@ import { loadTlsMaterial, readTlsSources, type TlsMaterial, type TlsSources } fr
 import { replacementFault } from './replacement.ts'
 
 export interface TlsParts {
+  /** Whether the settings or the metadata name another node. */
+  readonly isInCluster: () => boolean
   readonly config: BrokerConfig
   readonly files: FileReader
   readonly clock: Clock
@@ -94,7 +96,7 @@ export class ListenerTls {
     const next = await this.#candidate.loaded
     if (!isServing || (isOutgoing && sources.keyStore === null)) return next
     const { name, controller } = this.#listener
-    const isBetweenNodes = config.hasOtherNodes && (controller || name === config.interBrokerListener)
+    const isBetweenNodes = this.#o.isInCluster() && (controller || name === config.interBrokerListener)
     const fault = replacementFault(this.#current, next, { properties, isBetweenNodes, nowMs: this.#o.clock.nowMs() })
     return fault === null ? next : failSetting(fault)
   }

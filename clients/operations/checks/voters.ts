@@ -17,7 +17,7 @@ export async function checkVoters(remote: Remote): Promise<readonly Finding[]> {
     observers.some(each => each.replicaId === id && each.lastFetchTimestamp >= sinceMs)
       ? {
           level: 'warning',
-          text: `voter ${id} runs with a new directory, and does not vote`,
+          text: `voter ${id} runs with a new directory or without the controller role, and does not vote`,
           advice: `moldau quorum add ${id}`
         }
       : {

@@ -33,6 +33,16 @@ function add(world: QuorumWorld, id: number, more: object = {}) {
 
 const remove = (world: QuorumWorld, id: number) => world.until(requestsOf(world).onRemove(keyOf(world.node(id))))
 
+/** Ends the node and deletes its metadata log. The rest of its directory stays. */
+async function loseMetadataLog(node: QuorumNode): Promise<void> {
+  node.kill()
+  await node.withDisk(async files => {
+    await files.writeFileAtomically(`${DIRECTORY}/moldau-broker-epoch`, Buffer.from('-1'))
+    for (const name of await files.readdir(METADATA))
+      if (name !== 'moldau-state') await files.unlink(`${METADATA}/${name}`)
+  })
+}
+
 /** Waits until all running nodes follow one leader and know these voters. */
 function agreeOn(world: QuorumWorld, ids: number[]): Promise<boolean> {
   const knows = (node: QuorumNode) => String([...logOf(node).voters].sort()) === String(ids)
@@ -109,12 +119,7 @@ test('a node with a new directory does not vote in the place of its old one', as
 test('a voter that has lost its metadata log but not its directory id votes again when it has caught up', async t => {
   const world = await grown(t, [2, 3])
   const node = world.node(3)
-  node.kill()
-  await node.withDisk(async files => {
-    await files.writeFileAtomically(`${DIRECTORY}/moldau-broker-epoch`, Buffer.from('-1'))
-    for (const name of await files.readdir(METADATA))
-      if (name !== 'moldau-state') await files.unlink(`${METADATA}/${name}`)
-  })
+  await loseMetadataLog(node)
   await world.until(node.start())
   t.ok(logOf(node).quorum.isFresh)
   t.ok(await agreeOn(world, [1, 2, 3]))
@@ -176,4 +181,47 @@ test('a broker with the id of a static voter does not fetch, and says why', asyn
   await world.run(1000)
   t.equal(logOf(node).logEndOffset, 0)
   t.match([...(logOf(node).quorumFacts.searched?.values() ?? [])], [/a voter with this node's id/])
+})
+
+test('the first node does not lead alone after it has lost its metadata log, nor while it catches up', async t => {
+  const world = await grown(t, [2, 3], ['controller.quorum.fetch.max.bytes=1'])
+  const node = world.node(1)
+  await loseMetadataLog(node)
+  await world.until(node.start())
+  t.match(node.failure, { message: /has had other voters/ })
+  node.set.push(BOOTSTRAP)
+  await world.until(node.start())
+  t.ok(
+    await world.waitFor(
+      () => logOf(node).isOnlyVoter && logOf(node).quorum.syncedEndOffset === logOf(node).logEndOffset
+    )
+  )
+  node.kill()
+  await world.until(node.start())
+  t.match(logOf(node), { isOnlyVoter: true, isLeader: false })
+  t.ok(await agreeOn(world, [1, 2, 3]))
+})
+
+test('a voter without the controller role does not count as running', async t => {
+  const world = await grown(t, [2, 3])
+  await agreeOn(world, [1, 2, 3])
+  const node = world.node(3)
+  node.kill()
+  node.set.push('process.roles=broker', 'listeners=PLAINTEXT://:9092')
+  await world.until(node.start())
+  await world.run(100)
+  t.match(await remove(world, 2), { errorMessage: /do not respond: 3/ })
+})
+
+test('a voter keeps its address if the new one is only the name of its machine, or cannot be reached', async t => {
+  const world = await grown(t, [2, 3])
+  const node = world.node(3)
+  for (const address of [`:${PORT}`, 'node-3:1']) {
+    node.kill()
+    node.set.push(`advertised.listeners=PLAINTEXT://node-3:9092,CONTROLLER://${address}`)
+    await world.until(node.start())
+    await world.run(2000)
+    t.same(logOf(node).voterSet.voters[2]?.endpoints, listenersAt(3))
+    t.equal(node.lines.join().includes('voter-change-refused'), address === 'node-3:1')
+  }
 })

@@ -14,7 +14,7 @@ type Options = ConstructorParameters<typeof QuorumFollower>[0]
 type AtJob = (quorum: { epoch: number; leaderId: number; role: { kind: string } }) => void
 
 function follower(atJob: AtJob, { answers = 1, isDamaged = false, snapshot = null as Buffer | null } = {}) {
-  const quorum = { epoch: 5, leaderId: 1, role: { kind: 'follower' }, highWatermark: 0 }
+  const quorum = { isController: true, epoch: 5, leaderId: 1, role: { kind: 'follower' }, highWatermark: 0 }
   const taken: number[] = []
   const inputs: Input[] = []
   const feature = recordAt(30, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: 30 })

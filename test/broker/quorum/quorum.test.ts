@@ -275,7 +275,8 @@ test('a node with an empty disk follows, and neither votes nor leads until it ha
     await world.waitFor(() => wiped.catalog?.clusterId === clusterId, 1000),
     'the node with the new disk has the cluster id'
   )
-  lacking.kill()
+  // The record may have reached the isolated node when the network was healed, so either node can be the leader.
+  world.followers.find(node => node !== wiped)?.kill()
   leaderOf(world).append('after')
   t.ok(
     await world.waitFor(() => world.running.every(node => node.topics.includes('after')), 5000),
