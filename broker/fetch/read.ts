@@ -285,7 +285,7 @@ function readShared(
   if (sendsFiles && holds && isLargeRead(partition.log.state, from, upto, maxBytes)) {
     const isReadCommitted = request.isolationLevel === READ_COMMITTED
     const spanRead = readSpan(partition.log.state, from, { upto, maxBytes, holds, isReadCommitted })
-    return spanRead.then(read => read ?? readForConsumer(partition.log, from, o))
+    if (spanRead !== null) return spanRead
   }
   if (!wokenFetches.isShared) return readForConsumer(partition.log, from, o)
   const { shared } = wokenFetches

@@ -106,7 +106,7 @@ export class Connection {
       abandon: reason => this.destroy(new MoldauError('ERR_CLOSED', reason))
     })
     this.id = options.id
-    this.canSendFiles = stream.sendDirectly !== undefined
+    this.canSendFiles = stream.descriptor !== undefined
     this.listenerName = options.listenerName
     this.remoteAddress = plainAddress(stream.remoteAddress)
     this.caller = { principal: ANONYMOUS, clientHost: this.remoteAddress }

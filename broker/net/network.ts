@@ -23,9 +23,8 @@ export interface ByteStream {
   setNoDelay(noDelay?: boolean): unknown
   /** `done` is called when the operating system has accepted the bytes, or with the error that ended the stream. */
   write(bytes: Uint8Array | string, done?: (error?: Error | null) => void): boolean
-  /** Lets `send` write to the descriptor of the socket, which stays open until `send` has finished. Nothing else may be
-   *  written meanwhile. Only plain TCP sockets have this method. */
-  sendDirectly?(send: (socket: number) => Promise<number>): Promise<number>
+  /** Only plain TCP sockets have it. It is -1 after the close, and must not be kept, because the number is reused. */
+  readonly descriptor?: number
   cork(): void
   uncork(): void
   pause(): unknown
@@ -93,32 +92,21 @@ export interface Network {
  *  Without a shared buffer, Node would allocate 64 KiB for each read, which keeps the garbage collector busy. */
 const received = Buffer.allocUnsafeSlow(256 * 1024)
 
-class DirectSocket extends net.Socket {
+class PlainSocket extends net.Socket {
   declare _handle: { readonly fd: number } | null
-  #sending: Promise<unknown> | null = null
 
-  sendDirectly(send: (socket: number) => Promise<number>): Promise<number> {
-    if (this.destroyed || this._handle === null) return Promise.resolve(0)
-    const sent = send(this._handle.fd)
-    this.#sending = Promise.allSettled([sent])
-    return sent
-  }
-
-  /** The number of a closed descriptor is reused, so another thread would send the records to another peer. */
-  override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    if (this.#sending === null) super._destroy(error, done)
-    else void this.#sending.then(() => super._destroy(error, done))
+  get descriptor(): number {
+    return this._handle?.fd ?? -1
   }
 }
 
 /** A net.Socket that receives into the shared buffer (`onread`), and emits 'data' as usual. */
 function receiving(options: object): net.Socket {
-  const socket: net.Socket = new DirectSocket({
+  const socket: net.Socket = new PlainSocket({
     ...options,
     onread: {
       buffer: received,
       callback: (count: number) => {
-        if (socket.destroyed) return false
         socket.emit('data', received.subarray(0, count))
         return true
       }

@@ -17,7 +17,7 @@ const LAST_PIECE_BYTES = 1.5 * PIECE_BYTES
 /** A socket takes up to 4 MiB by default (net.ipv4.tcp_wmem). */
 const SPAN_PIECE_BYTES = 4 * PIECE_BYTES
 /** Node.js reports that a full socket has room again only by finishing a write. So this much of a span is copied. */
-const COPIED_SPAN_BYTES = 32 * 1024
+const COPIED_SPAN_BYTES = 16 * 1024
 
 /** The responses of one call of `flush`, if they are too large for one write and are sent in pieces. */
 interface Parcel {
@@ -122,7 +122,7 @@ export class Outlet {
     const parcel = this.#parcels[0] as Parcel
     const next = parcel.buffers[parcel.index]
     if (next instanceof FileSpan) {
-      void this.#sendSpan(parcel, next)
+      this.#sendSpan(parcel, next)
       return
     }
     const { leftBytes } = parcel
@@ -137,24 +137,24 @@ export class Outlet {
     stream.uncork()
   }
 
-  async #sendSpan(parcel: Parcel, span: FileSpan): Promise<void> {
-    const { stream } = this.#o
-    const { offset } = parcel
-    const wanted = Math.min(span.length - offset, SPAN_PIECE_BYTES)
+  #sendSpan(parcel: Parcel, span: FileSpan): void {
+    const { stream, turnWork } = this.#o
+    const wanted = Math.min(span.length - parcel.offset, SPAN_PIECE_BYTES)
     try {
-      let sent = (await stream.sendDirectly?.(socket => span.send(socket, offset, wanted))) ?? 0
-      if (sent < wanted && !stream.destroyed) {
-        const copy = await span.read(offset + sent, Math.min(wanted - sent, COPIED_SPAN_BYTES))
-        await new Promise(resolve => stream.write(copy, resolve))
-        sent += copy.length
+      const sent = span.send(stream.descriptor ?? -1, parcel.offset, wanted)
+      const copy = span.read(parcel.offset + sent, Math.min(wanted - sent, COPIED_SPAN_BYTES))
+      advance(parcel, span, sent + copy.length)
+      this.#parcelBytes -= sent + copy.length
+      turnWork.spend(sent + copy.length)
+      if (copy.length > 0) {
+        stream.write(copy, () => this.#taken())
+        return
       }
-      advance(parcel, span, sent)
-      if (!this.#isClosed) this.#parcelBytes -= sent
     } catch (error) {
       // The size of the response has been sent, so the client can only be told by the end of the connection.
       stream.destroy(error as Error)
     }
-    this.#taken()
+    queueMicrotask(() => this.#taken())
   }
 
   #taken(): void {

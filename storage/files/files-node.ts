@@ -42,7 +42,10 @@ export class NodeFiles implements Files {
   /** Data syncs that wait for a thread, in order of arrival; `#waitingFrom` is the index of the first. */
   #waiting: WaitingSync[] = []
   #waitingFrom = 0
-  readonly #reads: Lane
+  readonly #readsMax: number
+  #reads = 0
+  /** Read slices that wait for a thread. */
+  readonly #waitingReads: (() => void)[] = []
   readonly #directorySyncs: Lane
   /** Path of each descriptor when it was opened, for error messages. */
   readonly #paths = new Map<number, string>()
@@ -54,7 +57,7 @@ export class NodeFiles implements Files {
 
   constructor(threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4) {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
-    this.#reads = new Lane(Math.max(1, Math.floor(threadPoolSize / 2)))
+    this.#readsMax = Math.max(1, Math.floor(threadPoolSize / 2))
     this.#directorySyncs = new Lane(this.#syncsMax)
     if (this.#hasSpares) keepSpares()
   }
@@ -133,24 +136,41 @@ export class NodeFiles implements Files {
     }
   }
 
-  async read(fd: number, buffer: Uint8Array, position: number): Promise<number> {
-    let count = 0
-    try {
-      while (count < buffer.length) {
+  read(fd: number, buffer: Uint8Array, position: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      let count = 0
+      const more = () => {
         const wanted = Math.min(READ_SLICE_BYTES, buffer.length - count)
-        const bytesRead = await this.#reads.run(() => readSlice(fd, buffer, count, wanted, position + count))
-        if (bytesRead === 0) break
-        count += bytesRead
+        fs.read(fd, buffer, count, wanted, position + count, (error, read) => {
+          this.#readEnded()
+          if (error) return reject(this.#failure('read', fd, error))
+          count += read
+          if (read === 0 || count === buffer.length) resolve(count)
+          else this.#startRead(more)
+        })
       }
-      return count
-    } catch (error) {
-      throw this.#failure('read', fd, error)
-    }
+      if (buffer.length === 0) resolve(0)
+      else this.#startRead(more)
+    })
   }
 
   get sendfile(): Sendfile | null {
-    const send = sendfile()
-    return send && ((...call) => this.#reads.run(() => send(...call)))
+    return sendfile()
+  }
+
+  #startRead(start: () => void): void {
+    if (this.#reads === this.#readsMax) {
+      this.#waitingReads.push(start)
+      return
+    }
+    this.#reads++
+    start()
+  }
+
+  #readEnded(): void {
+    this.#reads--
+    const next = this.#waitingReads.shift()
+    if (next) this.#startRead(next)
   }
 
   ftruncate(fd: number, sizeInBytes: number): void {
@@ -292,12 +312,6 @@ export class NodeFiles implements Files {
     const directory = path.dirname(file)
     await (urgent ? this.#syncDirectory(directory) : this.syncDirectory(directory))
   }
-}
-
-function readSlice(fd: number, buffer: Uint8Array, at: number, length: number, position: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.read(fd, buffer, at, length, position, (error, count) => (error ? reject(error) : resolve(count)))
-  })
 }
 
 /** Writes all buffers, repeating the call when the kernel wrote only a part. Returns the position after the last

@@ -2,14 +2,21 @@
 // for it, so it is called through ffi-rs. The library is loaded for the first large fetch.
 import { createRequire } from 'node:module'
 
-/** Runs in the thread pool, because it may wait for the disk. Resolves with the number of sent bytes, or with -1. */
-export type Sendfile = (socket: number, fd: number, position: number, length: number) => Promise<number>
+export interface Sendfile {
+  /** Whether the page cache has this whole range, so that reading or sending it does not wait for the disk. */
+  isCached(fd: number, position: number, length: number): boolean
+  /** Returns the number of bytes that the socket has accepted, or -1. */
+  send(socket: number, fd: number, position: number, length: number): number
+}
+
+const PROT_NONE = 0
+const MAP_SHARED = 1
 
 interface Binding {
   readonly DataType: Readonly<Record<'I32' | 'I64' | 'U8Array', number>>
   readonly FFITypeTag: { readonly Array: number }
   open(library: { library: string; path: string }): void
-  load(call: object): Promise<number>
+  load(call: object): number
 }
 
 let loaded: Sendfile | null | undefined
@@ -34,27 +41,33 @@ function load(libc: 'gnu' | 'musl'): Sendfile | null {
 
 function callerOf(binding: Binding): Sendfile {
   const { I32, I64, U8Array } = binding.DataType
+  const ffiTypeTag = binding.FFITypeTag.Array
   // The empty path stands for the libraries that this process has already loaded.
   binding.open({ library: 'libc', path: '' })
-  const paramsType = [I32, I32, { ffiTypeTag: binding.FFITypeTag.Array, type: U8Array, length: 8 }, I64]
-  /** The kernel writes to these buffers, so they must not be collected during a call. */
-  const inUse = new Set<Buffer>()
-  return async (socket, fd, position, length) => {
-    const offset = Buffer.allocUnsafe(8)
-    offset.writeBigInt64LE(BigInt(position))
-    inUse.add(offset)
-    try {
-      return await binding.load({
-        library: 'libc',
-        funcName: 'sendfile',
-        retType: I64,
-        paramsType,
-        paramsValue: [socket, fd, offset, length],
-        freeResultMemory: false,
-        runInNewThread: true
-      })
-    } finally {
-      inUse.delete(offset)
+  // On both architectures, each integer argument and each address takes one register of 64 bits.
+  const call = (retType: number, funcName: string, ...paramsValue: (number | Buffer)[]): number => {
+    const paramsType = paramsValue.map(each =>
+      typeof each === 'number' ? I64 : { ffiTypeTag, type: U8Array, length: each.length }
+    )
+    return binding.load({ library: 'libc', funcName, retType, paramsType, paramsValue, freeResultMemory: false })
+  }
+  const pageBytes = call(I32, 'getpagesize')
+  const offset = Buffer.allocUnsafeSlow(8)
+  return {
+    // The mapping is never accessed. It exists only because mincore(2) takes an address.
+    isCached(fd, position, length) {
+      const before = position % pageBytes
+      const bytes = before + length
+      const pages = Buffer.allocUnsafe(Math.ceil(bytes / pageBytes))
+      const address = call(I64, 'mmap', 0, bytes, PROT_NONE, MAP_SHARED, fd, position - before)
+      if (address === -1) return false
+      const status = call(I32, 'mincore', address, bytes, pages)
+      call(I32, 'munmap', address, bytes)
+      return status === 0 && !pages.includes(0)
+    },
+    send(socket, fd, position, length) {
+      offset.writeBigInt64LE(BigInt(position))
+      return call(I64, 'sendfile', socket, fd, offset, length)
     }
   }
 }

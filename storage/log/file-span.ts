@@ -1,9 +1,9 @@
 // Whole batches in a segment file, which are sent to a socket without being read into this process. While a span is
-// held, its file stays open, so retention and compaction do not change its bytes. A truncation may change them, and
+// held, it has its own descriptor, so retention and compaction do not change its bytes. A truncation may change them, and
 // makes the span fail.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Holdable } from '../../protocol/memory-pool.ts'
-import type { OpenFile, OpenFiles } from '../files/open-files.ts'
+import { CLOSED, type OpenFile, type OpenFiles } from '../files/open-files.ts'
 import type { LogState } from './state.ts'
 
 export class FileSpan implements Holdable {
@@ -15,11 +15,11 @@ export class FileSpan implements Holdable {
   readonly #position: number
   readonly #generation: number
 
-  constructor(log: LogState, file: OpenFile, position: number, length: number) {
+  constructor(log: LogState, path: string, position: number, length: number) {
     this.length = length
     this.#log = log
     this.#openFiles = log.options.openFiles
-    this.#file = file
+    this.#file = { path, fd: CLOSED, pins: 0, onIdle: () => {} }
     this.#position = position
     this.#generation = log.places.generation
   }
@@ -30,25 +30,24 @@ export class FileSpan implements Holdable {
 
   letGo(): void {
     this.#openFiles.unpin(this.#file)
+    this.#openFiles.close(this.#file)
   }
 
-  /** Resolves with the number of bytes that the socket has accepted. It is 0 if the socket is full, and after an error
-   *  of the socket or the disk. `read` and an ordinary write tell these cases apart. */
-  async send(socket: number, from: number, length: number): Promise<number> {
+  /** Returns the number of bytes that the socket has accepted. It is 0 if the socket is full, and after an error of the
+   *  socket or the disk. `read` and an ordinary write tell these cases apart. */
+  send(socket: number, from: number, length: number): number {
     this.#checkUnchanged()
-    const sent = await this.#log.options.files.sendfile?.(socket, this.#file.fd, this.#position + from, length)
-    this.#checkUnchanged()
-    return Math.max(0, sent ?? 0)
+    return Math.max(
+      0,
+      this.#log.options.files.sendfile?.send(socket, this.#file.fd, this.#position + from, length) ?? 0
+    )
   }
 
-  async read(from: number, length: number): Promise<Buffer> {
-    const { options, places } = this.#log
+  read(from: number, length: number): Buffer {
+    this.#checkUnchanged()
     const buffer = Buffer.allocUnsafe(length)
-    const count = await options.files.read(this.#file.fd, buffer, this.#position + from).catch(() => -1)
-    this.#checkUnchanged()
-    if (count === length) return buffer
-    places.hasUnreadableSpan = true
-    throw new MoldauError('ERR_STORAGE', `${this.#file.path} cannot be read at position ${this.#position + from}`)
+    if (this.#log.options.files.readSync(this.#file.fd, buffer, this.#position + from) === length) return buffer
+    throw new MoldauError('ERR_STORAGE', `${this.#file.path} ends before position ${this.#position + from + length}`)
   }
 
   #checkUnchanged(): void {

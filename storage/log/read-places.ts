@@ -23,8 +23,6 @@ export class ReadPlaces {
   /** Incremented at the beginning and at the end of each truncation. If the number has changed during a read, the
    *  result of the read is invalid. */
   generation = 0
-  /** True after a disk error in the middle of a response. Later reads use memory, where an error can be reported. */
-  hasUnreadableSpan = false
   /** Oldest first. */
   #places: Map<Offset, Place> | null = null
 

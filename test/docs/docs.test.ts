@@ -66,7 +66,7 @@ test('the documentation explains exactly the metrics that exist', t => {
 })
 
 test('the documentation explains exactly the log events that exist', t => {
-  const events = sources('broker', 'storage').flatMap(path => eventsIn(readFileSync(path, 'utf8')))
+  const events = sources('broker', 'storage', 'clients/machine').flatMap(path => eventsIn(readFileSync(path, 'utf8')))
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]
   t.ok(names.length > 50, `${names.length} events`)
   t.same(namesBelow(readFileSync(OPERATING, 'utf8'), 'Log events').sort(), names.sort())

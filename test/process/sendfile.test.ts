@@ -7,6 +7,7 @@ import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { NodeFiles } from '../../storage/files/files-node.ts'
 import { until } from '../interop/suite.ts'
 import { BrokerProcess } from './broker-process.ts'
 import { createTopic, send, untilAnswered } from './load.ts'
@@ -90,4 +91,14 @@ test('with moldau.sendfile=false, a response opens no file', { skip }, async t =
   const socket = await stalledFetch(broker)
   t.equal(descriptors(broker), 1)
   socket.destroy()
+})
+
+test('written bytes count as cached, and bytes that were never read or written do not', { skip }, async t => {
+  const files = new NodeFiles()
+  const fd = files.open(`${t.testdir()}/sparse`, 'create')
+  files.writev(fd, [Buffer.alloc(100_000, 1)], 0)
+  files.ftruncate(fd, BYTES)
+  t.equal(files.sendfile?.isCached(fd, 5, 99_995), true)
+  t.equal(files.sendfile?.isCached(fd, 5, BYTES - 5), false)
+  files.close(fd)
 })

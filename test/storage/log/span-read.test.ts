@@ -14,7 +14,7 @@ const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as
 
 /** Two segments with batches of three records, from 100 bytes to 90 KB. */
 async function filled() {
-  const files = new MemoryFiles()
+  const files = Object.assign(new MemoryFiles(), { sendfile: { isCached: (): boolean => true, send: () => 0 } })
   const openFiles = new OpenFiles(files, 40)
   const { options } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
   const log = await Log.open(options)
@@ -35,12 +35,12 @@ test('a span has the bytes and the end offset of an ordinary read', async t => {
   const property = fc.asyncProperty(offsets, offsets, sizes, async (from, count, maxBytes) => {
     holds.letGo()
     const upto = Math.min(900, from + count + 1)
-    const found = await spanAt(from, maxBytes, upto)
+    const found = spanAt(from, maxBytes, upto)
     if (found === null) return true
     spans++
     log.state.tail.clear()
     const read = await log.read(from, { maxBytes, upto, minOneMessage: false })
-    const bytes = await found.span.read(0, found.span.length)
+    const bytes = found.span.read(0, found.span.length)
     return (
       bytes.equals(Buffer.concat(read.records)) &&
       found.endOffset === read.endOffset &&
@@ -53,28 +53,33 @@ test('a span has the bytes and the end offset of an ordinary read', async t => {
 
 test('a span fails after its log was truncated', async t => {
   const { log, spanAt } = await filled()
-  const found = await spanAt(0)
+  const found = spanAt(0)
   await log.truncateTo(30)
-  await t.rejects(found?.span.read(0, 100) as Promise<Buffer>, /changed while/)
-  await t.rejects(found?.span.send(-1, 0, 100) as Promise<number>, /changed while/)
+  t.throws(() => found?.span.read(0, 100), /changed while/)
+  t.throws(() => found?.span.send(-1, 0, 100), /changed while/)
 })
 
-test('a file that is too short ends the use of spans, and a damaged header gives no span', async t => {
-  const { log, files, spanAt } = await filled()
-  const found = await spanAt(0)
+test('a damaged header gives no span, and a span of a shortened file fails', async t => {
+  const { files, spanAt } = await filled()
+  const found = spanAt(0)
   const fd = files.open('/data/t-0/00000000000000000000.log', 'write')
   files.writev(fd, [Buffer.from([9])], 16)
-  t.equal(await spanAt(0), null)
+  t.equal(spanAt(0), null)
   files.ftruncate(fd, 1000)
-  await t.rejects(found?.span.read(900, 200) as Promise<Buffer>, { code: 'ERR_STORAGE' })
-  t.equal(log.state.places.hasUnreadableSpan, true)
+  t.throws(() => found?.span.read(900, 200), { code: 'ERR_STORAGE' })
 })
 
 test('unsent spans take at most a quarter of the descriptors, and return them', async t => {
   const { openFiles, holds, spanAt } = await filled()
   const before = openFiles.count
-  for (let i = 0; i < 30; i++) await spanAt(0)
+  for (let i = 0; i < 30; i++) spanAt(0)
   t.equal(openFiles.count - before, 10)
   holds.letGo()
   t.equal(openFiles.count, before)
+})
+
+test('batches that the page cache lacks give no span', async t => {
+  const { files, spanAt } = await filled()
+  files.sendfile.isCached = () => false
+  t.equal(spanAt(0), null)
 })
