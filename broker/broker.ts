@@ -237,7 +237,7 @@ async function enter(
  *  tells clients who the new leaders are. */
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
-  // A move may need the controller to end.
+  // Log directory moves stop first, because stopping one may need a request to the controller.
   await partitions.moves.stop()
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {

@@ -32,7 +32,7 @@ export interface Endpoints {
   /** The advertised addresses of the controllers' listeners, for other controllers and for clients that ask for
    *  them. */
   readonly advertisedControllers: readonly AdvertisedListener[]
-  /** The listener that brokers use among each other. Empty on a node that is only a controller, unless it is set. */
+  /** The inter-broker listener. Empty on a controller-only node without inter.broker.listener.name. */
   readonly interBrokerListener: string
   /** On a node that is only a broker: the name and the protocol of the controllers' listener, to which it connects. */
   readonly outgoingListener: Listener | null

@@ -1,7 +1,7 @@
 // Checks the settings that tell a node where the controllers are (QuorumConfig.java). controller.quorum.voters lists
-// static voters as `id@host:port`. The list must be the same on every voter, and must have an address of each on which
-// it listens. controller.quorum.bootstrap.servers lists addresses at which a node asks for the leader. A controller
-// whose settings name no other node starts a cluster of its own.
+// static voters as `id@host:port`. The list must be the same on every voter, and each voter must listen on its listed
+// address. controller.quorum.bootstrap.servers lists addresses at which a node asks for the leader. A controller whose
+// settings name no other node starts a cluster of its own.
 
 import { hostname } from 'node:os'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -92,7 +92,7 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
   }
 }
 
-/** Parses controller.quorum.bootstrap.servers. Throws ERR_CONFIG, unless the node can use its list of voters instead. */
+/** Parses controller.quorum.bootstrap.servers. An invalid entry throws ERR_CONFIG only if `voters` is empty. */
 export function bootstrapServersOf(texts: readonly string[], voters: readonly VoterAddress[]): Address[] {
   if (voters.length > 0) return texts.flatMap(text => addressOf(text) ?? [])
   const servers = texts.map(text => addressOf(text) ?? fail(texts, `'${text}' must be host:port`, BOOTSTRAP))

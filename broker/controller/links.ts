@@ -48,8 +48,8 @@ export function openChannel(
   })
 }
 
-/** The number of machines with brokers once all nodes of the cluster have started. Voters that are also brokers are
- *  known in advance. If there are none, a configured replication factor is the only sign. */
+/** The number of machines with brokers once all nodes have started. Voters with the broker role count even before they
+ *  register. If there are none, an explicit offsets.topic.replication.factor is used as the estimate. */
 function expectedMachines({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
   const { image } = metadata
   const controllers = metadataLog.voters.length > 0 ? metadataLog.voters : [...image.controllers.keys()]

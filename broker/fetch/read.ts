@@ -183,8 +183,8 @@ function preferredReplica(plan: FetchPlan, { leadership }: Partition, fetchOffse
   return nearestFollower(leadership, plan.services.metadata.image, { rackId, listenerName, fetchOffset })
 }
 
-/** The limit for a throttled follower. A follower for which the high watermark waits has none, because a limit would
- *  delay producers. */
+/** The leader's throttle for this follower, or null. A follower that the high watermark depends on is never throttled,
+ *  because that would delay producers. */
 function limitOf({ replicaId, services }: FetchPlan, { leadership, topicPartition }: Partition): ByteLimit | null {
   if (replicaId < 0 || leadership === null || !services.leaderThrottle.isActive) return null
   const follower = leadership.followers.get(replicaId)
@@ -203,12 +203,12 @@ function readThrottled(
   const reserved = limit.reserve(Math.max(1, wanted))
   if (reserved === 0) {
     pass.throttledMs = Math.min(pass.throttledMs, limit.waitMs)
-    // The partition counts as read to its end, so that its records do not end the wait of the fetch.
+    // Report the partition as read to its log end offset, so that its unread records do not wake the delayed fetch.
     return resultOf(partition, partition.leaderId, upto, nothingFrom(upto), null)
   }
   const settled = (result: Result): Result => {
     limit.settle(reserved, result.sizeInBytes)
-    // Another pass would read and count these bytes again.
+    // Respond now: a second read pass would charge these bytes to the throttle again.
     if (result.sizeInBytes > 0) pass.isUrgent = true
     return result
   }

@@ -36,7 +36,7 @@ export const onDescribeCluster = handler(describeCluster, (request, context, ser
   const { activeControllerId } = controller
   const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
   const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
-  // The id of a controller that is not in the list would confuse clients. Every broker forwards requests to it.
+  // Clients expect the controller id to be in the list. If it is not, this broker names itself: it forwards requests.
   const candidates =
     context.listener === 'broker' && activeControllerId >= 0
       ? [activeControllerId, services.nodeId]

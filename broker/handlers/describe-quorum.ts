@@ -28,8 +28,8 @@ export const onDescribeQuorum = forwarded(
   null
 )
 
-/** The voters, and the other registered controllers, which can become voters. A registration comes first, because a
- *  node with a new directory may have another address than the voter with the same id. */
+/** The voters, and the other registered controllers, which can become voters. The registered address takes precedence,
+ *  because a node with a new directory may have another address than the voter with the same id. */
 function nodesOf({ controller, metadata }: Needs) {
   const nodes = new Map(controller.metadataLog.voterSet.voters.map(each => [each.nodeId, each.endpoints]))
   for (const { controllerId, endPoints } of metadata.image.controllers.values()) nodes.set(controllerId, endPoints)

@@ -1,6 +1,6 @@
 // Chooses which address of a broker a client gets. The address belongs to the listener to which the client is
-// connected. With several machines, it is the registered address. A single machine without a configured host returns the
-// local address of the client's connection. There is one exception: clients on the machine that runs the broker's
+// connected. With several machines, it is the registered address. A single machine without a configured host returns
+// the local address of the client's connection. There is one exception: clients on the machine that runs the broker's
 // container cannot use this address, so they get localhost.
 import type { BrokerId } from '../../protocol/types.ts'
 import { isDirectoryOnline, type Partition } from '../../replication/metadata/partition.ts'

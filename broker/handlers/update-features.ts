@@ -13,7 +13,7 @@ export const onUpdateFeatures = forwarded(
   async (request, _context, { controller }) => {
     const { metadata, metadataLog } = controller
     if (request.featureUpdates.some(each => each.feature === KRAFT_VERSION && each.maxVersionLevel > 0)) {
-      // The quorum makes this upgrade before the other updates, so all updates are checked first.
+      // kraft.version is upgraded separately and before the other features, so validate the whole request first.
       const trial = { ...request, validateOnly: true }
       const checked = await controller.decide((image, rules) => decideUpdateFeatures(image, trial, metadataLog, rules))
       if (checked.errorCode !== ErrorCode.NONE) return checked
@@ -27,8 +27,8 @@ export const onUpdateFeatures = forwarded(
   null
 )
 
-/** The directory of each broker that has registered only one. With it, a quorum can be upgraded in order to replace a
- *  dead voter. If the metadata log is in another directory, the node returns as an observer. */
+/** The directory id of each broker that has registered exactly one. The kraft.version upgrade uses it for a voter that
+ *  is down. If that voter's metadata log is in another directory, the node is an observer after its restart. */
 function onlyDirectories({ brokers }: MetadataImage): Map<BrokerId, Uuid> {
   const single = [...brokers.values()].filter(({ logDirs }) => logDirs.length === 1)
   return new Map(single.map(({ brokerId, logDirs }) => [brokerId, logDirs[0] as Uuid]))

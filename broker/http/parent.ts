@@ -1,5 +1,5 @@
-// What a broker and its parent process ask each other when a machine runs several brokers (moldau.brokers). A broker
-// answers for itself, and the parent for all brokers. So the HTTP server of the first broker can answer for the machine.
+// The IPC requests between a broker and its parent process (moldau.brokers). A broker responds with its own state, and
+// the parent with that of all brokers, so the first broker's HTTP server can report on the whole machine.
 import type { Sources } from '../config/sources.ts'
 import type { ProcessLink } from '../runtime/process-link.ts'
 

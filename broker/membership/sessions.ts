@@ -53,7 +53,7 @@ export class BrokerSessions {
   readonly #reachable = new Set<BrokerId>()
   /** Brokers whose registered process is dead, but which have to stay in their in-sync sets for now. */
   readonly #over = new Set<BrokerId>()
-  /** What the last heartbeat of each broker said about full disks. */
+  /** The full disks that each broker reported in its last heartbeat. */
   readonly #full = new Map<BrokerId, (partition?: Partition) => boolean>()
   readonly #loads = new Map<BrokerId, number>()
   #signs = 0

@@ -1,5 +1,5 @@
-// The log directory of each replica of this broker. Collects the facts for replication/metadata/replica-directory.ts
-// and performs its plans: chooses directories for new replicas, and corrects the metadata through the controller.
+// Tracks the log directory of each replica of this broker. Applies the decisions of planDirectory
+// (replication/metadata/replica-directory.ts): chooses directories for new replicas and reports them to the controller.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
@@ -27,7 +27,7 @@ export interface ReplicaDirectoriesOptions extends DirectoryReportsOptions {
   readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
-/** The counts of replicas are reused for a time that grows with their number, so that counting stays cheap. */
+/** The replica counts per directory are cached for 1 ms per this many replicas, so that recounting stays cheap. */
 const REPLICAS_PER_MS = 20
 
 type Replica = readonly [topic: Topic, index: number, assigned: Uuid]
@@ -53,8 +53,8 @@ export class ReplicaDirectories {
   #counts = new Map<Uuid, number>()
   #recountAtMs = 0
   #isCaughtUp = false
-  /** True if the node has one directory, which the cluster does not know. The registration then assigns all replicas to
-   *  it as empty ones (decideReturn in replication/controller/brokers.ts). */
+  /** True if the node has one directory and its previous registration does not list it. The controller then assigns all
+   *  replicas to that directory and treats them as empty (decideReturn in replication/controller/brokers.ts). */
   #isReplaced = false
 
   constructor(o: ReplicaDirectoriesOptions) {
@@ -66,8 +66,8 @@ export class ReplicaDirectories {
     this.#lost = new TopicCounts(o.clock, data => o.logger.error(data, 'replicas-lost'))
   }
 
-  /** The directories for the registration. They include the missing ones, which the first heartbeat reports as offline.
-   *  Otherwise the controller would take their replicas for empty ones, although the disk may return. */
+  /** The directory ids for BrokerRegistration. They include missing directories, which the first heartbeat reports as
+   *  offline. Otherwise the controller would treat their replicas as empty, although the disk may be mounted again. */
   get registered(): Uuid[] {
     return [...this.#known, ...this.#missing]
   }
@@ -188,8 +188,8 @@ export class ReplicaDirectories {
     for (const done of this.#onAgreed) done()
   }
 
-  /** True if the metadata need not name the directory of a replica: the only directory cannot be lost without the
-   *  metadata log, or the records of this metadata.version have no directories. */
+  /** True if the metadata need not name the directory of a replica. Either the only log directory also contains the
+   *  metadata log, so both can only be lost together, or this metadata.version does not record directories. */
   get #impliesDirectory(): boolean {
     const { catalog, metadata } = this.#o
     return this.#only === catalog.ofMetadata || metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES

@@ -1,6 +1,7 @@
 // Runs the moves of replicas between the log directories of this broker (KIP-113); storage/catalog/future-log.ts moves
-// the files. The controller records the new directory before the switch. As long as the metadata may name the new
-// directory of an unfinished move, the `-future` directory stays: it shows a later start that the replica is not empty.
+// the files. The controller records the target directory before the copy replaces the log. While the metadata may name
+// the target of an unfinished move, the `-future` directory is kept, so that a restarted broker does not treat the
+// replica as empty.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
@@ -42,7 +43,7 @@ export class DirectoryMoves {
   readonly #moves = new Map<Partition, Move[]>()
   readonly #turns = new Turns()
   readonly #copies: Lane
-  /** Limits the sum of all moves. */
+  /** Limits the combined byte rate of all moves. */
   readonly #limit: ByteLimit
   #isStopped = false
 
@@ -68,7 +69,8 @@ export class DirectoryMoves {
     })
   }
 
-  /** Begins the unfinished moves of the previous process again. Called when the metadata names the right directories. */
+  /** Begins the unfinished moves of the previous process again. Called when the metadata names the right
+   *  directories. */
   async resume(): Promise<void> {
     const { catalog, metadata, openPartition } = this.#o
     for (const member of catalog.online) {
@@ -138,7 +140,8 @@ export class DirectoryMoves {
       // If the original cannot be read, the copy may be all that is left of its records.
       const fate = partition.log.isOffline || isFailure(error, 'ERR_LOG_CORRUPT') ? 'stray' : 'delete'
       if (!this.#isStopped) await dropFuture(target, partition.topicPartition, fate)
-      // The next start copies everything again. Apache Kafka would trust a segment that ends within a batch.
+      // Empty the copy: a restart copies everything again, and Apache Kafka would accept a segment with a partial
+      // batch.
       else if (isRecorded && fate === 'delete') await future.copy.clear().catch(() => {})
     }
   }
@@ -169,7 +172,7 @@ export class DirectoryMoves {
     return this.#directories.reports.report(partition.topicId, partition.topicPartition.partition, directoryId)
   }
 
-  /** Runs `work` when few enough other moves are copying. Rejects at once if the move ends while it waits. */
+  /** Runs `work` within the limit on concurrent moves. Rejects at once if the move ends while it is queued. */
   #inLane(move: Move, work: () => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       checkRunning(move)

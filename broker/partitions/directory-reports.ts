@@ -92,7 +92,7 @@ export class DirectoryReports {
       this.#retry = clock.after(RETRY_MS, () => void this.#send())
       return
     }
-    // An error of a single replica means that its metadata has changed. The broker decides again when it reads that.
+    // A partition-level error means that the metadata has changed. The broker decides again when it reads the change.
     for (const report of sent) {
       const key = replicaKey(report.topicId, report.index)
       if (this.#reports.get(key) !== report) continue

@@ -50,8 +50,8 @@ const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.NEW_LEADER_ELECTED
 ])
 
-/** Converts the controller's answer to an input for the leader. Returns null for an error that leaves open whether the
- *  controller has accepted the proposal. The proposal then stays open until the metadata shows the result. */
+/** Converts the controller's response to an input for the leader. Returns null if the error does not show whether the
+ *  controller accepted the ISR change. The change then stays pending until the metadata shows the result. */
 export function inputOf(proposal: IsrProposal, answer: PartitionAnswer, nowMs: number): Input | null {
   const { errorCode, isr, partitionEpoch, leaderRecoveryState } = answer
   const proposedAt = proposal.partitionEpoch

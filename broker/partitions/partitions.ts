@@ -255,7 +255,8 @@ export class Partitions {
     return topicId === ZERO_UUID && name !== null ? this.locate(name, null, index) : this.locate(null, topicId, index)
   }
 
-  /** Called when the node has lost its metadata directory or its last log directory. All waiting requests are answered. */
+  /** Called when the node has lost its metadata directory or its last log directory. All waiting requests are
+   *  answered. */
   storageFailed(): void {
     for (const partition of this.all()) partition.storageFailed()
   }

@@ -17,7 +17,8 @@ export interface SessionMember {
   sent: FetchAsk | null
   /** The maximum number of bytes to fetch. The session reads this value whenever it adds the partition to a request. */
   maxBytes: number
-  /** The follower's high watermark, or INT64_MAX if it is not reported (KIP-1166). Read like `maxBytes`. */
+  /** The follower's high watermark, or INT64_MAX if it is not reported (KIP-1166). The session reads this value
+   *  whenever it adds the partition to a request. */
   highWatermark: number
 }
 

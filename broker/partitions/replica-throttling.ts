@@ -1,7 +1,7 @@
-// Applies the follower's replication throttle to the partitions of one replica fetcher. A throttled partition waits
-// outside of the fetch until bytes are reserved for it, so the other partitions are fetched as usual. It then stays in
-// the fetch until it has received records. The leader moves it to the front of the session meanwhile, where a batch of
-// any size is sent.
+// Applies the follower's replication throttle to the partitions of one replica fetcher. A throttled partition is left
+// out of Fetch requests until bytes are reserved for it, so it does not delay other partitions. It is then included
+// until it receives records. Meanwhile the leader rotates it to the front of the fetch session, where even a batch
+// above the size limit is returned.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -106,8 +106,8 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
     this.#reserved.delete(entry)
   }
 
-  /** The leader's high watermark waits for a replica that has caught up, even before the replica is in the in-sync set
-   *  (replication/leader.ts). Such a replica has no limit, because a limit would delay producers. */
+  /** A replica that has caught up is not throttled, because that would delay producers: the leader's high watermark
+   *  depends on it even before it joins the ISR (replication/leader.ts). */
   #limitOf(entry: Entry): ByteLimit | null {
     const { throttle, nodeId, clock, config } = this.#o
     const limit = throttle.limitOf(entry.partition.topicPartition, nodeId)

@@ -11,7 +11,7 @@ export interface LeaderRole {
   readonly isr: readonly number[]
   readonly eligible: ReadonlyMap<number, number>
   readonly replicaLagTimeMaxMs: number
-  /** A higher min.insync.replicas counts as this number. */
+  /** The upper bound of the effective min.insync.replicas. */
   readonly minIsrMax: number
   /** True if this broker was elected without being in sync (LeaderRecoveryState). */
   readonly isRecovering?: boolean
@@ -31,9 +31,9 @@ export function leaderRole(registered: Partition, image: MetadataImage, replicaL
   return { leaderEpoch, partitionEpoch, replicas, isr, eligible, replicaLagTimeMaxMs, minIsrMax, isRecovering }
 }
 
-/** Replicas that a reassignment is adding do not count. Otherwise a partition with one replica and
- *  min.insync.replicas=2 would refuse writes during its whole move. They do count while there are eligible leader
- *  replicas, because the controller relies on these having every committed record (KIP-966). */
+/** The number of replicas, without those that a reassignment is adding. Otherwise a partition with one replica and
+ *  min.insync.replicas=2 would refuse writes during its whole move. Adding replicas do count while the partition has
+ *  eligible leader replicas, which must have every committed record (KIP-966). */
 function minIsrMaxOf({ replicas, addingReplicas, elr }: Partition): number {
   return replicas.length - (elr.length === 0 ? addingReplicas.length : 0)
 }

@@ -29,8 +29,8 @@ export class QuorumAddresses {
     this.#registered = registered
   }
 
-  /** The entry that this node should have as a voter. The name of this machine does not replace a listed address,
-   *  because other nodes may be unable to resolve it. */
+  /** The entry that this node should have in the voter set. A listener without a configured host keeps its address from
+   *  the voter set, because other nodes may be unable to resolve this machine's host name. */
   get own(): Voter {
     const { hostlessListeners, self } = this.#setup
     const listed = findVoter(this.#quorum.voterSet.voters, self)?.endpoints ?? []
@@ -55,7 +55,7 @@ export class QuorumAddresses {
     return found ? { host: found.host, port: found.port } : null
   }
 
-  /** The addresses of those of these nodes whose address is known. */
+  /** The addresses of these nodes. Nodes without a known address are omitted. */
   ofNodes(nodeIds: readonly BrokerId[]): VoterAddress[] {
     return nodeIds.flatMap(nodeId => {
       const address = this.of(nodeId)

@@ -1,6 +1,6 @@
-// A file beside meta.properties which says that the cluster has had another voter than this node. The settings of a
-// cluster's first node need not say so. If that node lost its metadata log, it would otherwise lead a second cluster
-// with the same id.
+// A marker file beside meta.properties, which records that the cluster has had other voters than this node. The
+// settings of a cluster's first node need not list them. Without the marker, that node would start a second cluster
+// with the same id after losing its metadata log.
 import path from 'node:path'
 import type { Files } from '../../storage/files/files.ts'
 

@@ -1,6 +1,6 @@
-// Finds the leader for a node to which no leader announces itself: an observer, or a voter with an outdated set of
-// voters. Sends a Fetch request to every known controller, because each response names the leader. All controllers are
-// asked at once, so that a silent one does not delay the search.
+// Finds the leader for a node that gets no BeginQuorumEpoch request: an observer, or a voter with an outdated voter
+// set. Sends a Fetch request to every known controller, because each response names the leader. The requests run in
+// parallel, so that an unresponsive controller does not delay the search.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
@@ -60,7 +60,7 @@ export class LeaderSearch {
     const text = addressText(address)
     if (this.#asked.has(text)) return
     this.#asked.add(text)
-    // The request names no replica, so the leader does not take its offset for the progress of this node.
+    // The request has no replica id, so the leader does not record its fetch offset as this node's progress.
     const partition = { partition: 0, currentLeaderEpoch, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 1 }
     const request = { clusterId: cluster.own, topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }] }
     try {
@@ -87,7 +87,7 @@ export class LeaderSearch {
     // An epoch without a leader is not passed on, because the election may fail while the previous leader continues.
     if (leaderId < 0) return 'it knows no leader'
     if (leaderId === nodeId) return `its leader has this node's id, ${nodeId}`
-    // The leader would count the fetches of this node for the static voter, although this node does not vote.
+    // A static voter has this node's id. The leader would mistake this observer's fetches for that voter's.
     if (quorum.voterSet.kraftVersion === 0 && nodeEndpoints.some(each => each.nodeId === nodeId)) {
       return `it knows a voter with this node's id, ${nodeId}: change node.id, or set controller.quorum.voters`
     }

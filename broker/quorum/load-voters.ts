@@ -1,5 +1,5 @@
-// Loads the voters and this node's vote at the start. Voters in the log or in a snapshot come first, then those with
-// which the directory was formatted, then those of the settings.
+// Loads the voter set and this node's vote at startup. The sources of the voter set, by precedence: the log or a
+// snapshot, the bootstrap snapshot written by `format`, the settings.
 
 import type { QuorumState } from '../../protocol/cluster/quorum-state.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -56,7 +56,7 @@ export async function loadVoters(
 ): Promise<LoadedVoters> {
   const { files, log, setup } = o
   const { directory } = log.state
-  // Until such a node has caught up again, its log may end at a time when it was the only voter.
+  // After a loss of metadata, the log may end at an offset at which this node was still the only voter.
   const hasLostPast = (state === null || log.logEndOffset === 0) && (await hasGrowthMark(files, directory))
   const isStatic = batches.length > 0 && batches.every(batch => batch.voters === null)
   const formatted = snapshot || isStatic ? null : await formattedVoters(o)
@@ -91,12 +91,12 @@ async function formattedVoters({
   if (file === undefined || bytes === null) return null
   checkSnapshot(bytes, file)
   const voters = snapshotVoters(bytes)
-  // A single first voter that has lost its log would start the cluster again, although other voters may have joined.
+  // Ignore a --standalone voter set if the log was lost: other voters may have joined since.
   const isLost = voters?.length === 1 && log.logEndOffset === 0 && (await hasLived())
   return voters === null || isLost ? null : dynamicVoters(voters, 0)
 }
 
-/** The only voter of a cluster stays the voter when its settings get the bootstrap servers of future voters. */
+/** A cluster's only voter stays a voter when controller.quorum.bootstrap.servers is added to its settings. */
 function configuredVoters({ configuredVoters, self }: QuorumSetup, state: QuorumState | null): VoterSet {
   const wasAlone = state?.currentVoters.length === 1 && state.currentVoters[0] === self.nodeId
   return staticVoters(

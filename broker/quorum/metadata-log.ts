@@ -128,7 +128,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#participant.voters
   }
 
-  /** The newest set in the log, committed or not. */
+  /** The latest voter set in the log, committed or not. */
   get voterSet(): VoterSet {
     return this.quorum.voterSet
   }
@@ -142,7 +142,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#log.voters.at(this.cache.endOffset).kraftVersion
   }
 
-  /** The state may be ahead of the disk. */
+  /** The in-memory quorum state, which may not be durable yet. */
   get quorum(): Readonly<Quorum> {
     return this.#participant.quorum
   }

@@ -46,7 +46,7 @@ const REQUEST_MS = 2 * CHANGE_LIMIT_MS
 
 export class OwnEntry {
   readonly #o: OwnEntryOptions
-  /** The last set that needed no request. */
+  /** The last voter set in which this node's entry needed no change. */
   #accepted: VoterSet | null = null
   #hasJoined = false
   /** True during a request and the pause after it. */
@@ -65,7 +65,7 @@ export class OwnEntry {
     const { addresses, quorum, setup, onFailure } = this.#o
     const { highWatermark, voterSet } = quorum
     if (this.#isStopped || voterSet === this.#accepted || quorum.isStopping) return
-    // While this node catches up, its log shows sets that have been replaced.
+    // While this node catches up, the voter set in its log may be outdated.
     const told = leaderHighWatermark(quorum)
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
     const entry = findVoter(voterSet.voters, setup.self)
@@ -120,7 +120,7 @@ export class OwnEntry {
     return link.send(updateRaftVoter, 0, { ...key, ...update })
   }
 
-  /** A node.id that was copied by mistake must not remove a running voter. */
+  /** Whether the voter with this node's id has stopped fetching. A duplicate node.id must not remove a live voter. */
   async #isListedVoterSilent(link: PeerLink): Promise<boolean> {
     const { nodeId, timeouts } = this.#o.quorum
     const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]

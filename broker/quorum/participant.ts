@@ -127,7 +127,7 @@ export class Participant {
     this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests })
     this.#search = new LeaderSearch({
       ...parts,
-      // A voter counts the responses to its requests for votes instead.
+      // Only an observer fails here. A voter detects a wrong cluster id from its Vote responses.
       onForeign: address => isSelfVoter(quorum) || this.#fail(this.#foreignTo(`the controller at ${address}`))
     })
     this.#follower = new QuorumFollower({
@@ -216,7 +216,7 @@ export class Participant {
   #markGrowth(): void {
     const { files, log } = this.#o
     const { isController, voterSet } = this.quorum
-    // A set from the settings or from formatting has the end offset 0.
+    // A voter set from the settings or from formatting has the end offset 0.
     if (this.#isGrowthMarked || !isController || voterSet.endOffset === 0 || isOnlyVoter(voterSet, this.quorum)) return
     this.#isGrowthMarked = true
     this.runner.run(() => writeGrowthMark(files, log.directory).then(() => []))
@@ -292,7 +292,7 @@ export class Participant {
   async #store({ epoch, leaderId, votedId, votedDirectoryId }: Extract<Effect, { kind: 'store' }>): Promise<undefined> {
     const { files, log } = this.#o
     const state = { leaderEpoch: epoch, leaderId, votedId, votedDirectoryId }
-    // The file stops naming the static voters only when the voters in the log cannot be lost in a crash.
+    // quorum-state keeps the static voters until the voter set in the log is durable.
     await writeQuorumState(files, log.directory, log.voters.at(log.log.syncedEndOffset), state)
   }
 

@@ -129,8 +129,8 @@ export class QuorumPeers {
     return answer && { kind: 'begin-answered', from: to, epoch: answer.leaderEpoch, leaderId: answer.leaderId }
   }
 
-  /** Returns a refusal unless a controller with this node id and directory responds at the voter's address. A voter that
-   *  fetches but cannot be reached would be missed only at the next election. */
+  /** Returns a refusal unless a controller with this node id and directory id responds at the voter's address. Without
+   *  this check, a voter that fetches but accepts no connections would go unnoticed until the next election. */
   async checkAddress(voter: Voter, epoch: LeaderEpoch): Promise<Outcome | null> {
     const address = this.#o.addresses.among(voter.endpoints) as Address
     const link = this.newLink(address)

@@ -1,4 +1,4 @@
-// What the settings say about this node's place in the metadata quorum.
+// This node's configuration for the metadata quorum, derived from its settings.
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { type Voter, type VoterEndpoint, voterOf } from '../../replication/quorum/voters.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -7,7 +7,7 @@ import type { Address } from '../net/network.ts'
 export interface QuorumSetup {
   /** The entry that this node has, or would have, in a set of voters. */
   readonly self: Voter
-  /** The listeners for which the settings name no host. In `self`, they have the name of this machine. */
+  /** The listeners without a configured host. In `self`, they have this machine's host name. */
   readonly hostlessListeners: readonly string[]
   readonly isController: boolean
   /** The listener of the other controllers to which this node connects. */
@@ -26,7 +26,7 @@ export function quorumSetupOf(
   advertised: readonly VoterEndpoint[]
 ): QuorumSetup {
   const { bootstrapServers, controllerListener: name, hasOtherNodes, isController, nodeId, voters } = config
-  // The other voters are known to reach this node at its address in their list, which may be a forwarded port.
+  // Prefer this node's address in controller.quorum.voters: the other voters use it, and it may be a forwarded port.
   const listed = hasOtherNodes ? voters.find(each => each.nodeId === nodeId) : undefined
   const endpoints = advertised.map(each => (listed && each.name === name ? { ...listed, name } : each))
   return {

@@ -9,12 +9,12 @@ import { readList } from '../config/setting.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { TokenBucket } from './rates.ts'
 
-/** One read takes at most this part of a second's bytes, so that partitions alternate and responses stay small. */
+/** One read reserves at most the rate divided by this number, so that partitions alternate and responses stay small. */
 const READS_PER_SECOND = 10
 /** A waiting replica is checked again after this time at the latest, because the rate may have been raised. */
 const WAIT_MS_MAX = 250
 
-/** A rate in bytes. A batch that is larger than its reservation still passes, and the following reads wait longer. */
+/** A byte rate limit. A batch that exceeds its reservation is still sent, and the following reads wait longer. */
 export class ByteLimit {
   perSecond = Number.POSITIVE_INFINITY
   readonly #bucket: TokenBucket
@@ -48,7 +48,7 @@ export class ByteLimit {
 
 export interface ReplicationThrottleOptions {
   readonly nodeId: BrokerId
-  /** Must already follow the metadata, so that it has a changed setting before the throttle reads it. */
+  /** Must subscribe to the metadata before the throttle does, so that the throttle reads the updated settings. */
   readonly config: BrokerConfig
   readonly metadata: MetadataCache
   readonly clock: Clock
@@ -87,7 +87,7 @@ export class ReplicationThrottle {
     return Number.isFinite(balanceRate) ? this.#ofBalance : null
   }
 
-  /** Both lists name the broker that applies the throttle, so the leader's list names the leader. */
+  /** An entry of {leader,follower}.replication.throttled.replicas names the broker that applies the throttle. */
   #isListed(topic: string, partition: number): boolean {
     const { metadata, nodeId } = this.#o
     const key = `${this.#side}.replication.throttled.replicas`

@@ -1,4 +1,4 @@
-// Questions and answers between a parent process and its child, over their IPC channel.
+// Requests and responses between a parent process and its child, over their IPC channel.
 
 /** `process` in the child, or the ChildProcess in the parent. */
 export interface IpcEnd {
@@ -12,7 +12,7 @@ interface Message {
   readonly answer?: unknown
 }
 
-/** `T` has the type of the answer to each question. */
+/** `T` maps each request name to the type of its response. */
 export class ProcessLink<T> {
   readonly #end: IpcEnd
   readonly #answerers = new Map<string, () => unknown>()
@@ -28,7 +28,7 @@ export class ProcessLink<T> {
     this.#answerers.set(question, answer)
   }
 
-  /** Resolves with null if the other process has ended, has no answer, or does not answer in time. */
+  /** Resolves with null if the other process has exited, cannot handle the request, or does not respond in time. */
   ask<Q extends keyof T & string>(question: Q, limitMs: number): Promise<T[Q] | null> {
     const id = this.#nextId++
     return new Promise(resolve => {

@@ -32,7 +32,7 @@ export async function openCatalog({
   openKeyStore,
   onOffline
 }: StorageParts): Promise<Catalogs> {
-  // Only the store on disk leaves the lock file by which a directory of moldau is recognised.
+  // isFromKafka relies on the lock file, which only the on-disk key store creates.
   const isMovingIn = openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))
   if (isMovingIn) {
     const { checkData } = await import('./moving-in.ts')
@@ -56,15 +56,16 @@ export async function openCatalog({
     markPlaces: [path.dirname(path.resolve(config.dataDirectory)), tmpdir()],
     bootstrapCheckpoint: () => bootstrapCheckpoint(clock.nowMs()),
     onEvent: (level, event, data) => {
-      // Kafka does not mark an orderly stop in a directory without partitions. checkData has reported the others.
+      // Kafka writes no clean-shutdown file in a directory without partitions. checkData has reported unclean
+      // shutdowns.
       if (!isMovingIn || event !== 'unclean-start') logger[level](data, event)
     },
     onOffline
   })
 }
 
-/** True if the directory is formatted, and moldau was not the last to use it. Kafka deletes the lock file when it
- *  stops in order; moldau does not. */
+/** True if the directory is formatted, and moldau was not the last to use it. Kafka deletes the lock file at a clean
+ *  shutdown; moldau does not. */
 async function isFromKafka(files: Files, directory: string): Promise<boolean> {
   const stat = (name: string) => files.stat(path.resolve(directory, name)).catch(() => null)
   const [meta, lock, state] = await Promise.all([META_PROPERTIES, LOCK_FILE, STATE_DIRECTORY].map(stat))

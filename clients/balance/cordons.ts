@@ -1,5 +1,5 @@
-// Cordons the brokers that a run empties, so that they get no replicas of new topics. The earlier value of each broker
-// is in the state of the run, so that any machine can restore it.
+// Cordons the brokers that are being drained, so that they get no replicas of new topics. Each broker's previous
+// cordoned.log.dirs is saved in moldau.balance.cordoned, so that a command on any machine can restore it.
 import { readList } from '../../broker/config/setting.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { ALL_BROKERS, alterList, alterSettings, type Resource, settingsOf } from '../remote/configs.ts'

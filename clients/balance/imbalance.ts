@@ -4,15 +4,15 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { groupedBy } from '../remote/grouped.ts'
 import type { PartitionFacts } from './layout.ts'
 
-/** Bytes and load may differ from the average by this part without a cost. */
+/** Bytes and load may differ from the average by this fraction without a cost. */
 const TOLERANCE = 0.05
-/** Smaller averages count as these amounts, so that little data and little traffic cause no moves. */
+/** Lower bounds for the averages, so that a nearly empty or idle cluster gets no moves for bytes or load. */
 const BYTES_MIN = 16 * 1024 * 1024
 const LOAD_MIN = 256 * 1024
 /** The importance of each quantity, compared with the numbers of replicas and leaders. */
 const WEIGHTS = { load: 8, bytes: 4, topicLeaders: 0.5 }
-/** The cost of a change, per part of an average broker's amount that it moves. A move must gain more than this, so the
- *  noise in measurements causes no moves. */
+/** The cost of moving as much as an average broker has; smaller moves cost proportionally less. A move must gain more
+ *  than it costs, so measurement noise causes no moves. */
 const CHANGE_COSTS = { count: 0.01, bytes: 0.05, load: 0.1 }
 
 /** The amounts of one quantity on all brokers. */
@@ -106,7 +106,7 @@ export class Imbalance {
     }
   }
 
-  /** The partition must not be counted at the moment. Includes the cost of the change from its present replicas. */
+  /** Call only while the partition is subtracted from the counts. Includes the cost of moving it. */
   costsOn(id: BrokerId, { topic, bytes, load, bytesIn, replicas: present }: PartitionFacts): ReplicaCosts {
     const scale = this.#scale
     let ofReplica = this.#bytes.costOfAdding(id, bytes) + this.#replicas.costOfAdding(id, 1)

@@ -1,4 +1,4 @@
-// The input and the output of the planner: where the replicas of a cluster are, what is wanted, and the moves to it.
+// The planner's input (the current replica assignment and the goal) and its output (the moves).
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 
 export interface BrokerFacts {
@@ -34,7 +34,7 @@ export interface Layout {
 export type Goal =
   /** Partitions with fewer replicas than `replicationFactor` get more. */
   | { readonly kind: 'balance'; readonly replicationFactor?: number | undefined }
-  /** Partitions on these nodes with more replicas than `replicationFactor` do not get all of them replaced. */
+  /** With `replicationFactor`, drained replicas are replaced only until the partition has that many replicas. */
   | { readonly kind: 'drain'; readonly nodes: readonly BrokerId[]; readonly replicationFactor?: number | undefined }
   | { readonly kind: 'replace'; readonly old: BrokerId; readonly replacement: BrokerId }
 

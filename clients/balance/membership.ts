@@ -1,4 +1,4 @@
-// The part of drain and replace that concerns nodes and not partitions: their votes and their registrations.
+// The steps of drain and replace that add or remove voters and unregister nodes.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
@@ -49,7 +49,7 @@ export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
   throw new MoldauError('ERR_UNKNOWN_NAME', `the cluster has no node ${unknown}; its nodes are ${list}`)
 }
 
-/** The steps that take the leaving nodes of the goal out of the cluster. Throws if they are not possible. `earlier` are
+/** The steps that remove the drained or replaced nodes from the cluster. Throws if that is not possible. `earlier` are
  *  the steps that were planned before the voters changed. */
 export async function removalSteps(
   remote: Remote,
@@ -83,7 +83,7 @@ export async function removalSteps(
   }
   const members = [...voters, ...observers]
   const latestMs = Math.max(...members.map(each => each.lastFetchTimestamp))
-  // A running node is missing from the quorum between the removal of its vote and its next fetch.
+  // DescribeQuorum omits a removed voter until its next fetch, so nodes that were running earlier count too.
   const running = [
     ...members.filter(each => each.nodeId === leaderId || latestMs - each.lastFetchTimestamp < SILENT_MS),
     ...earlier.filter(each => each.action === 'stop')

@@ -188,7 +188,7 @@ function filled(begun: Choice, candidates: Choice, factor: number): Choice {
     let best = candidates[0] as Candidate
     let least = Number.POSITIVE_INFINITY
     for (const each of candidates) {
-      // No candidate shares fewer than 0 domains, so only a cheaper one has to be examined then.
+      // Once the best candidate shares no machine or rack, only a cheaper candidate can be better.
       if ((least === 0 && each.asFollower >= best.asFollower) || chosen.includes(each)) continue
       const shared = sharedDomains(each, chosen)
       if (shared > least || (shared === least && each.asFollower >= best.asFollower)) continue

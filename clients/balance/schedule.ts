@@ -5,12 +5,12 @@ import { addedBy, type Move } from './layout.ts'
 
 /** Limits the logs that brokers open at once, and the length of moldau.balance.partitions. */
 const MOVES_MAX = 50
-/** The copies that one broker sends and receives together take this long at the given rate, within the bounds below. A
- *  single copy may be larger. */
+/** The concurrent moves from and to one broker total at most this many seconds at the throttle rate, clamped to the
+ *  byte bounds below. A single move may be larger. */
 const TOGETHER_SECONDS = 3
 const TOGETHER_BYTES_MIN = 1024 ** 2
 const TOGETHER_BYTES_MAX = 1024 ** 3
-/** New records may use this part of the rate. If they used all of it, no replica would ever catch up. */
+/** The fraction of the throttle rate that newly produced records may use. At 1, no replica would ever catch up. */
 const NEW_RECORDS_SHARE = 0.5
 
 /** Returns the waiting moves that begin now. */

@@ -96,7 +96,7 @@ function parseDuration(text: string): number {
 }
 
 async function run(goal: Goal, command: Command): Promise<void> {
-  // commander gives the options that `cluster` has too, such as --bootstrap, to `cluster`.
+  // commander stores options that the parent command `cluster` also defines, such as --bootstrap, on the parent.
   const flags = command.optsWithGlobals<Flags>()
   await keepingAlive(withRemote(flags, remote => (flags.stop ? stop(remote, flags) : reach(remote, goal, flags))))
 }
@@ -124,7 +124,7 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
       steps.push(step)
     }
   }
-  // A replacement gets its vote first, so that the quorum does not lack a voter for as long as the copying takes.
+  // Replace the voter first, so that the quorum is not one voter short while the partitions are copied.
   const first =
     goal.kind === 'replace' ? planned.filter(({ action }) => action === 'add voter' || action === 'remove voter') : []
   const result = await moveWithProgress(remote, flags, {

@@ -1,4 +1,4 @@
-// Prints the greeting of a machine's first broker when all its brokers are ready, with a line for each of them.
+// Prints the first broker's startup message when all brokers of the machine are ready, with a line for each broker.
 import { resolve } from 'node:path'
 import { shownHost } from '../../broker/startup/greeting.ts'
 import type { PlannedBroker } from './layout.ts'
@@ -15,7 +15,7 @@ export class Greeting {
     )
   }
 
-  /** A broker that was started again repeats its greeting. */
+  /** A restarted broker prints its startup message again. */
   add(line: string): void {
     if (this.#isPrinted && !this.#seen.has(line) && line.startsWith(' ')) process.stdout.write(`${line}\n`)
     this.#seen.add(line)

@@ -10,8 +10,8 @@ export function usableCores(): number {
   return Math.min(availableParallelism(), Math.ceil(Number(quota) / Number(period)) || Infinity)
 }
 
-/** The directory of a further broker is beside the first broker's. It is inside it if that is a mount point, such as
- *  the volume of a container, or if no directory can be created beside it. An existing directory is always kept. */
+/** An additional broker's directory is a sibling of the first broker's directory. It is a subdirectory instead if the
+ *  first is a mount point, such as a container volume, or if no sibling can be created. An existing one is reused. */
 export function directoryOf(first: string, nodeId: number): string {
   if (!existsSync(first)) return `${resolve(first)}-${nodeId}`
   const real = realpathSync(first)

@@ -1,6 +1,6 @@
-// Derives the settings of each broker of a machine from the one settings file. The first broker keeps the node id, the
-// ports, the directories and the roles. The others are only brokers. What a broker gets does not depend on the number
-// of brokers, so that number can grow.
+// Derives the settings of each broker of a machine from one settings file. The first broker keeps the node id, ports,
+// directories and roles. The others have only the broker role. A broker's id, ports and directories do not depend on
+// the number of brokers, so brokers can be added.
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { isEveryAddress } from '../../broker/config/endpoints.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -66,7 +66,7 @@ export function layoutOf(config: BrokerConfig, count: number, host: Host): Plann
         'log.dirs': directories.join(),
         'metadata.log.dir': placed(config.dataDirectory)
       }),
-      // The last broker creates the first topics, when all others can get partitions of them.
+      // Only the last broker creates the topics of moldau.topics, so that all brokers get partitions of them.
       ...(index < count - 1 && { 'moldau.topics': '', 'moldau.topics.file': '' })
     }
     return {
@@ -79,7 +79,7 @@ export function layoutOf(config: BrokerConfig, count: number, host: Host): Plann
   })
 }
 
-/** A single node needs no controller listener, but its further brokers do. */
+/** Adds the controller listener that additional brokers need to reach the first broker's controller. */
 function addedController(config: BrokerConfig): Listener {
   if (config.get('authorizer.class.name') !== '' || config.listeners.some(each => each.protocol !== 'PLAINTEXT')) {
     fail('the brokers need a secured listener of the controller; add it to listeners and to controller.listener.names')
@@ -114,7 +114,7 @@ function joining(config: BrokerConfig, ofFirst: readonly Listener[]): Record<str
   return { 'controller.quorum.voters': '', 'controller.quorum.bootstrap.servers': addressText(host, own.port) }
 }
 
-/** An advertised port moves as far as the port of its listener, as a range of forwarded ports needs it. */
+/** Each advertised port gets the same offset as its listener's port, so that a forwarded port range works. */
 function advertised(config: BrokerConfig, listeners: readonly Listener[]): string {
   const portIn = (list: readonly Listener[], name: string): number => list.find(each => each.name === name)?.port ?? 0
   const moved = config.advertisedListeners.map(({ name, host, port }) => {

@@ -14,7 +14,7 @@ import { Supervised } from './supervised.ts'
 
 export async function runBrokers(o: Starting, count: number): Promise<void> {
   const { config, logger, sources } = o
-  // One of them is for the controller.
+  // The extra port is for the controller listener.
   const ports = await freePorts(1 + count * config.listeners.filter(each => each.port === 0).length)
   const layout = layoutOf(config, count, { directoryOf, freePort: () => ports.pop() as number })
   const http = `moldau.http.listener=${await httpListener(o, layout)}`
@@ -50,8 +50,8 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
   if (failed.length > 0) throw new MoldauError('ERR_CLOSED', `broker ${failed.join(', ')} ended with an error`)
 }
 
-/** The first broker must not choose a free port itself: it could take that of a further broker, or another one after
- *  each restart. */
+/** The parent chooses the HTTP port. The first broker could choose the port of another broker, or a different port
+ *  after each restart. */
 async function httpListener({ config }: Starting, layout: readonly PlannedBroker[]): Promise<string> {
   const listener = config.get('moldau.http.listener')
   const [, host, wanted] = /^(.*):(\d+)$/.exec(listener) ?? []
@@ -72,7 +72,7 @@ async function startAll(brokers: readonly Supervised[]): Promise<void> {
     await Promise.all(group.map(start))
 }
 
-/** The first broker stops last, because the others may need its controller to stop in order. */
+/** The first broker stops last, because the others may need its controller for their controlled shutdown. */
 async function stopAll(brokers: readonly Supervised[]): Promise<void> {
   for (const each of brokers) each.release()
   await Promise.all(brokers.slice(1).map(each => each.process.stop()))

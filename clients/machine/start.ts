@@ -1,4 +1,4 @@
-// Decides what the process of `moldau start` is: a single broker, the parent of several brokers, or one of these.
+// Decides whether the process of `moldau start` runs a single broker, the parent of several brokers, or a child broker.
 import { existsSync } from 'node:fs'
 import type { Sources } from '../../broker/config/sources.ts'
 import { ANSWER_MS, type ParentLink } from '../../broker/http/parent.ts'

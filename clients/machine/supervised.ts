@@ -1,4 +1,4 @@
-// One broker process under the parent of its machine. After it was ready once, it is started again whenever it ends.
+// Supervises one child broker process. Once the broker has been ready, it is restarted whenever it exits.
 import type { ParentLink } from '../../broker/http/parent.ts'
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { ProcessLink } from '../../broker/runtime/process-link.ts'

@@ -53,7 +53,7 @@ export class Mirror {
   /** The batches below this index were compared with the committed ones. */
   verified = 0
   readonly #places: Place[] = []
-  /** The places before the last move to another directory. A power failure can undo a move that has not ended. */
+  /** The file positions of the batches before the last directory move. A power failure can undo an unfinished move. */
   #formerPlaces = new Map<Row, Place>()
   readonly #known: Rows
   /** True for a compacted log, in which offsets may be missing. */

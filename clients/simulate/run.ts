@@ -60,7 +60,8 @@ const EVERY_MS = 20_000
 const START_LIMIT_MS = 60_000
 /** Time limit for each step of the final phase. */
 const HEAL_LIMIT_MS = 180_000
-/** By how much the numbers of leaderships of two brokers may differ after a balance, which also considers their load. */
+/** By how much the numbers of leaderships of two brokers may differ after a balance, which also considers their
+ *  load. */
 const BALANCED_SPREAD = 2
 const TICK_MS = 500
 /** ResourceType of topics in configuration records. */

@@ -1,4 +1,4 @@
-// Voters in the form in which checkers and models keep them. A node with another disk is another voter.
+// The keys by which checkers and models identify voters. A node with a replaced disk is a different voter.
 import { decodeControlRecord } from '../../protocol/cluster/control.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'

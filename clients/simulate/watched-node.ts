@@ -51,7 +51,7 @@ export class WatchedNode implements Watched {
   get quorum(): QuorumView {
     const { quorum } = (this.#services as Services).controller.metadataLog
     const { nodeId, directoryId, voterSet, epoch, role, logEndOffset } = quorum
-    // A leader does not keep its vote for itself.
+    // A leader has voted for itself, but its `votedId` does not show that.
     const votedId = role.kind === 'leader' ? nodeId : quorum.votedId
     const electedBy = role.kind === 'leader' ? role.grantingVoters : []
     if (this.#keys?.voterSet !== voterSet) {

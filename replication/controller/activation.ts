@@ -117,7 +117,7 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
   maxSupportedVersion: maxVersion
 }))
 
-/** Kafka's registration has no field for the roles of a node, and ignores features that it does not know. */
+/** Marks a controller-only node. ControllerRegistration has no field for roles, and Kafka ignores unknown features. */
 const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
 
 export function controllerFeatures(isBroker: boolean): Registration['features'] {

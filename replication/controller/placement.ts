@@ -1,6 +1,6 @@
 // Chooses the brokers for the replicas of new partitions. The replicas of a partition are on different machines and in
-// different racks, as far as there are enough of them. Each topic is spread evenly over the brokers. Where that leaves a
-// choice, a leadership goes to the broker with the fewest leaderships and the least load, and a replica to the broker
+// different racks, as far as there are enough of them. Each topic is spread evenly over the brokers. Where that leaves
+// a choice, a leadership goes to the broker with the fewest leaderships and the least load, and a replica to the broker
 // with the fewest replicas.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { Broker } from '../metadata/image.ts'
@@ -11,7 +11,7 @@ export interface UsableBroker {
   readonly rack: string | null
   /** Null if the broker is a machine of its own. */
   readonly machine: string | null
-  /** A fenced broker gets a replica only if no live broker would add a machine or a rack as well. */
+  /** A fenced broker gets a replica only if it spreads the partition over more machines or racks than any live one. */
   readonly fenced: boolean
   /** The recent load of clients, in bytes per second. */
   readonly load: number
@@ -38,10 +38,10 @@ interface Candidate {
   topicReplicas: number
 }
 
-/** A leadership counts as at least this load, so that the little traffic of an idle cluster decides nothing. */
+/** The minimum load per leadership, so that the traffic of a nearly idle cluster does not affect placement. */
 const LEADERSHIP_LOAD_MIN = 16 * 1024
 
-/** Places the topics of one request. Each placement counts for the following ones. */
+/** Places the topics of one request. Each placement takes the earlier ones into account. */
 export class Placement {
   readonly #candidates = new Map<BrokerId, Candidate>()
   readonly #random: Chance
@@ -170,7 +170,8 @@ export function machineOf({ machine, brokerId }: Pick<UsableBroker, 'machine' | 
   return machine ?? brokerId
 }
 
-/** The number of machines on which these brokers run. A broker that is not registered counts as a machine of its own. */
+/** The number of machines on which these brokers run. A broker that is not registered counts as a machine of its
+ *  own. */
 export function machineCount(registered: ReadonlyMap<BrokerId, Broker>, brokerIds: Iterable<BrokerId>): number {
   return new Set([...brokerIds].map(brokerId => machineOf(registered.get(brokerId) ?? { brokerId, machine: null })))
     .size

@@ -67,7 +67,7 @@ function newObserver({ at }: StepContext, { observers }: Leader, key: ReplicaKey
   return replica
 }
 
-/** Uses the set from now on. A leader keeps what it knows about a node that becomes a voter or an observer. */
+/** Switches to this voter set. A leader keeps the fetch state of a node that becomes a voter or an observer. */
 export function onVotersRead({ quorum }: StepContext, voterSet: VoterSet): void {
   const { role } = quorum
   if (voterSet === quorum.voterSet) return
@@ -143,7 +143,7 @@ export function resign({ quorum, at, effects }: StepContext): void {
   const preferredSuccessors = others(quorum).sort((left, right) => endOf(right) - endOf(left))
   quorum.leaderId = -1
   quorum.votedId = nodeId
-  // The next leader does not announce itself to a removed voter, so that node begins its search at once.
+  // A removed voter gets no BeginQuorumEpoch from the next leader, so it starts searching for the leader at once.
   const pauseMs = role.handOverMs === Infinity ? quorum.timeouts.electionMs * (1 + at.chance) : 0
   quorum.role = { kind: 'resigned', deadlineMs: at.nowMs + pauseMs }
   for (const to of others(quorum)) effects.push({ kind: 'send-end', to, epoch, preferredSuccessors })

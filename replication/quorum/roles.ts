@@ -39,8 +39,8 @@ export function isStaticVoter(quorum: Quorum): boolean {
   return quorum.voterSet.kraftVersion === 0 && isSelfVoter(quorum)
 }
 
-/** Whether this node may be a candidate. A removed voter may be one until it knows that its removal is committed. The
- *  other voters may lack that record. They could then need this node's vote, which their shorter logs do not get. */
+/** Whether this node may be a candidate. A removed voter may, until it knows that its removal is committed. Otherwise
+ *  the quorum could stall: voters without the removal record may need its vote, which it refuses to shorter logs. */
 function mayStand(quorum: Quorum): boolean {
   const { highWatermark, isController, isFresh, voterSet } = quorum
   if (isFresh || !isController) return false

@@ -102,7 +102,7 @@ export type Role =
 export interface Quorum extends ReplicaKey {
   /** False for a node that is only a broker. Such a node is always an observer. */
   readonly isController: boolean
-  /** The newest set in this node's log, committed or not. */
+  /** The latest voter set in this node's log, committed or not. */
   voterSet: VoterSet
   readonly timeouts: QuorumTimeouts
   epoch: LeaderEpoch

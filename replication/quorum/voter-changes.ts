@@ -53,7 +53,7 @@ function remove(quorum: Quorum, role: Leader, key: ReplicaKey, sinceMs: number):
   const { voters } = quorum.voterSet
   const voter = findVoter(voters, key)
   if (!voter) return notFound(key)
-  // Kafka has the same error code for the last voter.
+  // Kafka also returns VOTER_NOT_FOUND for an attempt to remove the last voter.
   if (voters.length === 1) return refused(ErrorCode.VOTER_NOT_FOUND, `node ${key.nodeId} is the only voter`)
   const remaining = voters.filter(each => each !== voter)
   return ifMajorityRuns(quorum, role, remaining, sinceMs)

@@ -48,7 +48,7 @@ export function dynamicVoters(voters: readonly Voter[], endOffset: Offset): Vote
   return { kraftVersion: 1, voters, previous: [], endOffset }
 }
 
-/** Whether a directory is the expected one. ZERO_UUID expects any directory. */
+/** Whether a directory id matches the expected one. An expected ZERO_UUID matches any id. */
 export function isDirectory(expected: Uuid, directoryId: Uuid): boolean {
   return expected === ZERO_UUID || expected === directoryId
 }
@@ -82,7 +82,7 @@ export class VoterHistory {
     return this.#sets.at(-1) as VoterSet
   }
 
-  /** The set of a log that ends at this offset. */
+  /** The voter set in effect at this log end offset. */
   at(endOffset: Offset): VoterSet {
     return this.#sets[this.#indexAt(endOffset)] as VoterSet
   }
@@ -95,7 +95,7 @@ export class VoterHistory {
     this.#sets.length = this.#indexAt(endOffset) + 1
   }
 
-  /** Forgets the sets that a committed set has replaced. */
+  /** Drops the voter sets that are older than the latest committed one. */
   commit(highWatermark: Offset): void {
     this.#sets.splice(0, this.#indexAt(highWatermark))
   }

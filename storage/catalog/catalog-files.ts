@@ -237,7 +237,7 @@ export class CatalogFiles {
   #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
     const entries: OffsetEntry[] = []
     for (const [name, log] of logs) {
-      // A log also counts as unmade while a move holds it. Its offsets must then stay in the files.
+      // `isUnmade` is also set while a directory move pauses a log's writes. Such a log must stay in the checkpoints.
       if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
       const { topic, partition } = log.topicPartition
       entries.push({ topic, partition, offset: offsetOf(log, name) })

@@ -118,7 +118,7 @@ export class Catalogs {
     return this.ofMetadata.isOffline || this.members.every(hasFailed)
   }
 
-  /** The members that have not failed. */
+  /** The catalogs for partitions that have not failed. */
   get online(): Catalog[] {
     return this.members.filter(each => !each.isOffline)
   }
@@ -128,7 +128,7 @@ export class Catalogs {
   }
 
   /** Null unless every directory with partitions was closed cleanly. A separate metadata directory does not count,
-   *  because Kafka writes no mark there. */
+   *  because Kafka writes no clean-shutdown file there. */
   get cleanShutdown(): Catalog['cleanShutdown'] {
     const epochs = this.members.flatMap(each => each.cleanShutdown?.brokerEpoch ?? [])
     const isClean = epochs.length > 0 && this.members.every(each => each.cleanShutdown !== null || each.wasUnused)

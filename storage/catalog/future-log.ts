@@ -134,7 +134,7 @@ export class FutureLog {
       log.state.writer.fail(error, 'sync')
       return await failure.lose(asFailure(error))
     }
-    // A failure takes the old log directory offline, which the log does not need any more.
+    // A failure here takes only the source directory offline. The log is already in the target directory.
     await new Promise<void>(renamed =>
       this.#source.remove(log.topicPartition, 'delete', renamed).then(renamed, renamed)
     )

@@ -11,8 +11,8 @@ export { METADATA_TOPIC, partitionName } from '../log/partition-name.ts'
 const NAME_MAX = 255
 const NO_HEX = '0'.repeat(32)
 
-/** Contains the empty store that locks a log directory without a metadata log. It is removed at an orderly stop. Kafka
- *  accepts only names of partitions, and deletes a directory with this suffix. */
+/** Contains an empty key store that locks a log directory without a metadata log. It is removed at a clean shutdown. It
+ *  is named like a deleted partition, because Kafka deletes such a directory and rejects non-partition names. */
 export const LOCK_DIRECTORY: string = `moldau-lock-0.${NO_HEX}-delete`
 
 export type DirectoryFate = 'delete' | 'stray' | 'future'
@@ -52,7 +52,7 @@ export interface Stock {
   readonly futures: Map<string, string>
 }
 
-/** Sorts the names in a log directory. */
+/** Classifies the entries of a log directory. */
 export function takeStock(names: readonly string[]): Stock {
   const stock: Stock = { partitions: new Set(), doomed: [], futures: new Map() }
   for (const name of names) {

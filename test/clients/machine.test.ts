@@ -31,7 +31,7 @@ test('the first broker keeps its id, port and directory, and is the only control
   ])
 })
 
-test('32 brokers of a cluster node have different ports, one rack and one machine, and keep what fewer brokers had', async t => {
+test('32 brokers have distinct ports and one rack and machine; adding brokers changes no existing one', async t => {
   const set = [
     'node.id=2',
     'broker.rack=east',
@@ -70,7 +70,7 @@ test('the directory of a further broker is on the file system of the first', {
   t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`)
 })
 
-test('joined metrics have one head for each metric, and the node in each sample', async t => {
+test('merged metrics have one header per metric, and a node label in each sample', async t => {
   const text = '# TYPE a gauge\na 1\n# TYPE b counter\nb{group="x} y"} 2\n'
   t.equal(
     mergedMetrics([1, 7].map(nodeId => ({ nodeId, text }))).join(''),

@@ -14,7 +14,7 @@ async function nodesFor(t: Test): Promise<RoleNodes> {
   return nodes
 }
 
-test('a controller serves probes and metrics, is not a broker, and stops in order', async t => {
+test('a controller serves probes and metrics, is not a broker, and shuts down cleanly', async t => {
   const nodes = await nodesFor(t)
   const http = nodes.address(1, 'http')
   nodes.configure(1, 'controller', [], `moldau.http.listener=${http}`)

@@ -1,4 +1,5 @@
-// Large fetches that go from the file to the socket (moldau.sendfile), with a real process and clients that stop reading.
+// Large fetches that go from the file to the socket (moldau.sendfile), with a real process and clients that stop
+// reading.
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'

@@ -34,7 +34,7 @@ export interface StoryOptions {
 
 const TOPIC = 'story'
 const PARTITIONS = 3
-/** Between two batches. A high rate is needed only so that batches are under way when a fault begins. */
+/** The pause between two batches. It is short just before a fault, so that batches are in flight when it begins. */
 const PAUSE_MS = { usual: 200, beforeFault: 10 }
 const LIMIT_MS = 60_000
 

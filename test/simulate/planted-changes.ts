@@ -1,5 +1,5 @@
-// Bugs in changes of voters and in log directories that are put into the compiled program to test the simulator, like
-// those in planted.ts.
+// Bugs in voter changes and log directory handling. Like those in planted.ts, they are injected into the compiled
+// program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
 const QUORUM = 'replication/quorum'

@@ -1,5 +1,5 @@
-// Checks the state and the free space of each log directory. Also estimates when each disk will be full if its logs continue to grow at
-// their average rate.
+// Checks the state and the free space of each log directory. Also estimates when each disk will be full if its logs
+// continue to grow at their average rate.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'

@@ -1,5 +1,5 @@
-// Checks that all voters of the metadata quorum follow the leader. A dead voter that is not a broker shows nowhere
-// else.
+// Checks that all voters of the metadata quorum fetch from the leader. No other check detects a dead controller-only
+// node.
 import { metadataQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { Finding } from './finding.ts'

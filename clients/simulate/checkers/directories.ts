@@ -4,7 +4,8 @@ import type { Mirror } from '../mirror.ts'
 import { type Row, shown } from '../rows.ts'
 import { demand } from './violation.ts'
 
-/** `offline` are the directories and logs that a node reports as offline, and `faulty` the directories that had a fault. */
+/** `offline` are the directories and logs that a node reports as offline, and `faulty` the directories that had a
+ *  fault. */
 export function checkFailedAlone(nodeId: number, offline: readonly string[], faulty: readonly string[]): void {
   for (const path of offline) {
     demand(

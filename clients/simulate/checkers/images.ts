@@ -37,7 +37,7 @@ export class Images {
   }
 }
 
-/** The sums of immutable objects. A change of the metadata replaces only a few of them. */
+/** Cached checksums of immutable objects. A metadata change replaces only a few objects. */
 const SUMS = new WeakMap<object, number>()
 
 /** Returns a checksum that does not depend on the order in which the entries of maps and objects were added. */

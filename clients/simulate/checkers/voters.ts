@@ -1,5 +1,5 @@
-// Checks the quorum, whose voters may change (KIP-853). Each node uses the newest voter set in its own log. Elections and
-// commits need a majority of that set, and a change never allows two majorities without a common voter.
+// Checks the quorum, whose voters may change (KIP-853). Each node uses the newest voter set in its own log. Elections
+// and commits need a majority of that set, and a change never allows two majorities without a common voter.
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import type { Ledger } from '../ledger.ts'
 import type { Mirror } from '../mirror.ts'
@@ -98,7 +98,7 @@ export class Voters {
     )
   }
 
-  /** What is before the start of a node's log is in a snapshot, and therefore committed. */
+  /** Records below a node's log start offset are in a snapshot, and therefore committed. */
   #votersBefore({ rows, end }: Mirror, offset: Offset): readonly VoterKey[] | undefined {
     const newest = (among: readonly Row[], upto: Offset): Row | undefined =>
       among.findLast(row => row.voters !== undefined && row.last < upto)

@@ -1,5 +1,5 @@
-// An administrator who throttles the replicas of a topic and the moves between directories. The rate changes between one
-// that is below the rate of the producers, at which moves stand still, and one at which they can end.
+// An administrator who throttles a topic's replication and the moves between log directories. The rate alternates
+// between a value below the produce rate, at which moves cannot catch up, and a value at which they can finish.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { checkOperation } from '../checkers/operations.ts'

@@ -16,7 +16,7 @@ import { askUntil } from './delivery.ts'
 
 const TIMEOUT_MS = 3000
 const PATIENCE_MS = 4000
-/** A request without a clear result can take effect until the cluster has been whole for this long. */
+/** A request with an unknown outcome may still take effect until the cluster has been healthy for this long. */
 const DOUBT_MS = 5000
 const REFUSALS: readonly number[] = [ErrorCode.DUPLICATE_VOTER, ErrorCode.VOTER_NOT_FOUND, ErrorCode.INVALID_REQUEST]
 
@@ -43,7 +43,7 @@ export class VoterChanger {
     this.#o = options
   }
 
-  /** True if the quorum keeps its majority after the loss of any node, whatever becomes of open requests. */
+  /** True if the quorum keeps its majority after the loss of any one node, for every outcome of pending requests. */
   get survivesLoss(): boolean {
     return this.#lost().length === 0 && this.#certain().length >= LEAST_FOR_LOSS
   }

@@ -27,7 +27,7 @@ test('new replicas go to the directory with the fewest replicas, but not to a co
   await t.rejects(node.create('six'), /cordoned/)
 })
 
-test('a failed directory takes only its own partitions offline, also at a start, and they return with it', async t => {
+test('a failed directory takes only its own partitions offline, also at startup, until it works again', async t => {
   const node = await nodeWithTopics(t)
   node.breakDisk('/b')
   t.equal(await node.write('two', 'refused'), STORAGE)
@@ -52,7 +52,7 @@ test('a failed directory takes only its own partitions offline, also at a start,
   t.equal(node.fatal, null)
 })
 
-test('the loss of the last directory, or of the metadata directory, ends the broker', async t => {
+test('the loss of the last directory, or of the metadata directory, stops the broker', async t => {
   for (const broken of [['/a', '/b'], ['/m']]) {
     const node = await nodeWithTopics(t)
     for (const directory of broken) node.breakDisk(directory)
@@ -63,7 +63,7 @@ test('the loss of the last directory, or of the metadata directory, ends the bro
   }
 })
 
-test('the only replica does not lead on an empty disk, until its disk returns or an unclean election', async t => {
+test('a lost only replica does not lead until its disk is restored or an unclean election is held', async t => {
   for (const without of ['log.dirs=/a,/empty', 'log.dirs=/a']) {
     const node = await nodeWithTopics(t)
     await node.stop()
@@ -118,7 +118,7 @@ async function pair(t: Test, ...settings: string[]): Promise<[DiskNode, DiskNode
   return [first, second]
 }
 
-test('the leaders of a failed directory move, and a new disk fetches its replicas again', async t => {
+test('leaderships leave a failed directory, and the broker refetches the replicas to a new disk', async t => {
   const [first, second] = await pair(t)
   second.breakDisk('/b')
   await second.write('two', 'refused')
@@ -144,7 +144,7 @@ test('a full directory refuses only its own appends, and only its leaders move',
   await until(() => first.stateOf('two').isr.length === 2)
 })
 
-test('a broker ends if no controller records its failed directory within log.dir.failure.timeout.ms', async t => {
+test('a broker exits if no controller records its failed directory within log.dir.failure.timeout.ms', async t => {
   const [first, second] = await pair(t, 'log.dir.failure.timeout.ms=1')
   first.cutPower()
   second.breakDisk('/b')
@@ -162,7 +162,7 @@ test('a replica that a reassignment adds is created in the directory that was na
   t.same(await second.layout(), { '/a': 'one', '/b': 'two,three' })
 })
 
-test('a replica does not begin empty in the directory that older metadata names', async t => {
+test('a broker creates no empty replica in a directory that stale metadata names', async t => {
   const node = await new DiskNode(t, 'log.dirs=/m').start()
   await node.create('one')
   const topic = node.services.metadata.image.topicsByName.get('one')!

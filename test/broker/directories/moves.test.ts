@@ -1,4 +1,5 @@
-// Moves of replicas between log directories: under load, cancelled, and with a power loss or a failed disk at each step.
+// Moves of replicas between log directories: under load, cancelled, and with a power loss or a failed disk at each
+// step.
 import assert from 'node:assert/strict'
 import { type Test, test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -104,7 +105,7 @@ for (const directory of ['/a', '/b']) {
   })
 }
 
-test('a throttled move is shown, can be cancelled, continues after a restart, and ends with its topic', async t => {
+test('a throttled move is listed, can be cancelled, survives a restart, and ends on topic deletion', async t => {
   const node = await nodeWithTopics(t)
   await node.set(RATE, '0')
   t.same([await node.move('one', '/x'), await node.move('one', '/m')], ['LOG_DIR_NOT_FOUND', 'LOG_DIR_NOT_FOUND'])

@@ -1,5 +1,5 @@
-// Consumers that read from the follower in their rack (KIP-392). The clock stands still unless a test advances it, so a
-// fetch that is answered was not answered because of a time limit.
+// Consumers that read from the follower in their rack (KIP-392). The clock advances only when a test advances it, so no
+// fetch completes through an unintended time-out.
 import assert from 'node:assert/strict'
 import { type Test, test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'

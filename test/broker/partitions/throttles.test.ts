@@ -91,7 +91,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     t.same([cluster.registered('a', 0).isr, cluster.registered('a', 1).isr], [[1], [1, 2]])
   })
 
-  test(`the ${name} throttle spares a replica that has caught up and waits for the controller`, async t => {
+  test(`the ${name} throttle does not apply to a caught-up replica that is waiting to join the ISR`, async t => {
     const cluster = await filled(t)
     throttle(cluster, '1000000')
     await reassign(cluster, [1, 2])

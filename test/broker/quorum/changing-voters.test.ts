@@ -107,7 +107,7 @@ test('with automatic joining, a node joins once, and replaces its lost directory
   t.ok(await world.waitFor(() => world.isInStep() && isSelfVoter(logOf(node).quorum)))
 })
 
-test('a node with a new directory does not vote in the place of its old one', async t => {
+test('a node with a new directory id does not vote as the voter with its old directory id', async t => {
   const world = await grown(t, [2, 3])
   world.node(3).wipe()
   await world.until(world.node(3).start())
@@ -170,7 +170,7 @@ test('an observer with the directory of another cluster stops', async t => {
   t.match(node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /reports another one/ })
 })
 
-test('a broker with the id of a static voter does not fetch, and says why', async t => {
+test('a broker with the id of a static voter does not fetch, and reports the reason', async t => {
   const world = await formed()
   t.teardown(() => world.end())
   const node = world.followers[0] as QuorumNode
@@ -213,7 +213,7 @@ test('a voter without the controller role does not count as running', async t =>
   t.match(await remove(world, 2), { errorMessage: /do not respond: 3/ })
 })
 
-test('a voter keeps its address if the new one is only the name of its machine, or cannot be reached', async t => {
+test('a voter keeps its address if the new one is only the default host name, or cannot be reached', async t => {
   const world = await grown(t, [2, 3])
   const node = world.node(3)
   for (const address of [`:${PORT}`, 'node-3:1']) {

@@ -53,7 +53,7 @@ async function partitions() {
   return (await topicsOf(remote, null)).flatMap(each => each.partitions)
 }
 
-test('the load is what clients cause during the measurement', async t => {
+test('the measured load is the client traffic during the measurement', async t => {
   await create('a', [1, 1, 1])
   for (const index of [0, 1, 2]) await write(index)
   const after = (_: number, done: () => void) => {
@@ -64,7 +64,7 @@ test('the load is what clients cause during the measurement', async t => {
   t.same([loads.get('a:0')?.load, loads.get('a:1')], [0, { bytesIn: 1070, load: 1070 + 16_384 }])
 })
 
-test('a preview, an interrupt and a stop leave no reassignment and no setting behind', async t => {
+test('a dry run, an interrupt and a stop leave no reassignment and no setting behind', async t => {
   t.match(await run(cluster, ['cluster', 'balance', '--dry-run', '--measure', '0s']), { code: 0, out: /2 moves/ })
   const interrupt = new AbortController()
   for (const end of [() => stopRun(remote), () => interrupt.abort()]) {
@@ -98,7 +98,7 @@ test('an earlier run neither overwrites nor removes the state of a later one', a
   await stopRun(remote)
 })
 
-test('a move that was planned for other replicas is skipped', async t => {
+test('a move is skipped if the replicas of its partition changed after planning', async t => {
   const before = await partitions()
   const move = { topic: 'a', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 2], to: [2, 3] }
   const execution = new Execution({ remote, clock: systemClock }, [move], [])
@@ -117,7 +117,7 @@ test('a stopped drain restores the cordoned directories', async t => {
   t.match(await settingsOf(remote, [broker], [own.name]), [[{ value: /^$/, isSetHere: true }]])
 })
 
-test('drained brokers get no replicas until the operator takes them back', async t => {
+test('drained brokers get no replicas until the operator uncordons them', async t => {
   const { ended } = await blocked({ goal: { kind: 'drain', nodes: [2, 3] } })
   await alterSettings(remote, ALL_BROKERS, [], ['moldau.balance.rate'])
   t.same((await ended).cordoned.toSorted(), [2, 3])
