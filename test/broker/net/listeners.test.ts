@@ -44,7 +44,11 @@ test('all nodes of a cluster return the same addresses, even if only one broker 
   const brokers = new Map([[1, { brokerId: 1, fenced: false, rack: null, endPoints }]])
   const here = { listenerName: 'PLAINTEXT', clientHost: '10.0.0.1', localAddress: '10.0.0.9', localPort: 9999 }
   const told = (nodeId: number, voters: number) => {
-    const config = { hasOtherNodes: voters > 1, advertisedListeners: [{ name: 'PLAINTEXT', host: null }] }
+    const config = {
+      get: () => '1',
+      hasOtherNodes: voters > 1,
+      advertisedListeners: [{ name: 'PLAINTEXT', host: null }]
+    }
     return endpointOf(1, here, { nodeId, config, metadata: { image: { brokers } } } as unknown as Services)?.host
   }
   t.equal(told(1, 3), 'one.example.org')
