@@ -82,7 +82,7 @@ export class Outlet {
     if (bytes === 0 || this.#isClosed) return
     this.#ready = []
     this.#readyBytes = 0
-    if (holds.length > 0) this.#readyHolds = []
+    this.#readyHolds = []
     if (bytes <= JOIN_BELOW_BYTES && this.#parcels.length === 0) {
       const isWhole = buffers.length === 1 && holds.length === 0
       this.#o.stream.write(isWhole ? (buffers[0] as Buffer) : Buffer.concat(buffers, bytes))

@@ -37,6 +37,7 @@ async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptio
   const watch = setInterval(() => {
     if (broker.child.exitCode === null && residentBytes(broker) > GIVE_UP_BYTES) broker.child.kill('SIGKILL')
   }, 20)
+  t.teardown(() => clearInterval(watch))
   return {
     broker,
     connection,

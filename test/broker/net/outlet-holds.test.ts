@@ -1,0 +1,25 @@
+// When the outlet releases the memory of responses that wait behind each other.
+import { test } from 'tap'
+import type { ByteStream } from '../../../broker/net/network.ts'
+import { Outlet } from '../../../broker/net/outlet.ts'
+import { SENT_BYTES, TurnWork } from '../../../broker/net/turn-work.ts'
+import { systemClock } from '../../../broker/runtime/clock.ts'
+import { Holds } from '../../../protocol/memory-pool.ts'
+
+test('a response keeps its memory when an earlier response without pooled memory has been sent', async t => {
+  const writes: (() => void)[] = []
+  const stream = { cork() {}, uncork() {}, write: (_: Buffer, done: () => void) => writes.push(done) }
+  const turnWork = new TurnWork(systemClock, SENT_BYTES)
+  const outlet = new Outlet({ stream: stream as unknown as ByteStream, turnWork, onSent() {} })
+  const holds = new Holds()
+  holds.add({ hold() {}, letGo() {} })
+  outlet.queue([Buffer.alloc(100_000)])
+  outlet.flush()
+  outlet.queue([Buffer.alloc(100_000)])
+  outlet.hold(holds)
+  outlet.flush()
+  writes[0]?.()
+  t.equal(holds.isEmpty, false)
+  writes[1]?.()
+  t.equal(holds.isEmpty, true)
+})
