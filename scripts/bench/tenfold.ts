@@ -24,7 +24,8 @@ const producing = (shape: ProduceShape): Partial<Row> => ({
 })
 
 export const TENFOLD: readonly Row[] = [
-  row('produce-10000p', 'as produce-1000p, 10,000 partitions', 'records', producing({ ...in16k, partitions: 10_000 })),
+  // One CreateTopics request may write at most 10,000 records, including those of the topic and its settings.
+  row('produce-10000p', 'as produce-1000p, 9,990 partitions', 'records', producing({ ...in16k, partitions: 9_990 })),
   ...[1, 10, 100].map(megabytes =>
     row(
       `record-${megabytes}mb`,
