@@ -32,8 +32,7 @@ const BOOTSTRAP = 'controller.quorum.bootstrap.servers'
 export function votersOf(texts: readonly string[], key = KEY): VoterAddress[] {
   const voters = texts.map(text => {
     const written = /^[^@]*@([^[].*):[^:]*$/.exec(text)?.[1] ?? ''
-    if (isPlaceholder(written))
-      fail(texts, `${written} is a placeholder; replace it with the name or the address of the node`, key)
+    refusePlaceholder(written, texts, key)
     const match = /^(\d+)@(.*)$/.exec(text)
     const address = addressOf(match?.[2] ?? '')
     const nodeId = Number(match?.[1])
@@ -49,6 +48,11 @@ export function votersOf(texts: readonly string[], key = KEY): VoterAddress[] {
     }
   }
   return voters
+}
+
+function refusePlaceholder(host: string, texts: readonly string[], key: string): void {
+  if (!isPlaceholder(host)) return
+  fail(texts, `${host} is a placeholder; replace it with the name or the address of the node`, key)
 }
 
 function addressOf(text: string): Address | null {
@@ -96,9 +100,7 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
 export function bootstrapServersOf(texts: readonly string[], voters: readonly VoterAddress[]): Address[] {
   if (voters.length > 0) return texts.flatMap(text => addressOf(text) ?? [])
   const servers = texts.map(text => addressOf(text) ?? fail(texts, `'${text}' must be host:port`, BOOTSTRAP))
-  const placeholder = servers.find(each => isPlaceholder(each.host))?.host
-  if (placeholder)
-    fail(texts, `${placeholder} is a placeholder; replace it with the name or the address of the node`, BOOTSTRAP)
+  for (const { host } of servers) refusePlaceholder(host, texts, BOOTSTRAP)
   return servers
 }
 

@@ -1,4 +1,4 @@
-// An administrator who moves replicas of all topics between the log directories of a broker (KIP-113). A second request
+// An admin client that moves replicas of all topics between the log directories of a broker (KIP-113). A second request
 // for a replica that still moves cancels or redirects the move.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'

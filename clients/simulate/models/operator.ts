@@ -1,4 +1,4 @@
-// An administrator who works during the faults. It elects leaders, reassigns replicas and cancels reassignments,
+// An admin client that works during the faults. It elects leaders, reassigns replicas and cancels reassignments,
 // changes settings, and creates and deletes topics. Successful changes must be in the final metadata, and every
 // reassignment must end.
 import { ErrorCode } from '../../../protocol/errors.ts'

@@ -1,4 +1,4 @@
-// An administrator who throttles a topic's replication and the moves between log directories. The rate alternates
+// An admin client that throttles a topic's replication and the moves between log directories. The rate alternates
 // between a value below the produce rate, at which moves cannot catch up, and a value at which they can finish.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'

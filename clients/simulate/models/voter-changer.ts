@@ -1,4 +1,4 @@
-// An administrator who adds and removes voters during the faults, often two at once. It replaces voters that have lost
+// An admin client that adds and removes voters during the faults, often two at once. It replaces voters that have lost
 // their disk, and gives brokers the role of a controller or takes it away.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addRaftVoter } from '../../../protocol/messages/add-raft-voter.ts'
