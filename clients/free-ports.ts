@@ -1,11 +1,55 @@
 // Finds free ports for brokers whose ports must be known before they start. The ports are below the range from which
 // the system takes ports for outgoing connections. So a restarted broker gets its port back.
+//
+// A port that is free may be about to be used by another process, such as a test that runs in parallel. So each process
+// takes its ports from a block that it has reserved. The reservation is a UDP socket on the first port of the block:
+// it does not occupy the TCP port, and the system releases it when the process ends.
+import { createSocket, type Socket } from 'node:dgram'
 import { createServer } from 'node:net'
 import { systemCode } from '../broker/net/network.ts'
 
 const HOST = '127.0.0.1'
-const FIRST = 20_000
-const COUNT = 10_000
+const FIRST = 11_000
+const BLOCKS = 52
+const BLOCK_PORTS = 400
+/** Only the first ports of a block are returned. The others are for the further listeners of a node (dev/layout.ts). */
+const RETURNED_PORTS = 100
+/** A process releases older blocks, so that it cannot reserve all of them. */
+const KEPT_BLOCKS = 3
+
+const reservations: Socket[] = []
+let unused = Promise.resolve({ from: 0, end: 0 })
+
+/** Returns the first of `count` ports in a row that no other caller gets. The ports that are 100, 200 and 300 higher are
+ *  reserved with them. Other programs may still listen on any of them. */
+export async function reservePorts(count: number): Promise<number> {
+  unused = unused.then(async ({ from, end }) => {
+    if (from + count <= end) return { from: from + count, end }
+    const first = await reserveBlock()
+    return { from: first + count, end: first + RETURNED_PORTS }
+  })
+  return (await unused).from - count
+}
+
+/** If all blocks are reserved, or UDP is not allowed, a random block is used without a reservation. */
+async function reserveBlock(): Promise<number> {
+  const start = Math.floor(Math.random() * BLOCKS)
+  for (let tried = 0; ; tried++) {
+    const first = FIRST + ((start + tried) % BLOCKS) * BLOCK_PORTS
+    if (tried === BLOCKS || (await tryToReserve(first))) return first
+  }
+}
+
+function tryToReserve(port: number): Promise<boolean> {
+  return new Promise(resolve => {
+    const socket = createSocket('udp4').unref()
+    socket.once('error', () => socket.close(() => resolve(false)))
+    socket.bind({ port, address: HOST, exclusive: true }, () => {
+      if (reservations.push(socket) > KEPT_BLOCKS) reservations.shift()?.close()
+      resolve(true)
+    })
+  })
+}
 
 /** Resolves with true if the port can be opened at the moment. Rejects if opening it fails for another reason than a
  *  port in use. */
@@ -22,7 +66,7 @@ export function isFree(port: number): Promise<boolean> {
 
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = FIRST + Math.floor(Math.random() * COUNT)
+    const port = await reservePorts(1)
     if (await isFree(port)) return port
   }
 }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { LocalCluster } from '../clients/dev/cluster.ts'
-import { layOutAnywhere } from '../clients/dev/layout.ts'
+import { layOutAnywhere, reserveRange } from '../clients/dev/layout.ts'
 import { type Place, Watch } from '../clients/dev/watch.ts'
 import { cpuSecondsOf } from './bench/accounts.ts'
 
@@ -104,7 +104,7 @@ export async function startKafka(program: string, name: string, settings: readon
   const call = async (...words: string[]): Promise<void> => {
     await promisify(execFile)(program, words)
   }
-  const port = 25_000 + Math.floor(Math.random() * 3000)
+  const port = await reserveRange(COUNT)
   // The program starts the brokers in the background and ends. This call returns when the pipe for the program's output
   // is closed. So the brokers must not inherit that pipe.
   await call('start', directory, '-n', String(COUNT), '-p', String(port), ...settings.flatMap(each => ['-s', each]))

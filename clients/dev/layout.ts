@@ -4,9 +4,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { loadConfig } from '../../broker/config/config.ts'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { MoldauError } from '../../protocol/failure.ts'
 import { META_PROPERTIES } from '../../storage/catalog/checkpoints.ts'
-import { isFree } from '../free-ports.ts'
+import { isFree, reservePorts } from '../free-ports.ts'
 import { BROKER_STEP } from '../secure/node-settings.ts'
 import { propertiesText } from '../secure/properties-edit.ts'
 
@@ -55,7 +55,6 @@ const CONSOLE_STEP = 200
 const STEPS: readonly number[] = [0, CONTROLLER_STEP, CONSOLE_STEP]
 const HTTP_LISTENER = 'moldau.http.listener'
 const NEXT_RANGE = 1000
-const ATTEMPTS = 20
 
 /** Chooses ports, creates the directory and writes the files. Throws ERR_CONFIG or ERR_WRONG_DIRECTORY. */
 export async function layOut(options: LayoutOptions): Promise<NodeLayout[]> {
@@ -78,14 +77,17 @@ export async function layOut(options: LayoutOptions): Promise<NodeLayout[]> {
   return nodes
 }
 
-/** Like `layOut`, but on random ports, for tests and measurements that run at the same time. */
+/** Like `layOut`, but on reserved ports, for tests and measurements that run at the same time. */
 export async function layOutAnywhere(options: Omit<LayoutOptions, 'port'>): Promise<NodeLayout[]> {
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await layOut({ ...options, port: 11_000 + Math.floor(Math.random() * 20_000) })
-    } catch (error) {
-      if (attempt === ATTEMPTS || !isFailure(error, 'ERR_CONFIG')) throw error
-    }
+  checkBrokers('--brokers', options.brokers)
+  return layOut({ ...options, port: await reserveRange(options.brokers) })
+}
+
+/** Reserves free ports for all listeners of this number of nodes. Returns the port of the first broker. */
+export async function reserveRange(brokers: number): Promise<number> {
+  for (;;) {
+    const port = await reservePorts(brokers)
+    if ((await firstTaken(port, brokers, [...STEPS, BROKER_STEP])) === null) return port
   }
 }
 

@@ -9,7 +9,7 @@ import { loadConfig } from '../../broker/config/config.ts'
 import { connect } from '../../clients/connection.ts'
 import { until } from '../../clients/dev/cluster.ts'
 import { parseCommand } from '../../clients/dev/commands.ts'
-import { layOut, type NodeLayout, nodesOf } from '../../clients/dev/layout.ts'
+import { layOut, MOST_BROKERS, type NodeLayout, nodesOf, reserveRange } from '../../clients/dev/layout.ts'
 import { freePorts, isFree } from '../../clients/free-ports.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
@@ -124,10 +124,9 @@ interface Dev {
   printed(what: RegExp, from?: number): Promise<RegExpExecArray>
 }
 
-function startDev(t: Test, cwd: string, ...args: string[]): Dev {
+async function startDev(t: Test, cwd: string, ...args: string[]): Promise<Dev> {
   const [command, ...unhooked] = UNHOOKED
-  // The ports are random, because other tests start brokers at the same time.
-  const port = String(12_000 + Math.floor(Math.random() * 7_000))
+  const port = String(await reserveRange(MOST_BROKERS))
   const child = spawn(command, [...unhooked, COMMAND, 'dev', '--port', port, ...args], {
     cwd,
     stdio: 'pipe' as const,
@@ -183,7 +182,7 @@ async function goes(pid: number): Promise<boolean> {
 
 test('moldau dev starts, kills and restarts nodes by command, stops cleanly, and keeps the data', async t => {
   const directory = t.testdir()
-  const first = startDev(t, directory, '--brokers', '1', '--set', 'num.partitions=2')
+  const first = await startDev(t, directory, '--brokers', '1', '--set', 'num.partitions=2')
   await first.printed(/moldau is ready: 1 broker on 127\.0\.0\.1:\d+ after/)
   const cluster = (await first.printed(/clusterId=(\S+)/))[1]
   const { address } = (await first.printed(/1 broker on (?<address>\S+)/)).groups as { address: string }
@@ -201,7 +200,7 @@ test('moldau dev starts, kills and restarts nodes by command, stops cleanly, and
   t.match(first.out(), /moldau stopping[\s\S]*broker-stopped[\s\S]*moldau has stopped\n$/)
   t.match(readFileSync(`${directory}/moldau-cluster/node-1.properties`, 'utf8'), /^num\.partitions=2$/m)
 
-  const second = startDev(t, directory, '--brokers', '1')
+  const second = await startDev(t, directory, '--brokers', '1')
   // After this, no commands can be typed. The cluster continues to run.
   second.child.stdin?.end()
   await second.printed(/moldau is ready/)
@@ -218,7 +217,7 @@ function typed(dev: Dev, ...lines: string[]): (what: RegExp) => Promise<RegExpEx
 }
 
 test('a command of moldau dev does not wait for the effects of earlier commands', async t => {
-  const dev = startDev(t, t.testdir(), '--brokers', '3', '--set', 'moldau.http.listener=off')
+  const dev = await startDev(t, t.testdir(), '--brokers', '3', '--set', 'moldau.http.listener=off')
   const port = Number((await dev.printed(/3 brokers on 127\.0\.0\.1:(\d+)/))[1])
   const client = await connect('127.0.0.1', port)
   const topics = [{ name: 'orders', numPartitions: 6, replicationFactor: 3 }]
@@ -259,11 +258,11 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
 
 test('moldau dev refuses a directory in which a cluster runs, and its brokers end with their parent process', async t => {
   const directory = t.testdir()
-  const first = startDev(t, directory, '--brokers', '1')
+  const first = await startDev(t, directory, '--brokers', '1')
   await first.printed(/moldau is ready/)
   const file = `${directory}/moldau-cluster/node-1.properties`
   const text = readFileSync(file, 'utf8')
-  const second = startDev(t, directory, '--brokers', '1')
+  const second = await startDev(t, directory, '--brokers', '1')
   t.equal(await second.ended, 1)
   t.match(second.out(), /^moldau: directory \S+\/moldau-cluster: a cluster is running in it already;[^\n]*\n$/)
   t.equal(readFileSync(file, 'utf8'), text, 'the refused command changes no file')
@@ -272,7 +271,7 @@ test('moldau dev refuses a directory in which a cluster runs, and its brokers en
   first.child.kill('SIGKILL')
   await first.ended
   t.ok(await goes(pid), 'the broker ends after its parent process')
-  const third = startDev(t, directory, '--brokers', '1')
+  const third = await startDev(t, directory, '--brokers', '1')
   await third.printed(/moldau is ready/)
   third.child.kill('SIGINT')
   t.equal(await third.ended, 0)
@@ -280,17 +279,17 @@ test('moldau dev refuses a directory in which a cluster runs, and its brokers en
 
 test("moldau dev ends with the broker's error if a broker cannot start", async t => {
   const directory = t.testdir({ 'moldau-cluster': { 'data-1': { 'orders-0': {} } } })
-  const dev = startDev(t, directory, '--brokers', '1')
+  const dev = await startDev(t, directory, '--brokers', '1')
   t.equal(await dev.ended, 1)
   t.match(dev.out(), /^moldau: node 1: log directory .*data-1: it holds orders-0 but no meta\.properties/m)
-  const wrong = startDev(t, directory, '--brokers', 'three')
+  const wrong = await startDev(t, directory, '--brokers', 'three')
   t.equal(await wrong.ended, 2)
   t.match(wrong.out(), /^moldau: .*'three' is invalid\. It must be a whole number\.\n$/m)
 })
 
 test('moldau dev --secure runs three brokers, and the administrator logs in to them and to the console', async t => {
   const cwd = t.testdir()
-  const dev = startDev(t, cwd, '--secure')
+  const dev = await startDev(t, cwd, '--secure')
   const [, address] = await dev.printed(/console (http:\S+)[\s\S]*Ctrl-C/)
   const admin = `${cwd}/moldau-cluster/secrets/admin`
   const password = readFileSync(`${admin}.password`, 'utf8').trim()

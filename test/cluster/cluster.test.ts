@@ -5,7 +5,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { format } from '../../broker/startup/format.ts'
 import { type LocalCluster, until } from '../../clients/dev/cluster.ts'
-import { layOutAnywhere } from '../../clients/dev/layout.ts'
+import { layOutAnywhere, reserveRange } from '../../clients/dev/layout.ts'
 import { kafkaOf, leaderOf, local, over } from './local.ts'
 
 const TOPIC = 'orders'
@@ -258,7 +258,7 @@ group.initial.rebalance.delay.ms=0
 
 test("three nodes with Kafka's settings files form a cluster, and refuse another node's directory", LONG, async t => {
   const directory = t.testdir()
-  const port = (await layOutAnywhere({ directory: `${directory}/probe`, brokers: 3 }))[0]?.port ?? 0
+  const port = await reserveRange(3)
   const first = asKafkaWrites(t, directory, port)
   await first.cluster.start()
   t.same((await first.cluster.view())?.brokers, [1, 2, 3])
@@ -290,7 +290,7 @@ test("three nodes with Kafka's settings files form a cluster, and refuse another
 
 test('nodes whose directories were formatted with the same cluster id form that cluster at once', LONG, async t => {
   const directory = t.testdir()
-  const port = (await layOutAnywhere({ directory: `${directory}/probe`, brokers: 3 }))[0]?.port ?? 0
+  const port = await reserveRange(3)
   const { cluster } = asKafkaWrites(t, directory, port)
   for (const { file } of cluster.layout) {
     const text = readFileSync(file, 'utf8')

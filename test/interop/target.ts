@@ -5,8 +5,8 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { CONTROLLER_STEP, firstTaken } from '../../clients/dev/layout.ts'
-import { freePort, freePorts } from '../../clients/free-ports.ts'
+import { CONTROLLER_STEP, reserveRange } from '../../clients/dev/layout.ts'
+import { freePorts } from '../../clients/free-ports.ts'
 import { end, launch, run } from './process.ts'
 import { type Node, until } from './suite.ts'
 
@@ -144,7 +144,7 @@ async function startKafka(
 ): Promise<RunningBroker> {
   // The program only gets the first port. Further brokers use the next ports, and the controllers use ports that are
   // 100 higher.
-  const port = await freeRange(count)
+  const port = await reserveRange(count)
   const sets = Object.entries(settings).flatMap(([key, value]) => ['-s', `${key}=${value}`])
   const outcome = await run(program, ['start', folder, '-n', String(count), '-p', String(port), ...sets], {
     env: { KAFKA_HEAP: '1g' },
@@ -169,13 +169,5 @@ async function startKafka(
     kill: async () => {
       for (const id of ids) await call('kill', folder, id)
     }
-  }
-}
-
-/** Finds several free ports in a row, and returns the first one. The ports that are 100 higher are free too. */
-async function freeRange(count: number): Promise<number> {
-  for (;;) {
-    const port = await freePort()
-    if ((await firstTaken(port, count)) === null) return port
   }
 }

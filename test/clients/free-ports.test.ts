@@ -1,0 +1,25 @@
+// Processes that look for free ports at the same time get different ones.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { test } from 'tap'
+import { freePort } from '../../clients/free-ports.ts'
+
+const MODULE = new URL('../../clients/free-ports.js', import.meta.url).href
+const PROGRAM = `Math.random = () => 0.5
+const { freePorts } = await import('${MODULE}')
+console.log(JSON.stringify(await freePorts(120)))
+process.stdin.resume()`
+
+test('two processes with the same random numbers get different ports, and can exit', async t => {
+  const children = [1, 2].map(() => spawn(process.execPath, ['--input-type=module', '-e', PROGRAM], { env: {} }))
+  const lines = await Promise.all(children.map(child => once(child.stdout, 'data')))
+  t.equal(new Set(lines.flatMap(line => JSON.parse(String(line)))).size, 240)
+  for (const child of children) {
+    child.stdin.end()
+    t.same(await once(child, 'exit'), [0, null])
+  }
+})
+
+test('concurrent calls in one process get different ports', async t => {
+  t.equal(new Set(await Promise.all(Array.from({ length: 150 }, freePort))).size, 150)
+})
