@@ -306,5 +306,5 @@ test('moldau dev --secure runs three brokers, and the administrator logs in to t
   dev.child.kill('SIGINT')
   t.equal(await dev.ended, 0)
   t.notMatch(dev.out(), 'wrong-security-protocol')
-  await startDev(t, cwd).printed(/contains a secured cluster; start it with --secure/)
+  await (await startDev(t, cwd)).printed(/contains a secured cluster; start it with --secure/)
 })
