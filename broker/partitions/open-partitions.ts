@@ -51,7 +51,7 @@ export class OpenPartitions {
       clock,
       lagMs,
       logger,
-      onHighWatermark: each => catalog.memberOf(each.log).recordHighWatermark(each.topicPartition, each.highWatermark),
+      onHighWatermark: each => catalog.memberOf(each.log).recordHighWatermark(each.log.name, each.highWatermark),
       ...(isrUpdates
         ? {
             proposeIsr: (each, proposal, answered) =>
@@ -133,7 +133,9 @@ export class OpenPartitions {
   #add(topic: Topic, index: number, log: Log): Partition {
     const { topicId } = topic
     const highWatermark = this.#o.catalog.memberOf(log).highWatermarkOf(log.topicPartition)
-    const partition = new Partition({ ...this.#shared, topicId, log, highWatermark })
+    // If a literal begins with a spread and adds fields, V8 gives each such object its own hidden class. With many
+    // partitions, every access to the options would then miss the inline caches.
+    const partition = new Partition({ topicId, log, highWatermark, ...this.#shared })
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()
     this.#byTopicId.set(topicId, partitions.set(index, partition))
     // Applies settings that changed while the partition was being opened.

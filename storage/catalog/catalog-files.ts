@@ -4,7 +4,7 @@
 // truncated, and removed before another log gets the same name.
 import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { Log } from '../log/log.ts'
 import type { ActiveSegment } from '../log/options.ts'
@@ -38,7 +38,7 @@ export class CatalogFiles {
   readonly #syncedEnds: OffsetCheckpoint
   readonly #cleanerPoints: OffsetCheckpoint
   /** High watermarks that have changed since the file was last written. */
-  readonly #newHighWatermarks = new Map<string, OffsetEntry>()
+  readonly #newHighWatermarks = new Map<string, Offset>()
   /** Names of logs that are not open. Their offsets stay in the files. */
   readonly #retained = new Set<string>()
   readonly #caps = new Map<string, Cap>()
@@ -124,11 +124,11 @@ export class CatalogFiles {
   }
 
   highWatermarkOf(name: string): Offset {
-    return this.#newHighWatermarks.get(name)?.offset ?? this.#highWatermarks.get(name) ?? 0
+    return this.#newHighWatermarks.get(name) ?? this.#highWatermarks.get(name) ?? 0
   }
 
-  recordHighWatermark({ topic, partition }: TopicPartition, offset: Offset): void {
-    this.#newHighWatermarks.set(`${topic}-${partition}`, { topic, partition, offset })
+  recordHighWatermark(name: string, offset: Offset): void {
+    this.#newHighWatermarks.set(name, offset)
   }
 
   /** A cheap check whether any high watermark has changed since the last write. */
@@ -169,7 +169,8 @@ export class CatalogFiles {
         const log = logs.get(partitionName(entry))
         if (!log?.state.options.topicId) return entry
         const { baseOffset, sizeInBytes } = log.state.segments.active
-        return { ...entry, topicId: log.state.options.topicId, active: { baseOffset, sizeInBytes } }
+        const { topic, partition, offset } = entry
+        return { topic, partition, offset, topicId: log.state.options.topicId, active: { baseOffset, sizeInBytes } }
       })
     })
   }
@@ -203,7 +204,7 @@ export class CatalogFiles {
     const log = logs.get(name)
     if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count })
     if (log && this.highWatermarkOf(name) > to) {
-      this.recordHighWatermark(log.topicPartition, to)
+      this.recordHighWatermark(name, to)
       await this.writeHighWatermarks(logs)
     }
     if (log && log.logStartOffset > to) await this.writeLogStartOffsets(logs)
@@ -253,7 +254,7 @@ export class CatalogFiles {
    *  truncations has changed. The log end offset does not show this, because appends can bring the log back to its old
    *  end. */
   #capped(log: Log, offset: Offset): Offset {
-    const name = partitionName(log.topicPartition)
+    const { name } = log
     const cap = this.#caps.get(name)
     if (!cap) return offset
     if (log.state.truncation.count !== cap.cuts) this.#caps.delete(name)

@@ -180,8 +180,8 @@ export class Catalog {
     return this.parts.checkpoints.highWatermarkOf(partitionName(topicPartition))
   }
 
-  recordHighWatermark(topicPartition: TopicPartition, highWatermark: Offset): void {
-    this.parts.checkpoints.recordHighWatermark(topicPartition, highWatermark)
+  recordHighWatermark(name: string, highWatermark: Offset): void {
+    this.parts.checkpoints.recordHighWatermark(name, highWatermark)
   }
 
   /** Returns the log of a partition that the metadata assigns to this broker. A log of an older topic with the same

@@ -111,7 +111,7 @@ export class FutureLog {
       await this.#onTarget(async () => {
         await this.copy.finish()
         logs.set(this.#name, log)
-        this.#target.recordHighWatermark(log.topicPartition, this.#source.highWatermarkOf(log.topicPartition))
+        this.#target.recordHighWatermark(this.#name, this.#source.highWatermarkOf(log.topicPartition))
         await Promise.all([
           checkpoints.writeLogStartOffsets(logs),
           checkpoints.writeHighWatermarks(logs),
@@ -151,7 +151,7 @@ export class FutureLog {
       state.options.openFiles.detach(segment.file)
     }
     this.#target.futures.delete(this.#name)
-    this.#target.recordHighWatermark(topicPartition, this.#source.highWatermarkOf(topicPartition))
+    this.#target.recordHighWatermark(this.#name, this.#source.highWatermarkOf(topicPartition))
     this.#source.release(this.#name)
   }
 

@@ -63,7 +63,8 @@ export class LogOpener {
   openUnmade(topicPartition: TopicPartition, topicId: Uuid, config: LogConfig): Log {
     const name = partitionName(topicPartition)
     const make = () => this.#slots.run(() => this.make(name, topicId, fileName(0, 'log')))
-    return Log.openUnmade({ ...this.optionsOf(topicPartition, topicId, config, true), make })
+    // The spread comes last, so that V8 gives the options of all logs the same hidden class.
+    return Log.openUnmade({ make, ...this.optionsOf(topicPartition, topicId, config, true) })
   }
 
   /** Durably creates the directory and its partition.metadata. If `first` is given, this file is created before

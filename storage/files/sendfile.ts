@@ -3,8 +3,8 @@
 import { createRequire } from 'node:module'
 
 export interface Sendfile {
-  /** Whether the page cache has this whole range, so that reading or sending it does not wait for the disk. */
-  isCached(fd: number, position: number, length: number): boolean
+  /** How many bytes at the beginning of this range the page cache has. Sending them does not wait for the disk. */
+  cachedBytes(fd: number, position: number, length: number): number
   /** Returns the number of bytes that the socket has accepted, or -1. */
   send(socket: number, fd: number, position: number, length: number): number
 }
@@ -55,15 +55,16 @@ function callerOf(binding: Binding): Sendfile {
   const offset = Buffer.allocUnsafeSlow(8)
   return {
     // The mapping is never accessed. It exists only because mincore(2) takes an address.
-    isCached(fd, position, length) {
+    cachedBytes(fd, position, length) {
       const before = position % pageBytes
       const bytes = before + length
       const pages = Buffer.allocUnsafe(Math.ceil(bytes / pageBytes))
       const address = call(I64, 'mmap', 0, bytes, PROT_NONE, MAP_SHARED, fd, position - before)
-      if (address === -1) return false
+      if (address === -1) return 0
       const status = call(I32, 'mincore', address, bytes, pages)
       call(I32, 'munmap', address, bytes)
-      return status === 0 && !pages.includes(0)
+      const missing = status === 0 ? pages.indexOf(0) : 0
+      return missing < 0 ? length : Math.max(0, missing * pageBytes - before)
     },
     send(socket, fd, position, length) {
       offset.writeBigInt64LE(BigInt(position))

@@ -1,5 +1,5 @@
 // Whole batches in a segment file, which are sent to a socket without being read into this process. While a span is
-// held, it has its own descriptor, so retention and compaction do not change its bytes. A truncation may change them, and
+// held, the file stays open, so retention and compaction do not change its bytes. A truncation may change them, and
 // makes the span fail.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Holdable } from '../../protocol/memory-pool.ts'
@@ -14,39 +14,38 @@ export class FileSpan implements Holdable {
   readonly #file: OpenFile
   readonly #position: number
   readonly #generation: number
+  /** The file gets another descriptor when its log moves to another directory. This one stays valid. */
+  #fd = CLOSED
 
-  constructor(log: LogState, path: string, position: number, length: number) {
+  constructor(log: LogState, file: OpenFile, position: number, length: number) {
     this.length = length
     this.#log = log
     this.#openFiles = log.options.openFiles
-    this.#file = { path, fd: CLOSED, pins: 0, onIdle: () => {} }
+    this.#file = file
     this.#position = position
     this.#generation = log.places.generation
   }
 
   hold(): void {
-    this.#openFiles.pin(this.#file)
+    this.#fd = this.#openFiles.pin(this.#file)
   }
 
   letGo(): void {
     this.#openFiles.unpin(this.#file)
-    this.#openFiles.close(this.#file)
+    this.#fd = CLOSED
   }
 
   /** Returns the number of bytes that the socket has accepted. It is 0 if the socket is full, and after an error of the
    *  socket or the disk. `read` and an ordinary write tell these cases apart. */
   send(socket: number, from: number, length: number): number {
     this.#checkUnchanged()
-    return Math.max(
-      0,
-      this.#log.options.files.sendfile?.send(socket, this.#file.fd, this.#position + from, length) ?? 0
-    )
+    return Math.max(0, this.#log.options.files.sendfile?.send(socket, this.#fd, this.#position + from, length) ?? 0)
   }
 
   read(from: number, length: number): Buffer {
     this.#checkUnchanged()
     const buffer = Buffer.allocUnsafe(length)
-    if (this.#log.options.files.readSync(this.#file.fd, buffer, this.#position + from) === length) return buffer
+    if (this.#log.options.files.readSync(this.#fd, buffer, this.#position + from) === length) return buffer
     throw new MoldauError('ERR_STORAGE', `${this.#file.path} ends before position ${this.#position + from + length}`)
   }
 

@@ -11,6 +11,7 @@ import { close } from './close.ts'
 import type { LogConfig } from './config.ts'
 import type { LeaderEpochs } from './epochs.ts'
 import type { LogFailure, LogOptions } from './options.ts'
+import { partitionName } from './partition-name.ts'
 import type { ReadOptions, ReadResult } from './read-result.ts'
 import { read } from './reader.ts'
 import { nothingYet, type Recovered, recover } from './recovery.ts'
@@ -27,6 +28,8 @@ export class Log {
   /** The state of the log. Functions outside of this class take it as their first parameter, for example lookups by
    *  timestamp, retention and checkpoints. */
   readonly state: LogState
+  /** The name of the partition. It is kept, because building and hashing it for each append would be slow. */
+  readonly name: string
   readonly #truncation: Truncation
   #syncedListeners: OffsetListener[] = []
   readonly #writtenListeners: OffsetListener[] = []
@@ -46,6 +49,7 @@ export class Log {
   }
 
   private constructor(o: LogOptions, recovered: Recovered) {
+    this.name = partitionName(o.topicPartition)
     this.state = new LogState(o, recovered, {
       onPublished: end => tellAll(this.#syncedListeners, end),
       onAccepted: end => tellAll(this.#writtenListeners, end),

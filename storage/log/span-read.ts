@@ -14,6 +14,7 @@ import {
   sizeInBytes
 } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { isInPageCache } from './cached-ranges.ts'
 import { abortedBetween } from './committed-read.ts'
 import { FileSpan } from './file-span.ts'
 import type { IndexedPosition } from './offset-index.ts'
@@ -22,12 +23,12 @@ import type { Segment } from './segment.ts'
 import type { LogState } from './state.ts'
 import { bearsOut, entryBefore } from './trusted-position.ts'
 
-/** Below these sizes, copying from the page cache or from the tail cache costs less than the system calls of a span. */
+/** Below this size, copying from the page cache or from the tail cache costs less than the system calls of a span. */
 const SPAN_BYTES_MIN = 512 * 1024
-const CACHED_SPAN_BYTES_MIN = 2048 * 1024
 /** Headers are read in pieces that cover the default distance between two index entries. */
 const PIECE_BYTES = 4096 + BATCH_HEADER_BYTES
 const PIECES_MAX = 8
+const piece = Buffer.allocUnsafeSlow(PIECE_BYTES)
 
 export interface SpanOptions {
   readonly maxBytes: number
@@ -51,14 +52,15 @@ interface Source {
 interface Boundary {
   readonly position: number
   readonly offset: Offset
+  /** Valid until the next search. */
   readonly header: Buffer | null
 }
 
 /** A quick estimate of whether `readSpan` is worth trying. */
 export function isLargeRead(log: LogState, from: Offset, upto: Offset, maxBytes: number): boolean {
   if (maxBytes < SPAN_BYTES_MIN) return false
-  const cachedBytes = log.tail.sizeBetween(from, upto, maxBytes < CACHED_SPAN_BYTES_MIN ? 0 : CACHED_SPAN_BYTES_MIN)
-  if (cachedBytes !== null && cachedBytes < CACHED_SPAN_BYTES_MIN) return false
+  const cachedBytes = log.tail.sizeBetween(from, upto, SPAN_BYTES_MIN)
+  if (cachedBytes !== null && cachedBytes < SPAN_BYTES_MIN) return false
   if (log.writer.failure || log.isUnmade || log.truncation.isRunning) return false
   return Boolean(log.options.files.sendfile)
 }
@@ -75,7 +77,7 @@ export function readSpan(log: LogState, from: Offset, o: SpanOptions): SpanRead 
     const { start, end } = found
     // Several aborted transactions are sorted by their records (committed-read.ts).
     if (o.isReadCommitted && abortedBetween(log, from, end.offset).length > 1) return null
-    const span = new FileSpan(log, segment.file.path, start.position, end.position - start.position)
+    const span = new FileSpan(log, segment.file, start.position, end.position - start.position)
     const result = { records: [], span, sizeInBytes: span.length, endOffset: Math.min(end.offset, o.upto) }
     o.holds.add(span)
     log.places.note(from, { result, next: { segment, position: end.position } })
@@ -87,14 +89,14 @@ export function readSpan(log: LogState, from: Offset, o: SpanOptions): SpanRead 
 }
 
 function findEnds(source: Source, from: Offset, o: SpanOptions): { start: Boundary; end: Boundary } | null {
-  const { log, segment, fd } = source
+  const { log, segment } = source
   const known = log.places.get(from)
   const near = known?.segment === segment ? known : (entryBefore(segment, from) ?? { position: 0 })
   const bytes = Math.min(o.maxBytes, segment.writtenBytes - near.position)
   const lastEntry = segment.offsetIndex.entryBefore(o.upto - 1, near.position + bytes - 1)
   if (lastEntry === null || bytes < SPAN_BYTES_MIN) return null
   // The span can begin one batch later than `near`, and end that much later. That rest is assumed to be cached too.
-  if (!log.options.files.sendfile?.isCached(fd, near.position, bytes)) return null
+  if (!isInPageCache(log, segment, near.position, bytes)) return null
   const start = findBatch(source, near, header => lastOffset(header, 0) >= from)
   // A compacted batch may have no record for the consumer (consumer-read.ts).
   if (!start?.header || recordCount(start.header, 0) <= lastOffsetDelta(start.header, 0)) return null
@@ -112,10 +114,9 @@ function findBatch(
   isWanted: (header: Buffer, position: number) => boolean
 ): Boundary | null {
   const { writtenBytes } = segment
-  const buffer = Buffer.allocUnsafe(PIECE_BYTES)
   let { position } = near
   for (let pieces = 0; pieces < PIECES_MAX; pieces++) {
-    let header = buffer.subarray(0, log.options.files.readSync(fd, buffer, position))
+    let header = piece.subarray(0, log.options.files.readSync(fd, piece, position))
     if (pieces === 0 && 'offset' in near && !bearsOut(header, segment, near)) return null
     while (header.length >= BATCH_HEADER_BYTES) {
       const size = sizeInBytes(header, 0)

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
+import type { Connection } from '../../clients/connection.ts'
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -61,12 +62,16 @@ async function stalledFetch({ port }: BrokerProcess): Promise<Socket> {
   return socket
 }
 
+async function deleteTopic(connection: Connection, directory: string): Promise<void> {
+  await connection.send(deleteTopics, 5, { topicNames: ['t'], timeoutMs: 10_000 })
+  await until('the topic is deleted', 30_000, () => !existsSync(`${directory}/t-1`) || undefined)
+}
+
 test('a consumer that pauses gets the stored bytes, even if the topic is deleted meanwhile', { skip }, async t => {
   const { broker, connection, stored, directory } = await filled(t, true)
   const socket = await stalledFetch(broker)
-  t.equal(descriptors(broker), 2, 'the response has opened the file')
-  await connection.send(deleteTopics, 5, { topicNames: ['t'], timeoutMs: 10_000 })
-  await until('the topic is deleted', 30_000, () => !existsSync(`${directory}/t-1`) || undefined)
+  await deleteTopic(connection, directory)
+  t.equal(descriptors(broker), 1, 'the response keeps the file open')
   const { body } = decodeResponse(fetch, 12, Buffer.concat(await socket.toArray()).subarray(4))
   t.same(
     body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index] as Buffer)),
@@ -78,19 +83,21 @@ test('a consumer that pauses gets the stored bytes, even if the topic is deleted
 test('consumers that disconnect during a response leave no descriptor, and harm no other consumer', {
   skip
 }, async t => {
-  const { broker, connection, stored } = await filled(t, true)
+  const { broker, connection, stored, directory } = await filled(t, true)
   for (let round = 0; round < 10; round++) {
     const disconnects = PARTITIONS.map(async () => (await stalledFetch(broker)).destroy())
     const [{ responses }] = await Promise.all([connection.send(fetch, 12, request), ...disconnects])
     t.ok(responses[0]?.partitions.every((each, index) => each.records?.equals(stored[index] as Buffer)))
   }
-  await until('only the log has the file open', 30_000, () => descriptors(broker) === 1 || undefined)
+  await deleteTopic(connection, directory)
+  await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
 })
 
-test('with moldau.sendfile=false, a response opens no file', { skip }, async t => {
-  const { broker } = await filled(t, false)
+test('with moldau.sendfile=false, a response keeps no file open', { skip }, async t => {
+  const { broker, connection, directory } = await filled(t, false)
   const socket = await stalledFetch(broker)
-  t.equal(descriptors(broker), 1)
+  await deleteTopic(connection, directory)
+  await t.resolves(until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined))
   socket.destroy()
 })
 
@@ -99,7 +106,8 @@ test('written bytes count as cached, and bytes that were never read or written d
   const fd = files.open(`${t.testdir()}/sparse`, 'create')
   files.writev(fd, [Buffer.alloc(100_000, 1)], 0)
   files.ftruncate(fd, BYTES)
-  t.equal(files.sendfile?.isCached(fd, 5, 99_995), true)
-  t.equal(files.sendfile?.isCached(fd, 5, BYTES - 5), false)
+  t.equal(files.sendfile?.cachedBytes(fd, 5, 99_995), 99_995)
+  const cached = files.sendfile?.cachedBytes(fd, 5, BYTES - 5) ?? 0
+  t.ok(cached >= 99_995 && cached < BYTES / 2, 'the count ends at the first page that was not written')
   files.close(fd)
 })

@@ -154,7 +154,7 @@ class Story {
     const end = await log.flush()
     if (this.#existing.get(partitionName(expected)) !== expected) return
     expected.acked = Math.max(expected.acked, end)
-    this.#catalog?.recordHighWatermark(expected, end)
+    this.#catalog?.recordHighWatermark(`${expected.topic}-${expected.partition}`, end)
   }
 
   async #delete(topic: string): Promise<void> {

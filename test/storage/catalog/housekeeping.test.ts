@@ -56,7 +56,7 @@ test('one task runs retention for all logs, and another task expires the produce
   const idempotent = batchOf({ producerId: 7, producerEpoch: 0, baseSequence: 0 })
   log.appendAsLeader(idempotent, { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 })
   await log.flush()
-  catalog.recordHighWatermark(orders(0), log.logEndOffset)
+  catalog.recordHighWatermark('orders-0', log.logEndOffset)
   life.clock.ms += 3_600_000
   life.clock.advance(1_000)
   await until(() => log.logStartOffset > 0)
@@ -84,7 +84,7 @@ test('one task compacts all logs, and the checkpoint file contains how far each 
     log.appendAsLeader(batch, { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 })
     await log.flush()
   }
-  catalog.recordHighWatermark(orders(0), log.logEndOffset)
+  catalog.recordHighWatermark('orders-0', log.logEndOffset)
   const size = log.state.segments.sizeInBytes
   life.clock.advance(15_000)
   await until(() => life.eventNames().includes('log-cleaned'))

@@ -13,10 +13,10 @@ const MIB = 1 << 20
 const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as const
 
 /** Two segments with batches of three records, from 100 bytes to 90 KB. */
-async function filled() {
-  const files = Object.assign(new MemoryFiles(), { sendfile: { isCached: (): boolean => true, send: () => 0 } })
-  const openFiles = new OpenFiles(files, 40)
-  const { options } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
+async function filled(filesMax = 40) {
+  const files = Object.assign(new MemoryFiles(), { sendfile: { cachedBytes: (): number => 3 * MIB, send: () => 0 } })
+  const openFiles = new OpenFiles(files, filesMax)
+  const { options, clock } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
   const log = await Log.open(options)
   for (let i = 0; i < 300; i++)
     log.appendAsLeader(batchOf({ count: 3, valueBytes: [5, 30_000, 400, 9, 2000][i % 5] as number }), client)
@@ -24,7 +24,7 @@ async function filled() {
   const holds = new Holds()
   const spanAt = (from: number, maxBytes = MIB, upto = log.logEndOffset) =>
     readSpan(log.state, from, { maxBytes, upto, holds, isReadCommitted: false })
-  return { log, files, openFiles, holds, spanAt }
+  return { log, clock, files, openFiles, holds, spanAt }
 }
 
 test('a span has the bytes and the end offset of an ordinary read', async t => {
@@ -69,17 +69,33 @@ test('a damaged header gives no span, and a span of a shortened file fails', asy
   t.throws(() => found?.span.read(900, 200), { code: 'ERR_STORAGE' })
 })
 
-test('unsent spans take at most a quarter of the descriptors, and return them', async t => {
-  const { openFiles, holds, spanAt } = await filled()
-  const before = openFiles.count
-  for (let i = 0; i < 30; i++) spanAt(0)
-  t.equal(openFiles.count - before, 10)
+test('unsent spans keep at most a quarter of the files open, and release them', async t => {
+  const { holds, spanAt } = await filled(4)
+  t.ok(spanAt(0))
+  t.equal(spanAt(600), null)
   holds.letGo()
-  t.equal(openFiles.count, before)
+  t.ok(spanAt(600))
 })
 
-test('batches that the page cache lacks give no span', async t => {
-  const { files, spanAt } = await filled()
-  files.sendfile.isCached = () => false
+test('a span keeps its bytes after its file was closed and deleted', async t => {
+  const { log, files, openFiles, holds, spanAt } = await filled()
+  const found = spanAt(0)
+  const [before, count] = [found?.span.read(0, 1000), openFiles.count]
+  const { file } = log.state.segments.first
+  openFiles.close(file)
+  await files.unlink(file.path)
+  t.same(found?.span.read(0, 1000), before)
+  holds.letGo()
+  t.equal(openFiles.count, count - 1)
+})
+
+test('batches that the page cache lacks give no span, and an answer of the system is valid for half a second', async t => {
+  const { files, clock, spanAt } = await filled()
+  files.sendfile.cachedBytes = () => 2 * MIB
+  t.ok(spanAt(0))
+  files.sendfile.cachedBytes = () => MIB / 2
+  t.ok(spanAt(90), 'within the known range')
+  t.equal(spanAt(240), null, 'partly beyond it')
+  await clock.advance(500)
   t.equal(spanAt(0), null)
 })
