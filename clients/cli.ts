@@ -21,7 +21,7 @@ function endWith(error: unknown): void {
   process.stderr.write(
     operational ? `moldau: ${error.message}\n` : `moldau: ${error instanceof Error ? error.stack : error}\n`
   )
-  // Parts of the broker may already be running. They would keep the process alive, so the process has to be ended here.
+  // Exits explicitly, because parts of the broker may already be running and would keep the process alive.
   process.exit(isFailure(error, 'ERR_USAGE') ? 2 : 1)
 }
 
@@ -127,7 +127,7 @@ program
     assignment,
     []
   )
-  .option('--secure', 'with TLS, logins and ACLs, as after moldau secure')
+  .option('--secure', 'enable TLS, logins and ACLs, as moldau secure does')
   .action(async (options: { brokers: number; data: string; port?: number; set: readonly string[]; secure?: true }) => {
     const { dev } = await import('./dev/dev.ts')
     const command = [process.execPath, ...process.execArgv, process.argv[1] as string]
@@ -142,7 +142,7 @@ program
   .option('-g, --ignore-formatted', 'succeed if the directory is already formatted')
   .option('-s, --standalone', 'this node is the first voter of a new cluster')
   .option('-I, --initial-controllers <LIST>', 'the first voters of a new cluster: id@host:port:directory-id,...')
-  .option('-N, --no-initial-controllers', 'this node joins a cluster that has voters')
+  .option('-N, --no-initial-controllers', 'this node joins a cluster that already has voters')
   .option(
     '-S, --add-scram <USER>',
     "a first user: 'SCRAM-SHA-512=[name=admin,password=...]'; may be repeated",
@@ -211,7 +211,7 @@ program
   )
   .option('--every <SECONDS>', 'average simulated seconds between two faults', '20')
   .option('--rest <FACTOR>', 'multiplies the pauses of clients between bursts of requests', '1')
-  .option('--only <NUMBERS>', 'only these faults of the seed: the comma-separated numbers that a failed run prints')
+  .option('--only <NUMBERS>', 'inject only these faults: comma-separated numbers, as a failed run prints them')
   .option('--shrink <K>', 'after a failure, the maximum number of runs that look for a shorter list of faults', '60')
   .addHelpText(
     'after',

@@ -1,6 +1,6 @@
-// The entry of the package. It loads the functions of index.ts from the script with compiled code that the command
-// `moldau` uses too (moldau.cts). Loading and compiling hundreds of modules would take several times as long as the start
-// of a broker, in every test file of a program.
+// The entry point of the package. It loads the functions of index.ts from the precompiled bundle that the command
+// `moldau` also uses (moldau.cts). Otherwise every test file would load and compile hundreds of modules, which takes
+// several times as long as starting a broker.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +13,8 @@ type Run = (load: NodeJS.Require, file: string, onLibrary: (loaded: Library) => 
 
 /** Returns null if there is no compiled code for this version of Node and its flags. */
 function loadCompiled(): Library | null {
-  // jest runs modules in a context of its own, in which arrays and errors of the script would have foreign classes.
+  // jest runs modules in a separate vm context. The script is not used there, because its arrays and errors would
+  // belong to another context and fail `instanceof` checks.
   if (runInThisContext('globalThis') !== globalThis) return null
   let loaded: Library | null = null
   try {

@@ -12,9 +12,10 @@ const HOST = '127.0.0.1'
 const FIRST = 11_000
 const BLOCKS = 52
 const BLOCK_PORTS = 400
-/** Only the first ports of a block are returned. The others are for the further listeners of a node (dev/layout.ts). */
+/** Callers get only this many ports from the start of each block. The rest of the block is for the other listeners of a
+ *  node (dev/layout.ts). */
 const RETURNED_PORTS = 100
-/** A process releases older blocks, so that it cannot reserve all of them. */
+/** A process keeps at most this many blocks and releases older ones, so that it cannot use up all blocks. */
 const KEPT_BLOCKS = 3
 
 const reservations: Socket[] = []

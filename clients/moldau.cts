@@ -1,6 +1,7 @@
 #!/usr/bin/env node
-// The command `moldau`. The default of four threads in libuv's pool is too few to sync many logs. The pool gets its
-// size when it is first used, and in Node 20 loading an ES module already uses it. Therefore this file is CommonJS.
+// The command `moldau`. It enlarges libuv's thread pool, because the default of four threads is too few to sync many
+// logs. The size is fixed when the pool is first used, and in Node 20 loading an ES module already uses it. Therefore
+// this file is CommonJS.
 process.env.UV_THREADPOOL_SIZE ??= '16'
 
 type Run = (load: NodeJS.Require, file: string) => void
@@ -17,8 +18,8 @@ function compiled(): Run | null {
     const bytes = readFileSync(`${__dirname}/whole-${process.version}-${process.arch}.cache`)
     const codeEnd = 8 + bytes.readUInt32LE(0)
     const [cachedData, source] = [bytes.subarray(8, codeEnd), bytes.toString('utf8', codeEnd)]
-    // The file name stands in stack traces. It has no directory, because the program may be installed elsewhere than
-    // where it was compiled.
+    // The file name appears in stack traces. It has no directory, because the program may be installed in a different
+    // place from where it was compiled.
     const script = new Script(source, { filename: 'whole.cjs', cachedData })
     return script.cachedDataRejected ? null : (script.runInThisContext() as Run)
   } catch {

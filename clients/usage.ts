@@ -12,13 +12,13 @@ export class CommandWithUsage extends Command {
   override createHelp(): Help {
     const help = super.createHelp()
     const describe = help.optionDescription.bind(help)
-    // The default of an option that may be repeated is an empty list, which tells the reader nothing.
+    // Hides "(default: [])", which commander prints for every repeatable option.
     help.optionDescription = option => describe(option).replace(' (default: [])', '')
     return help
   }
 
   override error(original: string, options?: ErrorOptions): never {
-    // The value of an unknown option may be a password.
+    // Removes the value of an unknown option from the message, because it may be a password.
     const message = original.replace(/^(error: unknown option '--[^=']+)=.*'/s, "$1'")
     // Commander writes a similar name on a second line, in parentheses.
     const line = message.replace(/\n\(Did you mean (.+)\?\)$/, '; did you mean $1?')

@@ -23,11 +23,11 @@ const lock = join(root, '.build-lock')
 const RECORD = '.made-from'
 const COMPILED_CODE = `bin/whole-${process.version}-${process.arch}.cache`
 const LONGEST_WAIT_MS = 300_000
-/** A running program may load modules of the previous build for this long. */
+/** Old chunks are kept for this long, because a running program may still load modules of the previous build. */
 const CHUNKS_KEPT_MS = 3_600_000
 
-/** True if npm runs `prepare` after an install in the clone. Then nothing is built, because the first start of the
- *  program builds. */
+/** True if npm is running `prepare` after an install in the clone. Nothing is built then, because the first start of
+ *  the program triggers the build. */
 function isInstallInClone() {
   const { npm_command: command, npm_config_local_prefix: prefix } = process.env
   return (command === 'ci' || command === 'install') && prefix !== undefined && resolve(prefix) === root
@@ -210,8 +210,8 @@ async function main() {
   try {
     fs.mkdirSync(aside)
   } catch (error) {
-    // This directory is read-only, so nothing can be built. If build/ was made from the same sources, the program can
-    // still be started.
+    // The directory is read-only, so nothing can be built. The program can still start if build/ was made from the same
+    // sources.
     if (isBuiltFrom(hashOfInputs())) return
     throw error
   }

@@ -15,7 +15,7 @@ import { batchOf, produceFrame } from './bench/request.ts'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
-/** The script runs as if it had this path, so it finds its packages. No such file exists. */
+/** The script runs as if it had this path, so that it can resolve its packages. The file does not actually exist. */
 const whole = join(bin, 'whole.cjs')
 const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${process.arch}.cache`))
 /** Packages that are not part of the script. Some have native code or need files of their own, and others are not
@@ -66,7 +66,7 @@ const { outputFiles } = await build({
   minifyWhitespace: true,
   external: EXTERNAL,
   plugins: [levelBinding],
-  // A script with compiled code cannot use import().
+  // A script that is loaded from V8's code cache cannot use import().
   supported: { 'dynamic-import': false },
   define: { 'import.meta.url': '__url' },
   banner: {
@@ -75,8 +75,8 @@ const { outputFiles } = await build({
   footer: { js: '})' }
 })
 
-// Only the broker of this build may run here, without settings from the environment. A time limit ends the build if the
-// broker hangs.
+// Removes the KAFKA_* variables, so that the environment cannot configure the broker that this build starts. The timer
+// ends the build if that broker hangs.
 for (const name of Object.keys(process.env)) if (name.startsWith('KAFKA_')) delete process.env[name]
 setTimeout(() => process.exit(1), LIMIT_MS).unref()
 const directory = mkdtempSync(join(tmpdir(), 'moldau-code-'))

@@ -74,7 +74,8 @@ async function withPage(measure: (page: Page) => Promise<void>): Promise<void> {
   await measure(await browser.newPage()).finally(() => browser.close())
 }
 
-/** Each round has a new process, so that no code is loaded or compiled yet. */
+/** Measures `startBroker()`. Each round runs in a new process, so that the times include loading and compiling the
+ *  code. */
 function start(): void {
   const program = `
     import { Kafka } from 'kafkajs'
@@ -151,14 +152,16 @@ async function search({ writer, address }: Scene, page: Page): Promise<void> {
   report('search through a million records, s', [ms / 1000])
 }
 
-/** Requests are sent without a browser, which would compete with the producer for the cores. Seconds with and without
- *  them alternate, because the speed of a disk drifts. */
+/** Measures how much the console and /metrics slow down a producer. The HTTP requests are sent without a browser, which
+ *  would compete with the producer for the cores. One-second periods with and without these requests alternate, because
+ *  the speed of a disk drifts. */
 async function load({ writer, address }: Scene): Promise<void> {
   const cursors = new Array<string>(10).fill('')
   const view = async (cursor: string, index: number): Promise<void> => {
     const page = await download(`${address}/api/topics/orders/records/live${cursor}`)
     cursors[index] = `?cursor=${/live:[\d:]+/.exec(page.toString('latin1'))?.[0]}`
-    // A page reloads the figures of its topic every five seconds, so two of the ten do so in each second.
+    // A real page reloads the figures of its topic every five seconds, so two of the ten simulated pages do so each
+    // second.
     if (index < 2) await download(`${address}/api/topics/orders`)
   }
   const rateWith = async (requests: Promise<unknown> | null): Promise<number> => {

@@ -10,7 +10,7 @@ import { layOutAnywhere, type NodeLayout } from '../clients/dev/layout.ts'
 
 const CLI = fileURLToPath(new URL('../bin/moldau.cjs', import.meta.url))
 const COMMAND_LIMIT_MS = 180_000
-/** The first node creates its topics alone. */
+/** The offsets topic has one replica, because the first node creates it before any other node exists. */
 const SETTINGS = ['offsets.topic.replication.factor=1', 'moldau.log.level=info', 'moldau.http.listener=off']
 
 export class GrowingCluster {

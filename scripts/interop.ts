@@ -5,5 +5,5 @@ import { interop } from '../test/interop/run.ts'
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130))
 process.once('exit', endAll)
 const failed = await interop()
-// The clients of a failed check may still be running, and would keep this process alive.
+// Exits explicitly, because the clients of a failed check may still be running and would keep this process alive.
 process.stdout.write('', () => process.exit(failed === 0 ? 0 : 1))

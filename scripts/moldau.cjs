@@ -1,15 +1,16 @@
 #!/usr/bin/env node
-// The command `moldau` of the package. In a clone, the first call builds the program. The file is in the repository, so that an
-// installation from git without npm's scripts, which has no build, says what is missing instead of having no command.
+// The command `moldau` of the package. In a clone, the first call builds the program. This file is checked in rather
+// than built, because installing from git with npm's scripts disabled leaves no build. The command then still exists
+// and can say what is missing.
 const { existsSync } = require('node:fs')
 const { join } = require('node:path')
 
 const program = join(__dirname, '..', 'build', 'bin', 'moldau.cjs')
-// The package does not contain this file.
+// build.mjs exists only in a clone, not in the published package.
 const build = join(__dirname, 'build.mjs')
 if (!existsSync(program) && existsSync(build)) {
   const { spawnSync } = require('node:child_process')
-  // Standard output is for the results of the command.
+  // The build's output goes to standard error, because standard output is reserved for the results of the command.
   const { status } = spawnSync(process.execPath, [build], { stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(1)
 }

@@ -9,7 +9,8 @@ import type { Chain } from './soak-chain.ts'
 import { withNode } from './soak-real-check.ts'
 import { pause } from './soak-real-faults.ts'
 
-/** Longer than the transaction time-out of the programs and the coordinator's interval between checks together. */
+/** How long to wait for open transactions to end. It exceeds the programs' transaction timeout plus the interval at
+ *  which the coordinator checks for timeouts. */
 const END_LIMIT_MS = 60_000
 const CATCH_UP_LIMIT_MS = 180_000
 

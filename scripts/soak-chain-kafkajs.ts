@@ -23,8 +23,9 @@ const consumer = kafka.consumer({
   heartbeatInterval: 1000,
   maxWaitTimeInMs: 500
 })
-/** The offsets that this process has committed. kafkajs cannot ask for stable offsets (KIP-447), so after a rebalance
- *  it may continue before a transaction whose marker is not written yet. */
+/** The offsets that this process has committed, used to skip input that is already processed. kafkajs cannot ask for
+ *  stable offsets (KIP-447), so after a rebalance it may resume from a stale offset if the last transaction's marker is
+ *  not written yet. */
 const committed = new Map<number, number>()
 let count = 0
 

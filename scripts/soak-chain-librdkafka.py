@@ -49,7 +49,7 @@ def transact(group: bytes, commits: bool) -> None:
     ends = {each.partition(): each.offset() + 1 for each in messages}
     offsets = [TopicPartition(source, partition, end) for partition, end in ends.items()]
     repeat(lambda: producer.send_offsets_to_transaction(offsets, group))
-    # An abort would discard the records that are not sent yet.
+    # Flushes first, because an abort would discard the records that are not sent yet.
     producer.flush()
     repeat(producer.commit_transaction if commits else producer.abort_transaction)
     print('committed' if commits else 'aborted', flush=True)

@@ -28,7 +28,8 @@ const KAFKAJS: Stage = {
   command: [process.execPath, fileURLToPath(new URL('./soak-chain-kafkajs.js', import.meta.url))],
   input: TOPIC,
   output: 'chain-kafkajs',
-  // kafkajs sends no generation with its offsets, so only a shared transactional id fences its instances.
+  // Only one instance runs at a time. kafkajs sends no group generation with its offsets, so its instances can fence
+  // each other only by sharing a transactional id.
   instances: 1
 }
 const LIBRDKAFKA: Stage = {
@@ -40,7 +41,7 @@ const LIBRDKAFKA: Stage = {
 }
 
 export class Chain {
-  /** Says which client is left out. Null if both run. */
+  /** A message that names the client library that is left out of the chain. Null if both libraries run. */
   readonly omission: string | null
   readonly #stages: readonly Stage[]
   readonly #bootstrap: string
@@ -71,7 +72,7 @@ export class Chain {
   }
 
   start(): void {
-    // A suspended program would not notice the end of this process.
+    // Kills the programs on exit, because a suspended program would not notice that this process has ended.
     process.once('exit', () => this.stop())
     for (const stage of this.#stages) {
       for (let index = 0; index < stage.instances; index++) this.#start(stage, `${stage.client}-${index}`)
@@ -87,7 +88,7 @@ export class Chain {
     if (isKill) return
     this.#start(stage, id)
     setTimeout(() => child.kill('SIGCONT'), random.between(1000, ZOMBIE_MS))
-    // A zombie without input never learns that it is fenced.
+    // Kills the old process later, because without input it would never learn that it is fenced.
     setTimeout(() => child.kill('SIGKILL'), 2 * ZOMBIE_MS)
   }
 

@@ -70,7 +70,8 @@ export class Faults {
   }
 
   /** Called when a broker has ended by itself. Returns true if the reason is the full disk. The broker is then started
-   *  again when there is space. It may still end for this reason some time after the disk was full. */
+   *  again when there is space. The full disk is still accepted as the reason for a short time after space was
+   *  freed. */
   ended(nodeId: number): boolean {
     if (this.#o.smallDisk.nodeId !== nodeId || performance.now() > this.#diskExplainsUntil) return false
     this.diskDeaths++
@@ -104,8 +105,8 @@ export class Faults {
         return this.#prepareCut(kind)
       case 'restart-all': {
         const ids = this.#o.cluster.layout.map(each => each.nodeId)
-        // Other faults are left out if their node already has a fault. A restart of all nodes waits instead, because it
-        // is chosen rarely.
+        // Other faults are skipped if their node already has a fault. A restart of all nodes waits instead, because it
+        // is chosen too rarely to be skipped.
         while (ids.some(id => this.#busy.has(`node ${id}`))) await pause(100)
         const ms = random.between(100, 2000)
         const isKill = random.below(2) === 0

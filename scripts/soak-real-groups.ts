@@ -15,7 +15,8 @@ export class SoakGroups {
       groupIds: ['consumers', 'migrating', 'streams'],
       dice,
       newCourier: name => courierOf(layout, name, dice.of(name)),
-      // A client cannot know whether one of several brokers was replaced. Owners are then checked by their commits alone.
+      // With several brokers, a client cannot know whether a coordinator has been replaced. Ownership is then checked
+      // only by the members' commits.
       isCoordinator: () => layout.length === 1,
       onFailed
     })

@@ -21,8 +21,8 @@ const PATIENCE_MS = 10_000
 /** A record id is computed as `producer * PER_PRODUCER + count`. `count` is the number of earlier records of the same
  *  producer. */
 const PER_PRODUCER = 2 ** 40
-/** Errors that a producer never gets from a correct cluster if it has one batch in flight and its sequences have no
- *  gap. */
+/** Errors that indicate a broker bug, because each producer has only one batch in flight and no gaps in its sequence
+ *  numbers. */
 const NEVER = new Set<number>([
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
   ErrorCode.DUPLICATE_SEQUENCE_NUMBER,

@@ -32,7 +32,8 @@ import { courierOf } from './soak-real-load.ts'
 const PARTITIONS = 4
 const WORKERS = 3
 const RULES: QueueRules = { lockMs: 5000, deliveryLimit: 4, pauseMs: 300, maxPauseMs: 1000 }
-/** All processes have the same wall clock, but brokers measure pauses with the monotonic one. */
+/** The tolerance for time checks. All processes share one wall clock, but brokers measure retry pauses with the
+ *  monotonic clock. */
 const SKEW_MS = 20
 
 export class SoakQueue {
@@ -126,7 +127,8 @@ export class SoakQueue {
 
   async #handle(worker: string, job: Job): Promise<void> {
     const dice = this.#dice
-    // One of several brokers may have been replaced without knowing it, so only a single broker counts as the leader.
+    // With several brokers, a delivery may come from a stale leader. So the leader is known only in a single-broker
+    // cluster.
     const leaderEpoch = this.#layout.length === 1 ? 0 : null
     const lock = this.#deliveries.delivered({
       key: jobKeyOf(job.partition, job.offset),

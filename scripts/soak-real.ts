@@ -32,7 +32,7 @@ import { SoakQueue } from './soak-real-queue.ts'
 const PARTITIONS = 12
 const PRODUCERS = 3
 const CONSUMERS = 3
-/** A program of the chain is killed or suspended after this number of faults. */
+/** One program of the exactly-once chain is killed or suspended each time this many faults have occurred. */
 const FAULTS_PER_DISTURBANCE = 8
 const HEAL_LIMIT_MS = 120_000
 const SETTINGS = [

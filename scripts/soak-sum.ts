@@ -24,10 +24,10 @@ export interface SoakSum {
   readonly seeds: Set<number>
   /** For each build, the simulated time in milliseconds. */
   readonly builds: Map<string, number>
-  /** All violations as `seed N: invariant`, even those of runs with other options. If there is one, the requirements
-   *  are not met. */
+  /** All violations as `seed N: invariant`, including those of runs with other options. Any violation fails the
+   *  requirements. */
   readonly violations: string[]
-  /** For each reason why runs do not count, the number of these runs. */
+  /** The number of excluded runs, by the reason for their exclusion. */
   readonly left: Map<string, number>
   /** The largest seed of all runs with these settings. -1 if there are none. */
   lastSeed: number

@@ -16,7 +16,7 @@ async function runningBrokers(remote: Requests): Promise<readonly BrokerId[]> {
   return brokers.map(each => each.nodeId)
 }
 
-/** Cordons those of the nodes that are running brokers, and returns them. */
+/** Cordons each of `nodes` that is a running broker, and returns the ids of these brokers. */
 export async function cordon(remote: Requests, nodes: readonly BrokerId[]): Promise<readonly BrokerId[]> {
   const brokers = (await runningBrokers(remote)).filter(id => nodes.includes(id))
   for (const id of brokers) {
@@ -29,7 +29,8 @@ export async function cordon(remote: Requests, nodes: readonly BrokerId[]): Prom
   return brokers
 }
 
-/** Restores the earlier values, except on the drained brokers. A stopped broker stays listed for a later call. */
+/** Restores the previous cordoned.log.dirs of each cordoned broker, except for the drained ones. A stopped broker stays
+ *  in moldau.balance.cordoned, so that a later call can restore its setting. */
 export async function endCordons(remote: Requests, drained: readonly BrokerId[]): Promise<void> {
   const [[stored] = []] = await settingsOf(remote, [ALL_BROKERS], [CORDONED])
   const entries = readList(stored?.value ?? '')

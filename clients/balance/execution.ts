@@ -13,11 +13,11 @@ export interface MoveProgress {
   readonly finishedMoves: number
   readonly bytes: number
   readonly copiedBytes: number
-  /** Brokers for which a move waits, and which do not respond. */
+  /** Unresponsive brokers that a move is waiting for. */
   readonly missing: readonly BrokerId[]
 }
 
-/** How long after the end of a reassignment the metadata may still show other replicas or another leader. */
+/** The metadata may still show stale replicas or a stale leader for this long after a reassignment has ended. */
 const SETTLE_MS = 10_000
 
 type Metadata = Awaited<ReturnType<ClusterAccess['remote']['metadata']>>
@@ -39,7 +39,7 @@ export class Execution {
   readonly #running = new Map<Move, number | null>()
   #resumed: readonly Move[]
 
-  /** `resumed` are those of the moves whose partitions an earlier run is already moving. */
+  /** `resumed` is the subset of `moves` whose partitions an earlier run is already moving. */
   constructor(access: ClusterAccess, moves: readonly Move[], resumed: readonly Move[]) {
     this.#access = access
     this.#moves = moves
@@ -56,8 +56,8 @@ export class Execution {
     return this.#waiting.size === 0 && this.#running.size === 0
   }
 
-  /** Begins the moves for which there is room, and finishes those whose replicas are in sync. `stored` are the
-   *  partitions in the state of the run. */
+  /** Starts as many waiting moves as the schedule allows, and finishes the moves whose replicas are in sync. `stored`
+   *  is the current value of moldau.balance.partitions. */
   async advance(rate: number, stored: readonly string[]): Promise<void> {
     const { remote } = this.#access
     const next = [...this.#resumed, ...(await this.#takeWaiting(rate))]
@@ -71,7 +71,8 @@ export class Execution {
     if (ended.length > 0) await this.#finish(ended)
   }
 
-  /** Returns the moves that begin now. A move that was planned for other replicas could remove some, and is skipped. */
+  /** Returns the moves to start now. A move is skipped if its partition's replicas have changed since the planning,
+   *  because the stale move could remove replicas. */
   async #takeWaiting(rate: number): Promise<readonly Move[]> {
     const due = nextMoves(this.#waiting, this.running, rate)
     if (due.length === 0) return due
@@ -127,8 +128,8 @@ export class Execution {
     }
   }
 
-  /** The stopped brokers that keep a replica of a move whose copying is complete. The controller does not complete a
-   *  move that would leave too few replicas in sync. */
+  /** Returns the stopped brokers that block a fully copied move because they are among its target replicas. The
+   *  controller does not complete a move that would leave too few in-sync replicas. */
   async #awaitedReplicas(): Promise<readonly BrokerId[]> {
     const { brokers, topics } = await this.#metadataOf(this.running)
     const copied = this.running.filter(move => {
@@ -138,7 +139,7 @@ export class Execution {
     return copied.flatMap(move => move.to).filter(id => !brokers.some(each => each.nodeId === id))
   }
 
-  /** The bytes of the running moves that a broker has; null if it does not respond. */
+  /** Returns how many bytes the running moves have copied to this broker, or null if the broker does not respond. */
   async #receivedBy(id: BrokerId): Promise<number | null> {
     const moves = this.running.filter(move => addedBy(move).includes(id))
     const planned = new Map(moves.map(move => [nameOf(move), move.bytes]))

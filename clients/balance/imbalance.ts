@@ -1,18 +1,19 @@
-// Measures how unevenly a cluster is used. For bytes, load, replicas, leaders, and the leaders of each topic, a broker
-// has a cost that is 0 near the average and grows with the square of its distance from there.
+// Measures how unevenly a cluster is used. Each broker gets a cost for its bytes, its load, its replica count, its
+// leader count, and its leader count in each topic. A cost is 0 near the cluster's average, and grows with the square
+// of the distance from the average.
 import type { BrokerId } from '../../protocol/types.ts'
 import { groupedBy } from '../remote/grouped.ts'
 import type { PartitionFacts } from './layout.ts'
 
-/** Bytes and load may differ from the average by this fraction without a cost. */
+/** A broker has no cost while its bytes and load are within this fraction of the average. */
 const TOLERANCE = 0.05
 /** Lower bounds for the averages, so that a nearly empty or idle cluster gets no moves for bytes or load. */
 const BYTES_MIN = 16 * 1024 * 1024
 const LOAD_MIN = 256 * 1024
-/** The importance of each quantity, compared with the numbers of replicas and leaders. */
+/** The weight of each quantity. The replica count and the leader count have the weight 1. */
 const WEIGHTS = { load: 8, bytes: 4, topicLeaders: 0.5 }
-/** The cost of moving as much as an average broker has; smaller moves cost proportionally less. A move must gain more
- *  than it costs, so measurement noise causes no moves. */
+/** The cost of moving an average broker's whole share of each quantity; smaller moves cost proportionally less. A move
+ *  must gain more than it costs, so measurement noise causes no moves. */
 const CHANGE_COSTS = { count: 0.01, bytes: 0.05, load: 0.1 }
 
 /** The amounts of one quantity on all brokers. */
@@ -68,7 +69,8 @@ export class Imbalance {
   readonly #leaders: Quantity
   readonly #topicLeaders = new Map<string, Quantity>()
 
-  /** The averages are those of `brokerCount` brokers, after each partition has got `factorOf` replicas. */
+  /** Computes the averages for `brokerCount` brokers, assuming that each partition has `factorOf(partition)`
+   *  replicas. */
   constructor(partitions: readonly PartitionFacts[], brokerCount: number, factorOf: (each: PartitionFacts) => number) {
     const average = (amountOf: (each: PartitionFacts) => number): number =>
       partitions.reduce((sum, each) => sum + amountOf(each), 0) / brokerCount
@@ -94,7 +96,7 @@ export class Imbalance {
     }
   }
 
-  /** Adds the partition to these brokers, or with -1 removes it from them. */
+  /** Adds the partition to the counts of these brokers. With a sign of -1, removes it from their counts. */
   count({ topic, bytes, load, bytesIn }: PartitionFacts, brokers: readonly BrokerId[], sign: 1 | -1): void {
     for (const [index, id] of brokers.entries()) {
       this.#bytes.add(id, sign * bytes)
@@ -106,7 +108,8 @@ export class Imbalance {
     }
   }
 
-  /** Call only while the partition is subtracted from the counts. Includes the cost of moving it. */
+  /** Returns the cost of placing a replica of the partition on this broker, including the cost of moving it there. The
+   *  caller must first remove the partition from the counts with `count`. */
   costsOn(id: BrokerId, { topic, bytes, load, bytesIn, replicas: present }: PartitionFacts): ReplicaCosts {
     const scale = this.#scale
     let ofReplica = this.#bytes.costOfAdding(id, bytes) + this.#replicas.costOfAdding(id, 1)

@@ -4,12 +4,12 @@ import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 export interface BrokerFacts {
   readonly id: BrokerId
   readonly rack: string | null
-  /** Null if the broker is a machine of its own. */
+  /** The machine that the broker runs on. Null counts as a machine that no other broker shares. */
   readonly machine: string | null
   readonly isLive: boolean
   /** The space for new replicas; 0 if the broker accepts none. */
   readonly freeBytes: number
-  /** The other brokers that use a file system of this broker, and so its free space. */
+  /** The other brokers that share a file system with this broker, and therefore also its free space. */
   readonly sharesSpaceWith?: readonly BrokerId[]
 }
 
@@ -21,7 +21,7 @@ export interface PartitionFacts extends TopicPartition {
   readonly bytes: number
   /** The load of the leader per second (broker/runtime/load.ts). */
   readonly load: number
-  /** The bytes that are appended per second, which are the load of each follower. */
+  /** The bytes appended per second. This is also the load of each follower. */
   readonly bytesIn: number
 }
 
@@ -34,7 +34,8 @@ export interface Layout {
 export type Goal =
   /** Partitions with fewer replicas than `replicationFactor` get more. */
   | { readonly kind: 'balance'; readonly replicationFactor?: number | undefined }
-  /** With `replicationFactor`, drained replicas are replaced only until the partition has that many replicas. */
+  /** If `replicationFactor` is set, a drained replica is replaced only if the partition would otherwise have fewer
+   *  replicas than that. */
   | { readonly kind: 'drain'; readonly nodes: readonly BrokerId[]; readonly replicationFactor?: number | undefined }
   | { readonly kind: 'replace'; readonly old: BrokerId; readonly replacement: BrokerId }
 
@@ -51,7 +52,7 @@ export function moveOf(
   return { topic, partition, leader, bytes, bytesIn, from: replicas, to }
 }
 
-/** The brokers that must end without replicas. */
+/** Returns the brokers that must have no replicas when the goal is reached. */
 export function leavingOf(goal: Goal): readonly BrokerId[] {
   if (goal.kind === 'balance') return []
   return goal.kind === 'drain' ? goal.nodes : [goal.old]
@@ -65,7 +66,7 @@ export function bytesToCopy(moves: readonly Move[]): number {
   return moves.reduce((sum, move) => sum + move.bytes * addedBy(move).length, 0)
 }
 
-/** The form of a partition in moldau.balance.partitions and in messages. */
+/** Formats a partition for moldau.balance.partitions and for messages. */
 export function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
 }

@@ -12,12 +12,13 @@ import { topicsOf } from '../remote/topics.ts'
 import { type Goal, leavingOf } from './layout.ts'
 
 export interface NodeStep {
-  /** 'stop' is left to the operator: a node that runs would register again. */
+  /** The operator has to perform 'stop', because a running node would register again after being unregistered. */
   readonly action: 'add voter' | 'remove voter' | 'unregister' | 'stop'
   readonly nodeId: BrokerId
 }
 
-/** With an older metadata.version, the registration of a controller cannot be removed and stays. */
+/** The error codes that count as success when unregistering a node. UNSUPPORTED_VERSION is one of them: with an older
+ *  metadata.version a controller cannot be unregistered, so its registration stays. */
 const UNREGISTERED: readonly number[] = [
   ErrorCode.NONE,
   ErrorCode.BROKER_ID_NOT_REGISTERED,
@@ -59,8 +60,8 @@ export async function removalSteps(
   const leaving = leavingOf(goal)
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
   const { voters, observers, controllers, leaderId } = await remote.persist(() => describeQuorum(remote))
-  // Dead voters go first, so that the remaining ones always have a majority. The leader goes last, so that there is
-  // only one election.
+  // Dead voters are removed first, so that the running voters always form a majority. The leader is removed last, so
+  // that there is only one election.
   const removed = voters
     .filter(each => leaving.includes(each.nodeId))
     .sort(
@@ -83,7 +84,8 @@ export async function removalSteps(
   }
   const members = [...voters, ...observers]
   const latestMs = Math.max(...members.map(each => each.lastFetchTimestamp))
-  // DescribeQuorum omits a removed voter until its next fetch, so nodes that were running earlier count too.
+  // DescribeQuorum omits a removed voter until its next fetch. So a node also counts as running if it was running when
+  // the `earlier` steps were planned.
   const running = [
     ...members.filter(each => each.nodeId === leaderId || latestMs - each.lastFetchTimestamp < SILENT_MS),
     ...earlier.filter(each => each.action === 'stop')
@@ -103,7 +105,8 @@ export async function performStep(remote: Remote, { action, nodeId }: NodeStep):
   })
 }
 
-/** The broker is unregistered last, so that a repeated command still finds the node. */
+/** Unregisters the node as a controller and then as a broker. With this order, repeating an interrupted command still
+ *  finds the node. */
 async function unregister(remote: Remote, nodeId: BrokerId): Promise<void> {
   const check = ({ errorCode, errorMessage }: ResponseOf<typeof unregisterBroker>): void => {
     if (!UNREGISTERED.includes(errorCode)) throw new ResponseError(errorCode, `node ${nodeId}`, errorMessage, 'ALTER')

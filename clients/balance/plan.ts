@@ -1,6 +1,6 @@
-// Plans the moves that reach a goal; pure. Each partition in turn is taken out of the cluster and put on the brokers
-// where it costs least (imbalance.ts), in several rounds. Different machines, and then different
-// racks, take precedence over any cost.
+// Plans the moves that reach a goal, without any I/O. In several rounds, the planner takes each partition in turn and
+// places it on the brokers where it costs least (imbalance.ts). Spreading replicas over machines, and then over racks,
+// takes precedence over any cost.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { bytesText, plural } from '../operations/quantities.ts'
@@ -23,16 +23,17 @@ interface Candidate extends ReplicaCosts {
 /** The replicas of one partition, the leader first. */
 type Choice = readonly Candidate[]
 
-/** A round compares every partition with every broker. A large cluster gets fewer rounds, because the later ones take
+/** A round compares every partition with every broker. A large cluster gets fewer rounds, because later rounds take
  *  long and gain almost nothing. */
 const COMPARISONS_MAX = 1_000_000
 const ROUNDS_MIN = 2
 const ROUNDS_MAX = 50
 /** A smaller gain is a rounding error. */
 const GAIN_MIN = 1e-12
-/** One shared machine counts more than any number of shared racks. */
+/** The penalty for two replicas on one machine. It outweighs any number of shared racks. */
 const SHARED_MACHINE = 10_000
-/** Lower than the costs of any other broker. */
+/** The costs of the replacement broker in `moldau cluster replace`. They are lower than those of any other broker, so
+ *  that the planner prefers it. */
 const REPLACEMENT_COSTS: ReplicaCosts = { asLeader: -2e6, asFollower: -1e6 }
 
 /** Partitions without a leader are not moved, because their records cannot be copied. Throws a MoldauError if the goal
@@ -44,7 +45,7 @@ export function planMoves(layout: Layout, goal: Goal): Move[] {
   const movable = layout.partitions.filter(
     ({ leader, replicas }) => leader >= 0 && (goal.kind === 'balance' || replicas.some(id => leaving.includes(id)))
   )
-  // The smaller partitions come later, so that they can even out what the large ones leave.
+  // Large partitions are placed first, so that the small ones can even out the remaining imbalance.
   const ordered = movable.toSorted((a, b) => b.load - a.load || b.bytes - a.bytes)
   const affordable = COMPARISONS_MAX / (ordered.length * layout.brokers.length)
   const rounds = Math.max(ROUNDS_MIN, Math.min(ROUNDS_MAX, affordable))
@@ -60,7 +61,7 @@ export function planMoves(layout: Layout, goal: Goal): Move[] {
 function checkGoal({ brokers, partitions }: Layout, goal: Goal): void {
   if (goal.kind === 'replace') {
     const { old, replacement } = goal
-    // A node that is only a controller has no replicas, so its replacement need not be a broker.
+    // A controller-only node has no replicas, so its replacement need not be a broker.
     const isNeeded = brokers.some(({ id }) => id === old)
     if (isNeeded && !brokers.some(({ id, isLive }) => id === replacement && isLive)) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `broker ${replacement} is not running; start it first`)
@@ -79,18 +80,19 @@ class Planner {
   readonly #staying: readonly BrokerFacts[]
   readonly #imbalance: Imbalance
   readonly #planned = new Map<PartitionFacts, readonly BrokerId[]>()
-  /** The bytes that each broker receives. Its removed replicas are not subtracted, because they may be removed last. */
+  /** The bytes that the plan copies to each broker. Replicas that leave the broker are not subtracted, because they may
+   *  be deleted only after the new ones have arrived. */
   readonly #incoming = new Map<BrokerId, number>()
 
   constructor({ brokers, partitions }: Layout, goal: Goal) {
     this.#goal = goal
     this.#leaving = leavingOf(goal)
-    // If some brokers have a rack, the others count as one further rack, as in the placement of new partitions.
+    // If only some brokers have a rack, the brokers without one form one more rack, as when new partitions are placed.
     const noRack = brokers.some(each => each.rack !== null) ? '' : null
     this.#staying = brokers
       .filter(({ id }) => !this.#leaving.includes(id))
       .map(each => ({ ...each, rack: each.rack ?? noRack }))
-    // A drained broker stays empty, so it must not lower the averages.
+    // The averages leave out a broker that is empty and accepts no replicas, such as one that was drained earlier.
     const live = this.#staying.filter(
       ({ id, isLive, freeBytes }) => isLive && (freeBytes > 0 || partitions.some(each => each.replicas.includes(id)))
     )
@@ -102,7 +104,8 @@ class Planner {
     return this.#planned.get(partition) ?? partition.replicas
   }
 
-  /** Returns true if the partition has got better replicas. The brokers in `full` get none of them. */
+  /** Looks for a better placement of the partition, and returns true if it has changed the plan. The brokers in `full`
+   *  are not considered. */
   improve(partition: PartitionFacts, full: readonly BrokerId[] = []): boolean {
     this.#count(partition, -1)
     const factor = this.#factorOf(partition)
@@ -125,7 +128,8 @@ class Planner {
       )
     this.#count(partition, 1)
     if (!isChanged) return false
-    // A shared file system may have room for one new replica of the partition, but not for two.
+    // Checks the free space again, because two brokers may share a file system that has room for only one of the new
+    // replicas.
     const overfull = best.findLast(({ broker }) => !partition.replicas.includes(broker.id) && this.#roomOn(broker) <= 0)
     return overfull === undefined || this.improve(partition, [...full, overfull.broker.id])
   }
@@ -172,7 +176,8 @@ class Planner {
   }
 }
 
-/** Tries a few leaders: the present replicas, the cheapest followers, and the cheapest leader. */
+/** Returns the best placement among those with a promising leader: one of the current replicas, one of the cheapest
+ *  followers, or the broker that is cheapest as a leader. */
 function bestChoice(kept: Choice, present: Choice, candidates: Choice, factor: number): Choice {
   const cheapest = candidates.reduce((a, b) => (b.asLeader < a.asLeader ? b : a))
   return [...new Set([...present, ...filled(kept, candidates, factor), cheapest])]

@@ -1,6 +1,6 @@
-// The state of a running balance, drain or replace. It consists of cluster-wide settings, so any machine can stop
-// or continue the run. Brokers throttle by these settings (broker/quotas/replication.ts), and the throttle settings of
-// the operator are never changed.
+// The state of a running balance, drain or replace. It is stored in cluster-wide settings, so a command on any machine
+// can stop or continue the run. Brokers read their throttle from these settings (broker/quotas/replication.ts), so the
+// operator's own throttle settings are never changed.
 import { readList } from '../../broker/config/setting.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { ALL_BROKERS, alterList, alterSettings, settingsOf } from '../remote/configs.ts'
@@ -16,7 +16,7 @@ const RATE = 'moldau.balance.rate'
 export interface RunState {
   /** Null if there is no run. */
   readonly runId: string | null
-  /** The partitions that the run may be moving, by `nameOf`. */
+  /** The partitions that the run may be moving, in the format of `nameOf`. */
   readonly partitions: readonly string[]
   readonly rate: number
 }
@@ -31,15 +31,16 @@ export async function runStateOf(remote: Requests): Promise<RunState> {
   }
 }
 
-/** An earlier run ends when it sees the new id. */
+/** Stores the id of the new run. An earlier run ends when it sees this id. */
 export async function beginRun(remote: Requests, runId: string, rate: number): Promise<void> {
   const run = { name: RUN, value: runId }
   if (Number.isFinite(rate)) await alterSettings(remote, ALL_BROKERS, [run, { name: RATE, value: String(rate) }], [])
   else await alterSettings(remote, ALL_BROKERS, [run], [RATE])
 }
 
-/** Must precede the reassignments, so that they are throttled from their first byte and can always be cancelled. The
- *  list is not replaced, because two runs change it during a takeover. */
+/** Adds partitions to moldau.balance.partitions. Call this before reassigning them, so that the moves are throttled
+ *  from their first byte and can always be cancelled. It appends instead of replacing the list, because two runs change
+ *  the list during a takeover. */
 export async function addPartitions(remote: Requests, names: readonly string[]): Promise<void> {
   await alterList(remote, ALL_BROKERS, PARTITIONS, 'append', names)
 }
@@ -50,7 +51,8 @@ export async function removePartitions(remote: Requests, names: readonly string[
 
 interface Ending {
   readonly runId: string | null
-  /** Partitions to cancel besides the stored ones, which a stop from another machine may have removed. */
+  /** Partitions whose moves are cancelled in addition to the stored ones. They are needed because `--stop` on another
+   *  machine may already have cleared the stored list. */
   readonly running?: readonly string[]
   /** The brokers that stay cordoned. */
   readonly drained?: readonly BrokerId[]
@@ -72,7 +74,8 @@ export async function endRun(remote: Requests, { runId, running = [], drained = 
   return cancelled.length
 }
 
-/** Stops the run of another process, even a dead one. Returns the number of cancelled moves, or null without a run. */
+/** Stops a run that another process has started, even if that process has died. Returns the number of cancelled moves,
+ *  or null if there is no run. */
 export async function stopRun(remote: Requests): Promise<number | null> {
   const { runId, partitions } = await runStateOf(remote)
   if (runId !== null || partitions.length > 0) return (await endRun(remote, { runId })) ?? (await stopRun(remote))

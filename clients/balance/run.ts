@@ -14,15 +14,16 @@ import { type ClusterAccess, type Loads, measureLoads, pause, surveyLayout } fro
 export interface Plan {
   readonly layout: Layout
   readonly moves: readonly Move[]
-  /** Those of the moves whose partitions an earlier run is already moving. */
+  /** The subset of `moves` whose partitions an earlier run is already moving. */
   readonly resumed: readonly Move[]
 }
 
 export interface RebalanceOptions {
   readonly goal: Goal
-  /** Different for each run. */
+  /** A unique id for each run. */
   readonly runId: string
-  /** The bytes per second that each broker sends, and that it receives, for moves; Infinity for no limit. */
+  /** The throttle for moves in bytes per second. It applies separately to what each broker sends and to what it
+   *  receives. Infinity means no limit. */
   readonly rate: number
   readonly measureMs: number
   readonly dryRun?: boolean | undefined
@@ -34,7 +35,7 @@ export interface RebalanceOptions {
   readonly onProgress?: (progress: MoveProgress) => void
 }
 
-/** 'taken over': another run has begun, and continues the unfinished moves. */
+/** 'taken over' means that another run has started and continues the unfinished moves. */
 export type Outcome = 'planned' | 'done' | 'stopped' | 'taken over'
 
 export interface Rebalanced {
@@ -48,15 +49,15 @@ export interface Rebalanced {
 
 const POLL_MS = 100
 const PROGRESS_MS = 1000
-/** How long a broker may take to show a changed setting. */
+/** How long a changed setting may take to become visible on a broker. */
 const VISIBLE_MS = 10_000
 
 export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Promise<Rebalanced> {
   const { remote } = access
-  // Fails before the measurement if a right is missing or another tool is moving partitions.
+  // Fails early, before measuring the load, if the user lacks a right or another tool is moving partitions.
   await ownReassignments(remote)
   const loads = await measureLoads(access, o.measureMs, o.signal)
-  // A goal that cannot be reached fails here, before an earlier run is disturbed.
+  // An unreachable goal fails here, before this run takes over from an earlier one.
   let plan = await planOf(remote, o.goal, loads)
   if (o.dryRun || o.signal?.aborted) {
     o.onPlan?.(plan)
@@ -73,8 +74,8 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
   let cordoned: readonly BrokerId[] = []
   try {
     cordoned = await cordon(remote, leaving)
-    // The earlier run may have begun further moves before it saw this one, and topics may have been created before the
-    // brokers were cordoned.
+    // Plans again if the plan may be stale: an earlier run may have started more moves before it noticed this run, and
+    // topics may have been created before the brokers were cordoned.
     if (earlier.runId !== null || cordoned.length > 0) plan = await planOf(remote, o.goal, loads)
     o.onPlan?.(plan)
     await o.beforeMoves?.()
@@ -84,7 +85,7 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
       executions.push(execution)
       outcome = await execute(access, execution, o)
       if (outcome !== 'done' || (o.goal.kind === 'balance' && !execution.hasSkipped)) break
-      // A broker that was not running could not be cordoned, and may have got replicas of new topics.
+      // A broker that was down could not be cordoned, so it may have received replicas of new topics.
       cordoned = await cordon(remote, leaving)
       rest = await planOf(remote, o.goal, loads)
     }
@@ -121,7 +122,8 @@ async function execute({ remote, clock }: ClusterAccess, execution: Execution, o
   }
 }
 
-/** Waits for the end of a failed run, and throws its failure. */
+/** Waits for `ended`, the cleanup of a failed run, and then throws `error`. If the cleanup fails too, the message says
+ *  that moves may still be running. */
 async function throwAfter(ended: Promise<unknown>, error: unknown): Promise<never> {
   await ended.catch(cause => {
     if (!isFailure(error)) return
@@ -131,7 +133,8 @@ async function throwAfter(ended: Promise<unknown>, error: unknown): Promise<neve
   throw error
 }
 
-/** Returns the reassignments of an earlier run by `nameOf`. Throws if there are other reassignments. */
+/** Returns the reassignments that an earlier run has started, keyed by `nameOf`. Throws if another tool has started
+ *  any. */
 async function ownReassignments(remote: Requests): Promise<ReadonlyMap<string, Reassignment>> {
   // The state is read twice, because a running command may change it at any time.
   const before = await runStateOf(remote)

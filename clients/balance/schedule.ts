@@ -1,19 +1,21 @@
-// Decides which moves run at the same time; pure. Few large moves run at once, so that each finishes soon and a stop
-// discards little.
+// Decides which moves run at the same time, without any I/O. Only a few large moves run at once, so that each finishes
+// soon and stopping the run discards little copied data.
 import type { BrokerId } from '../../protocol/types.ts'
 import { addedBy, type Move } from './layout.ts'
 
-/** Limits the logs that brokers open at once, and the length of moldau.balance.partitions. */
+/** The maximum number of concurrent moves. It limits how many logs the brokers open at once, and the length of
+ *  moldau.balance.partitions. */
 const MOVES_MAX = 50
-/** The concurrent moves from and to one broker total at most this many seconds at the throttle rate, clamped to the
- *  byte bounds below. A single move may be larger. */
+/** The concurrent moves from and to one broker may total the bytes that the throttle allows in this many seconds,
+ *  clamped to the byte bounds below. A single move may be larger. */
 const TOGETHER_SECONDS = 3
 const TOGETHER_BYTES_MIN = 1024 ** 2
 const TOGETHER_BYTES_MAX = 1024 ** 3
-/** The fraction of the throttle rate that newly produced records may use. At 1, no replica would ever catch up. */
+/** The fraction of the throttle rate that newly produced records may use. If they used all of it, a new replica would
+ *  never catch up. */
 const NEW_RECORDS_SHARE = 0.5
 
-/** Returns the waiting moves that begin now. */
+/** Returns the waiting moves to start now. */
 export function nextMoves(waiting: Iterable<Move>, running: readonly Move[], rate: number): Move[] {
   const bytesMax = Math.min(TOGETHER_BYTES_MAX, Math.max(TOGETHER_BYTES_MIN, rate * TOGETHER_SECONDS))
   const used = new Map<BrokerId, number>()

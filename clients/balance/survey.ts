@@ -16,12 +16,12 @@ export interface ClusterAccess {
   readonly clock: Clock
 }
 
-/** The measured load of the partitions that have any, by `nameOf`. */
+/** The measured load of each partition that has traffic, keyed by `nameOf`. */
 export type Loads = ReadonlyMap<string, Pick<PartitionFacts, 'load' | 'bytesIn'>>
 
 interface Disks {
   readonly freeBytes: number
-  /** The file systems that have the free space. Their names are unique only on one machine. */
+  /** The names of the file systems that provide `freeBytes`. The names are unique only within one machine. */
   readonly volumes: readonly string[]
   readonly replicas: readonly (TopicPartition & { readonly bytes: number })[]
 }
@@ -43,7 +43,8 @@ export function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
   })
 }
 
-/** Reads the counters of all brokers twice, `ms` apart. With 0, no partition has a load. */
+/** Measures the load of each partition by reading the counters of all brokers twice, `ms` apart. If `ms` is 0, the
+ *  result is empty. */
 export async function measureLoads({ remote, clock }: ClusterAccess, ms: number, signal?: AbortSignal): Promise<Loads> {
   const before = await countersOf(remote)
   const loads = new Map<string, typeof IDLE>()
@@ -102,7 +103,7 @@ export async function surveyLayout(remote: Requests, loads: Loads): Promise<Layo
     })
   )
   const brokers = new Map(registered.map(({ broker }) => [broker.id, broker]))
-  // A broker keeps its replicas when it is unregistered.
+  // Also includes unregistered brokers that still have replicas, because unregistering does not remove them.
   for (const id of partitions.flatMap(each => each.replicas)) {
     if (!brokers.has(id)) brokers.set(id, { id, rack: null, machine: null, isLive: false, freeBytes: 0 })
   }
@@ -123,8 +124,8 @@ async function brokersWithDisks(remote: Requests): Promise<{ broker: BrokerFacts
   })
 }
 
-/** These topics are on a disk, but not in the list of topics. Throws if that is because the user may not see them: a
- *  broker would then be reported as empty although it has replicas. */
+/** `names` are topics that have replicas on a disk but are missing from the metadata. Throws if they were not deleted
+ *  but are hidden from this user, because a broker with such replicas would be reported as empty. */
 async function checkDeleted(remote: Requests, names: readonly string[]): Promise<void> {
   if (names.length === 0) return
   const { topics } = await remote.metadata(names)
@@ -132,7 +133,8 @@ async function checkDeleted(remote: Requests, names: readonly string[]): Promise
   if (denied !== undefined) throw new ResponseError(denied.errorCode, `topic ${denied.name}`, null, 'DESCRIBE')
 }
 
-/** The free space of a broker, and the sizes of the wanted replicas, or with null of all its replicas. */
+/** Returns the free space of a broker and the sizes of its `wanted` replicas. If `wanted` is null, returns the sizes of
+ *  all its replicas. */
 export async function disksOf(
   remote: Requests,
   id: BrokerId,

@@ -1,4 +1,4 @@
-// The flags with which `moldau acl` names resources and operations, and their meaning.
+// Defines and interprets the flags with which `moldau acl` names resources and operations.
 import { type Command, InvalidArgumentError } from 'commander'
 import { AclOperation, CLUSTER_NAME, OPERATIONS_OF, type ResourceKind, WILDCARD } from '../../protocol/acls.ts'
 import { rangeOf } from '../../protocol/address-ranges.ts'
@@ -51,7 +51,8 @@ export function parsePrincipal(text: string): string {
   return principal
 }
 
-/** Kafka accepts a host name, but compares only addresses. An ACL that denies a name would protect nothing. */
+/** Rejects host names. Kafka accepts one in an ACL but compares only IP addresses, so a DENY for a host name would have
+ *  no effect. */
 export function collectHosts(text: string, earlier: readonly string[] = []): readonly string[] {
   if (text === WILDCARD || rangeOf(text) !== null) return [...earlier, text]
   throw new InvalidArgumentError('Write an IP address, or a range such as 10.0.0.0/8. Host names are not resolved.')
@@ -73,8 +74,8 @@ export function namesOperations({ operation, producer, consumer }: AclFlags): bo
   return operation !== undefined || producer === true || consumer === true
 }
 
-/** Combines each resource with its operations. With `ofRoles` 'essential', a role stands only for WRITE or READ: to deny
- *  DESCRIBE to a producer would also stop the same user's consumers. */
+/** Returns each resource with its operations. If `ofRoles` is 'essential', --producer means only WRITE and --consumer
+ *  only READ. This is for DENY: denying DESCRIBE to a producer would also stop the same user's consumers. */
 export function rightsOf(flags: AclFlags, ofRoles: 'all' | 'essential'): Right[] {
   const resources = resourcesOf(flags)
   if (resources.length === 0) throw usage('name a resource: --topic, --group, --transactional-id or --cluster')
@@ -94,7 +95,7 @@ export function rightsOf(flags: AclFlags, ofRoles: 'all' | 'essential'): Right[]
 /** Refuses a name such as orders*, which would match only a resource with a star in its name. */
 export function checkNoPattern({ resourceName, patternType }: Resource): void {
   if (!resourceName.includes(WILDCARD) || (resourceName === WILDCARD && patternType === 'LITERAL')) return
-  throw usage(`'${resourceName}' would be compared literally; write '*' alone, or --prefix with the start of the names`)
+  throw usage(`'${resourceName}' would be compared literally; write '*' alone, or use --prefix and omit the star`)
 }
 
 function appliesTo(kind: ResourceKind, operation: Operation): boolean {

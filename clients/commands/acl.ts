@@ -42,7 +42,7 @@ interface RemoveFlags extends ChangeFlags {
 }
 
 const USER = "a name such as alice or CN=app, a principal such as User:alice, or '*' for all users"
-const PREFIX = 'the names are beginnings of names'
+const PREFIX = 'treat the resource names as prefixes'
 const EXAMPLES = `
 Examples:
   moldau acl allow alice --producer --topic orders
@@ -58,7 +58,7 @@ export function define(command: Command): void {
     .argument('[USER]', USER, parsePrincipal)
     .action(list)
   const descriptions = {
-    ALLOW: 'Allow a user operations on resources.',
+    ALLOW: 'Allow a user to perform operations on resources.',
     DENY: 'Deny operations, even if another ACL allows them.'
   }
   for (const permission of ['ALLOW', 'DENY'] as const) {
@@ -74,7 +74,7 @@ export function define(command: Command): void {
     .argument('<USER>', USER, parsePrincipal)
     .option('--prefix', PREFIX)
     .option('--host <ADDRESS>', 'only ACLs for this address; may be repeated', collectWords)
-    .option('--deny', 'remove ACLs that deny, instead of ACLs that allow')
+    .option('--deny', 'remove DENY ACLs instead of ALLOW ACLs')
     .addOption(new Option('--all', 'for all resources').conflicts(['operation', 'producer', 'consumer', 'prefix']))
     .option('--dry-run', 'only show what would be removed')
     .action(remove)
@@ -128,7 +128,7 @@ async function remove(principal: string, flags: RemoveFlags): Promise<void> {
   if (hasResources === (flags.all === true)) {
     throw new MoldauError('ERR_USAGE', 'name either a resource, such as --topic orders, or --all')
   }
-  // To remove an ACL that denies gives the user more rights, so it has to be asked for.
+  // Removing a DENY ACL gives the user more rights, so it requires an explicit --deny.
   const permission = flags.deny ? 'DENY' : 'ALLOW'
   const named = namesOperations(flags) ? rightsOf(flags, flags.deny ? 'essential' : 'all') : resources
   const hosts = flags.host?.flatMap(host => [{ host }, { host: javaHost(host) }]) ?? [{}]
@@ -137,7 +137,7 @@ async function remove(principal: string, flags: RemoveFlags): Promise<void> {
   )
   const acls = await withRemote(flags, remote => (flags.dryRun ? selected : removeAcls)(remote, selections))
   if (acls.length === 0) {
-    const advice = 'moldau acl list shows the ACLs; --deny and --prefix select other ones'
+    const advice = 'moldau acl list shows the ACLs; add --deny for DENY ACLs, or --prefix for prefixed ones'
     throw new MoldauError('ERR_UNKNOWN_NAME', `${principal} has no such ACL; ${advice}`)
   }
   report(flags.dryRun ? 'would remove' : 'removed', acls, flags)

@@ -50,15 +50,15 @@ export function defineMoves(cluster: Command): void {
     .option('--replication-factor <N>', 'give every partition at least N replicas, also in internal topics', factor)
     .action(({ replicationFactor }: Flags, command: Command) => run({ kind: 'balance', replicationFactor }, command))
   withMoveFlags(cluster.command('drain'))
-    .description('Move all replicas away from these nodes, whether they run or not.')
+    .description('Move all replicas away from these nodes, whether they are running or not.')
     .argument('<NODE...>', 'node ids', parsedList('NODE', parseNodeId))
     .option('--remove', 'then remove the nodes from the voters, and unregister those that are stopped')
-    .option('--replication-factor <N>', 'replace the replicas of a partition only until it has N', factor)
+    .option('--replication-factor <N>', 'replace drained replicas only up to N for each partition', factor)
     .action((nodes: BrokerId[], { replicationFactor }: Flags, command: Command) =>
       run({ kind: 'drain', nodes, replicationFactor }, command)
     )
   withMoveFlags(cluster.command('replace'))
-    .description('Give the replicas and the vote of one node to another node.')
+    .description('Move the replicas and the voter role of one node to another node.')
     .argument('<OLD>', 'the id of a running or dead node', parsed('OLD', parseNodeId))
     .argument('<NEW>', 'the id of a running node', parsed('NEW', parseNodeId))
     .action((old: BrokerId, replacement: BrokerId, _: Flags, command: Command) =>

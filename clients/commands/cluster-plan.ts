@@ -68,7 +68,7 @@ function figuresOf(id: BrokerId, partitions: readonly PartitionFacts[]): readonl
   ]
 }
 
-/** The most bytes that one broker sends or receives. */
+/** Returns the bytes that the busiest broker sends or receives. */
 function busiestBytes(moves: readonly Move[]): number {
   const copies = moves.flatMap(move => addedBy(move).map(receiver => ({ ...move, receiver })))
   const lists = [

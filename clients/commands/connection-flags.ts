@@ -65,7 +65,7 @@ export async function withRemote<T>(
   }
 }
 
-/** Adds advice for an address without a broker. The messages about other failures contain their own advice. */
+/** Rethrows the error, with advice added if no broker listens at the address. Other errors already contain advice. */
 function withAdvice(error: unknown): never {
   if (!isFailure(error, 'ERR_DISCONNECTED')) throw error
   const isAbsent = (['refused', 'unresolved', 'unreachable', 'unknown'] as const).some(each =>

@@ -41,7 +41,7 @@ async function readGeneration(
 ): Promise<boolean> {
   const { signal, isEndless } = options
   const joining = member.join()
-  // After an interrupt, the member leaves the group while this join is still waiting. The join then fails. This is
+  // After an interrupt, the member leaves the group while this join is still pending. The join then fails, which is
   // expected, so the error is ignored.
   joining.catch(() => {})
   const joined = await Promise.race([joining, aborted(signal)])
@@ -71,8 +71,8 @@ async function assignedSpans(
     const span = known ?? { topic, partition, from: 0, to: null }
     if (known === undefined && !isEndless) return []
     if (offset >= 0) return [{ ...span, from: offset }]
-    // This position is committed although no record has been read yet. Otherwise a member that gets the partition in
-    // the next generation would start at the end that the partition has by then, and would miss records.
+    // Commits the start position before any record is read. Otherwise the next owner of the partition would start at a
+    // later log end offset, and would skip records.
     member.position({ topic, partition, offset: span.from })
     return [span]
   })

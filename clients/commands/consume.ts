@@ -1,4 +1,5 @@
-// moldau consume: prints records of topics, from any place, live or up to the present end, alone or as a group member.
+// moldau consume: prints the records of topics from a given offset or time. It follows new records or stops at the
+// current end, and it can read as a member of a group.
 import { type Command, Option } from 'commander'
 import pc from 'picocolors'
 import type { LogRecord } from '../../protocol/records/records.ts'
@@ -65,7 +66,7 @@ export function define(command: Command): void {
       parsePlaceOf('--from')
     )
     .option('--to <PLACE>', 'end before this place', parsePlaceOf('--to'))
-    .option('--exit', 'end at the last record that exists when the command starts')
+    .option('--exit', 'exit after the last record that exists when the command starts')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('-n, --number <N>', 'end after this number of records', parsed('--number', parseCount))
     .option('-g, --group <GROUP>', 'read as a member of this group, from its offsets, and commit what was printed')
@@ -154,8 +155,8 @@ async function spansOf(remote: Remote, topics: readonly string[], flags: Flags):
   })
 }
 
-/** Prints a note if the offset is beyond the end, because the user may have meant a time. A date without separators,
- *  such as 20261218, and a time in milliseconds are read as offsets. */
+/** Prints a note if the offset in --from is beyond the end of the topic. The user may have meant a time, because both a
+ *  date without separators (20261218) and a time in milliseconds are parsed as offsets. */
 function noteBeyondEnd(from: Place | undefined, bounds: readonly Bounds[]): void {
   const end = Math.max(...bounds.map(each => each.end))
   if (from?.kind !== 'offset' || from.offset <= end) return

@@ -8,10 +8,10 @@ import { isDenied } from '../remote/denied.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { printJson, printLine } from './print.ts'
 
-/** A broker that cannot be reached must not delay the checks of all others. */
+/** Short timeouts, so that an unreachable broker does not hold up the checks of the other brokers. */
 const LIMITS = { requestTimeoutMs: 5000, apiTimeoutMs: 2000 }
 
-// picocolors also colours a pipe if the variable CI is set, and scripts could then not match the lines.
+// picocolors colours even piped output if the variable CI is set. That would break scripts that match the lines.
 const pc = colors.createColors(colors.isColorSupported && process.stdout.isTTY === true)
 const MARKS = { ok: pc.green('ok      '), warning: pc.yellow('warning '), problem: pc.red('problem ') }
 
@@ -26,7 +26,7 @@ async function examine(flags: ConnectionFlags & OutputFlags): Promise<void> {
   await withRemote(
     flags,
     async remote => {
-      // A missing login is reported once, and not by every check.
+      // Fails early on an authentication error. Otherwise every check would report it.
       await remote.metadata([]).catch(error => {
         if (isFailure(error, 'ERR_AUTHENTICATION')) throw error
       })

@@ -55,7 +55,8 @@ async function featuresOf(remote: Remote): Promise<readonly Feature[]> {
 
 async function upgrade(flags: ConnectionFlags & { dryRun?: boolean }): Promise<void> {
   await withRemote(flags, async remote => {
-    // kraft.version changes how an operator replaces a disk, so only 'moldau quorum' raises it.
+    // kraft.version is left out, because raising it changes how an operator replaces a disk. Only 'moldau quorum'
+    // raises it.
     const behind = (await featuresOf(remote)).filter(
       each => each.level < each.newest && each.feature !== 'kraft.version'
     )

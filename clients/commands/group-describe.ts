@@ -38,7 +38,8 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
 
 const ageOf = (timeMs: number | null): string | null => (timeMs === null ? null : ageText(Date.now() - timeMs))
 
-/** Only in classic groups does a member id begin with the client id. */
+/** Returns a member's display name. The client id is prepended unless the member id already starts with it, as it does
+ *  in classic groups. */
 function nameOf({ instanceId, memberId, clientId }: GroupMember): string {
   return instanceId ?? (memberId.startsWith(clientId) ? memberId : `${clientId} ${memberId}`)
 }
@@ -104,8 +105,7 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
     'FAILED'
   ]
   if (cells.length > 0) printTable(headings, cells)
-  if (isProgressGroup({ group, type }))
-    printLine("This group stores which dead letters 'moldau group redrive' has sent back.")
+  if (isProgressGroup({ group, type })) printLine("This group only stores the progress of 'moldau group redrive'.")
   else if (queue.deadLetters !== null) printLine(`dead letters: ${deadLettersText(group, queue.deadLetters)}`)
   for (const fault of new Set(queue.partitions.map(each => each.deadLetterFault))) {
     if (fault !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${fault}`)

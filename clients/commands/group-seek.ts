@@ -1,4 +1,5 @@
-// moldau group seek: moves the position of a group to a place, or by a number of records or a duration.
+// moldau group seek: resets a group's committed offsets to an offset or time, or shifts them by a number of records or
+// a duration.
 import type { Command } from 'commander'
 import {
   applySeek,
@@ -38,7 +39,7 @@ Examples:
 
 export function defineSeek(command: Command): void {
   withOutput(withConnection(command))
-    .description('Move the position at which a group continues, even while its members run.')
+    .description('Reset the offsets of a group, even while its members are running.')
     .argument('<GROUP>')
     .option('--to <PLACE>', 'the next record to read', parsePlaceOf('--to'))
     .option('--by <SHIFT>', 'move from the committed position: -100, -2h', parsed('--by', parseShift))

@@ -21,7 +21,7 @@ export function define(command: Command): void {
     .action(list)
   defineDescribe(command.command('describe'))
   withConnection(command.command('delete'))
-    .description('Delete groups without members, with their committed offsets.')
+    .description('Delete empty groups and their committed offsets.')
     .argument('<GROUP...>')
     .action(remove)
   defineSeek(command.command('seek'))

@@ -42,7 +42,8 @@ async function check(path: string | undefined, { set }: { readonly set: readonly
   try {
     await checkHasJoined(config, address, await networkOfBroker(config, listener))
   } catch (error) {
-    // A single broker never connects to itself, so it can be healthy with settings that contain no login for that.
+    // The login has failed or is not configured. A single broker may still be healthy, because it never connects to
+    // itself and so needs no login in its settings.
     if (!isFailure(error, 'ERR_CONFIG') && !isFailure(error, 'ERR_AUTHENTICATION')) throw error
     const found = await whatAnswers(address)
     if (found !== 'kafka' && found !== 'tls')
@@ -50,7 +51,7 @@ async function check(path: string | undefined, { set }: { readonly set: readonly
     if (config.hasOtherNodes && error.code === 'ERR_AUTHENTICATION') throw error
     const why = error.code === 'ERR_CONFIG' ? 'its settings contain no login that this command can use' : error.message
     printLine(
-      `${config.isBroker ? 'broker' : 'controller'} ${config.nodeId} accepts connections; no more could be checked: ${why}`
+      `${config.isBroker ? 'broker' : 'controller'} ${config.nodeId} accepts connections; other checks skipped: ${why}`
     )
   }
 }
@@ -63,7 +64,8 @@ function networkOfBroker(config: BrokerConfig, { name, protocol, controller }: L
   const properties = config.propertiesOf(name, mechanism)
   properties.set('security.protocol', protocol)
   properties.set('sasl.mechanism', mechanism)
-  // The certificate names the advertised host, and the check connects to the local address.
+  // Disables host name verification: the certificate names the advertised host, but this check connects to the local
+  // address.
   properties.set('ssl.endpoint.identification.algorithm', '')
   return clientNetwork(properties)
 }

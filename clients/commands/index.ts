@@ -42,7 +42,7 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'health',
-    description: 'Exit with 0 if the broker on this machine serves clients, for health checks.',
+    description: 'Health check: exit with 0 if the broker on this machine serves clients.',
     load: () => import('./health.ts')
   },
   {
@@ -67,8 +67,8 @@ export const COMMANDS: readonly Definition[] = [
   }
 ]
 
-/** Adds the names of all commands, and the options only of the command that is called. The command `config` exists
- *  already, because it can list settings even if no cluster is running. Here it only gets its subcommands, which need a
+/** Registers the names of all commands, but loads the options only for the command that is being called. `config` is
+ *  already registered, because it can list settings without a cluster. Here it only gets its subcommands, which need a
  *  cluster. */
 export async function addCommands(program: Command, config: Command, called: readonly string[]): Promise<void> {
   const isCalled = (name: string): boolean => called.includes(name) || called[0] === 'completion'

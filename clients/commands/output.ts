@@ -1,8 +1,9 @@
-// Standard output for many records: waits while the reader is slow, and notices when the reader has closed the pipe.
+// Writes many records to standard output. Applies back-pressure while the reader of the pipe is slow, and detects when
+// the reader has closed the pipe.
 import type { Writable } from 'node:stream'
 
-/** Records are collected up to this size and then written together. A larger size would lose more records in the pipe
- *  if the reader of the output ends. */
+/** Output is buffered up to this size and then written at once. With a larger buffer, more records would be lost in the
+ *  pipe when its reader exits. */
 const PIECE_BYTES = 64 * 1024
 
 export class Output {

@@ -1,5 +1,5 @@
-// Reads a password from the terminal or from standard input. A flag cannot take one, because other users of the machine
-// can see the arguments of a process.
+// Reads a password from the terminal or from standard input. There is no flag for the password, because other users of
+// the machine can see the arguments of a process.
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -12,7 +12,7 @@ export async function readPassword(): Promise<string> {
 }
 
 async function askTwice(): Promise<string> {
-  // Without an output, readline shows nothing of what is typed.
+  // readline gets no output stream, so it does not echo the password.
   const terminal = createInterface({ input: process.stdin, terminal: true, historySize: 0 })
   terminal.on('SIGINT', () => {
     terminal.close()

@@ -40,7 +40,7 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
   process.stdout.write(tableText(headings, rows))
 }
 
-/** For progress and hints. */
+/** Prints a progress message or a hint to standard error. */
 export function note(text: string): void {
   process.stderr.write(`${text}\n`)
 }

@@ -45,10 +45,10 @@ export function define(command: Command): void {
   withConnection(command)
     .argument('[TOPIC]', 'may be omitted with --same-partitions: each record goes to the topic in its line')
     .option('-k, --key <KEY>', 'the key of all records')
-    .option('--key-separator <TEXT>', "a line is KEY, this text, VALUE; '\\t' is a tab")
+    .option('--key-separator <TEXT>', "split each line into key and value at this text; '\\t' is a tab")
     .option(
       '-H, --header <name=value>',
-      'a header of all records; may be repeated',
+      'a header to add to every record; may be repeated',
       parsedList('--header', parseHeader)
     )
     .option(
@@ -117,7 +117,7 @@ async function writeLines(
   signal: AbortSignal
 ): Promise<void> {
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
-  if (input.isTTY && process.stderr.isTTY) note('write one record a line; Ctrl-D ends')
+  if (input.isTTY && process.stderr.isTTY) note('type one record per line; press Ctrl-D to finish')
   const parse = parserFor(topic, flags)
   const size = sizeOfInput()
   const progress = new Progress(seconds => {
@@ -178,7 +178,7 @@ function jsonParser(topic: string | null, { samePartitions, partition: fixed }: 
     const { topic: named, partition, ...record } = parseJsonLine(line)
     const target = topic ?? named
     if (target === null)
-      throw new MoldauError('ERR_INVALID_RECORD', 'it names no topic, and the command was called without TOPIC')
+      throw new MoldauError('ERR_INVALID_RECORD', 'the line names no topic, and the command was called without TOPIC')
     return { ...record, topic: target, partition: fixed ?? (samePartitions ? partition : null) }
   }
 }

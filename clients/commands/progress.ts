@@ -1,5 +1,5 @@
-// A line on the terminal that shows how far a long operation is. Nothing is printed when standard error is a file or a
-// pipe, or when the operation takes less than a second.
+// A progress line on the terminal for long operations. Nothing is printed when standard error is a file or a pipe, or
+// when the operation takes less than a second.
 
 const INTERVAL_MS = 1000
 const CLEAR_LINE = '\r\u001b[K'
@@ -27,12 +27,12 @@ export class Progress {
   }
 }
 
-/** 1 record, 12,000 records. */
+/** Formats a count: "1 record", "12,000 records". */
 export function recordsText(count: number): string {
   return `${count.toLocaleString('en-US')} record${count === 1 ? '' : 's'}`
 }
 
-/** "12,000 of 50,000 records, 24 %, 6,000/s"; a total of null is unknown. */
+/** Formats the progress as "12,000 of 50,000 records, 24 %, 6,000/s". `total` is null if it is unknown. */
 export function progressText(done: number, total: number | null, seconds: number): string {
   const share = total === null || total === 0 ? '' : `, ${Math.floor((100 * done) / total)} %`
   const of = total === null ? '' : `${done.toLocaleString('en-US')} of `

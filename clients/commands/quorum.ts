@@ -7,7 +7,7 @@ import type { Remote } from '../remote/remote.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { printJson, printLine, printTable } from './print.ts'
 
-const UPGRADED = 'raised kraft.version to 1: from now on, a voter with a new disk must be added again'
+const UPGRADED = 'raised kraft.version to 1: from now on, a voter whose disk is replaced must be added again'
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('describe')))
@@ -30,7 +30,7 @@ export function define(command: Command): void {
       )
     )
   withConnection(command.command('upgrade'))
-    .description('Raise kraft.version to 1, at which the voters can change. This cannot be undone.')
+    .description('Raise kraft.version to 1, which allows changing the voters. This cannot be undone.')
     .action((flags: ConnectionFlags) =>
       change(flags, async remote => {
         await upgradeQuorum(remote)
@@ -48,7 +48,8 @@ async function describe(flags: ConnectionFlags & OutputFlags): Promise<void> {
   const quorum = await withRemote(flags, describeQuorum)
   if (flags.output === 'json') return printJson(quorum)
   const { leaderId, leaderEpoch, highWatermark, kraftVersion, voters, observers } = quorum
-  // The leader reports its present time as the time of its own last fetch.
+  // The newest fetch timestamp is the leader's current time, because the leader reports that time as its own last
+  // fetch.
   const nowMs = Math.max(...[...voters, ...observers].map(each => each.lastFetchTimestamp))
   const rowOf = ({ nodeId, directoryId, lag, lastFetchTimestamp, listeners }: QuorumMember, role: string) => [
     nodeId,
@@ -65,7 +66,7 @@ async function describe(flags: ConnectionFlags & OutputFlags): Promise<void> {
   )
 }
 
-/** Prints the line that `work` returns, and the voters after it. */
+/** Runs `work`, prints the line that it returns, and then prints the voters. */
 async function change(flags: ConnectionFlags, work: (remote: Remote) => Promise<string>): Promise<void> {
   await withRemote(flags, async remote => {
     const before = await describeQuorum(remote)

@@ -26,7 +26,7 @@ const LIMITS: Readonly<Record<string, string>> = {
   connection_creation_rate: 'new connections per second; only for addresses'
 }
 const HELP = [
-  '\nLimits, which each broker applies by itself:',
+  '\nLimits (each broker enforces them separately):',
   ...Object.entries(LIMITS).map(([name, meaning]) => `  ${name.padEnd(26)}${meaning}`),
   '\nExample:\n  moldau quota set --user alice producer_byte_rate=5MB'
 ].join('\n')
@@ -72,7 +72,7 @@ function isInBytes(limit: string): boolean {
 
 function entityOf(flags: Flags): QuotaEntity {
   const names = {
-    // Unlike an ACL, a quota has the name without the type of the principal.
+    // A quota names a user without the prefix `User:` that ACLs have.
     user: flags.defaultUser ? null : flags.user?.replace(/^User:/, ''),
     'client-id': flags.defaultClientId ? null : flags.clientId,
     ip: flags.defaultIp ? null : flags.ip
@@ -85,7 +85,7 @@ function requiredEntityOf(flags: Flags): QuotaEntity {
   if (Object.keys(entity).length > 0) return entity
   throw new MoldauError(
     'ERR_USAGE',
-    'name whom the quota limits: --user, --client-id, --ip, or a default such as --default-user'
+    'specify what the quota applies to: --user, --client-id, --ip, or a default such as --default-user'
   )
 }
 

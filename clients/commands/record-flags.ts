@@ -2,7 +2,7 @@
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { type Place, parsePlace } from '../remote/places.ts'
 
-/** Makes a parser for an option of commander. The errors of this parser name the flag. */
+/** Wraps `parse` as a parser for a commander option, so that its error messages name the flag. */
 export function parsed<T>(flag: string, parse: (text: string) => T): (text: string) => T {
   return text => {
     try {

@@ -161,8 +161,7 @@ async function createdLike(remote: Remote, topic: TopicInfo, name: string): Prom
   return await whenKnown(remote, name)
 }
 
-/** Prints the commands that copy the remaining records. They have the arguments that the user typed, but other
- *  ranges. */
+/** Prints the commands that copy the remaining records: the user's own arguments with the remaining ranges. */
 function noteRest(copy: Copy): void {
   const rest = copy.rest()
   if (rest.length === 0) return

@@ -1,5 +1,5 @@
-// moldau secure: its flags, and the report of what was made and how to go on. The password is never printed, because the
-// output of an installation often ends up in a log.
+// moldau secure: defines its flags, and prints the created files and the next steps. The password is never printed,
+// because the output of an installation often ends up in a log.
 import { isIP } from 'node:net'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { AUTHORITY_DAYS, CERTIFICATE_DAYS } from '../secure/authority.ts'
@@ -38,13 +38,16 @@ export function define(command: Command): void {
   const ofSettings = ['admin', 'brokerPort']
   command
     .argument('[FILE...]', `the settings of each node (default: ${DEFAULT_FILE}, which is created if necessary)`)
-    .option('--dir <DIRECTORY>', `for keys and the password (default: ${DEFAULT_DIRECTORY} beside the first FILE)`)
+    .option(
+      '--dir <DIRECTORY>',
+      `directory for keys and the password (default: ${DEFAULT_DIRECTORY} beside the first FILE)`
+    )
     .option('--host <NAME>', 'a further name or IP address for all certificates; may be repeated', collectHosts)
     .option('--node <ID=NAMES>', 'names or IP addresses for the certificate of one node; may be repeated', collectNodes)
     .option('--admin <NAME>', 'the name of the administrator (default: admin)', parseAdmin)
     .option(
       '--broker-port <PORT>',
-      "for a new listener between brokers (default: the clients' port + 300)",
+      "port of a new inter-broker listener (default: the clients' port + 300)",
       numberBetween(1, 65_535)
     )
     .option('--days <N>', 'how long new certificates are valid', numberBetween(1, AUTHORITY_DAYS), CERTIFICATE_DAYS)
@@ -70,7 +73,7 @@ function collectNodes(text: string, earlier: readonly NamedNode[] = []): readonl
 }
 
 function parseAdmin(text: string): string {
-  if (text === 'ANONYMOUS') throw new InvalidArgumentError('That is the name of all clients without a login.')
+  if (text === 'ANONYMOUS') throw new InvalidArgumentError('That name is reserved for clients that do not log in.')
   if (!/^\w[\w.@-]{0,99}$/.test(text)) throw new InvalidArgumentError('Use letters, digits and . _ - @ only.')
   return text
 }
@@ -129,7 +132,7 @@ function printNextSteps({ files, secrets, administrator, login }: Secured): void
     printLine(
       `Each node needs its settings, and ca.pem and its node-ID.pem in ${secrets.directory}. None needs ca.key.`
     )
-    printLine('Open and secured nodes cannot reach each other: stop all open nodes first.')
+    printLine('Unsecured and secured nodes cannot reach each other: stop all unsecured nodes first.')
   }
   const starts = files.filter(each => each.isChanged).map(each => `moldau start ${pathText(each.path)}`)
   const commands = ['user add alice --save alice.properties', 'acl allow alice --producer --topic orders']

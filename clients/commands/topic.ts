@@ -92,7 +92,7 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
     if (index > 0) printLine('')
     const set =
       settings?.map(({ name, value }) => `${name}=${value}`).join(', ') ??
-      'its settings need the right DESCRIBE_CONFIGS'
+      'showing its settings requires DESCRIBE_CONFIGS'
     printLine(`${topic}: ${set === '' ? 'all settings have their defaults' : set}`)
     const cells = partitions.map(({ partition, leader, replicas, isr, start, end }) => {
       return [partition, leader < 0 ? 'none' : `${leader}`, replicas.join(','), isr.join(','), start, end]

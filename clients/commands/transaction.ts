@@ -68,7 +68,7 @@ async function abort(
     const own = open.filter(each =>
       id === undefined ? each.producerId === flags.producer : each.info?.transactionalId === id
     )
-    // A producer may have a hanging transaction and a later one that needs no help.
+    // Prefers the hanging transaction, because the same producer may also have a newer, healthy one.
     const chosen = own.find(({ state }) => state === HANGING) ?? own[0]
     if (chosen !== undefined) return await abortOne(remote, chosen)
     const name = id === undefined ? `producer ${flags.producer}` : `'${id}'`

@@ -31,7 +31,8 @@ interface AddFlags extends ConnectionFlags, OutputFlags {
   readonly iterations: number
 }
 
-/** The settings of the caller that a new user gets too. The caller's key and login are not among them. */
+/** Matches the client settings that --save copies from --config to the new user's file. The caller's own key and login
+ *  are not copied. */
 const SHARED = /^(security\.protocol|ssl\.(truststore\..+|endpoint\.identification\.algorithm))$/
 
 export function define(command: Command): void {
@@ -41,13 +42,13 @@ export function define(command: Command): void {
   withOutput(withConnection(command.command('add')))
     .description('Add a user. By default, a password is generated and printed once.')
     .argument('<NAME>', 'the name with which the user logs in', parseName)
-    .option('--password-stdin', 'read the password from standard input; a terminal asks without showing it')
-    .option('--replace', 'give the user a new password if it exists')
+    .option('--password-stdin', 'read the password from standard input; on a terminal, prompt without echo')
+    .option('--replace', 'replace the password if the user already exists')
     .option('--save <FILE>', "write the user's client properties to a new file, instead of printing the password")
     .addOption(new Option('--mechanism <NAME>', 'only this mechanism, instead of both').choices(SCRAM_MECHANISMS))
     .option(
       '--iterations <N>',
-      'how often the password is hashed',
+      'the number of SCRAM hash iterations',
       numberBetween(MIN_ITERATIONS, MAX_ITERATIONS),
       MIN_ITERATIONS
     )
@@ -81,7 +82,7 @@ async function add(name: string, flags: AddFlags): Promise<void> {
     if (exists && !flags.replace) {
       throw new MoldauError('ERR_REQUEST_FAILED', `the user ${name} exists; --replace gives it a new password`)
     }
-    // The file is written first: if that fails, no user is created whose password is lost.
+    // Writes the file first, so that a failed write cannot leave a user whose password is lost.
     if (save !== undefined) createFile(save, await loginText(remote, properties, scramJaas(name, password), mechanism))
     await setPassword(remote, name, password, { mechanisms, iterations }).catch(error => {
       if (save !== undefined) rmSync(save)
@@ -103,7 +104,7 @@ async function loginText(
   mechanism?: ScramMechanism
 ): Promise<string> {
   if (!/^SASL_/i.test(own.get('security.protocol') ?? '')) {
-    throw new MoldauError('ERR_USAGE', '--save copies the addresses of this connection, so --config must use SASL')
+    throw new MoldauError('ERR_USAGE', '--save reuses the listener of this connection, so --config must use SASL')
   }
   const ownMechanism = own.get('sasl.mechanism') ?? ''
   const { brokers } = await remote.metadata([])

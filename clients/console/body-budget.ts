@@ -1,5 +1,5 @@
-// Limits the memory of request bodies, which the broker's main thread receives whole before the console's thread gets
-// them.
+// Limits the memory used by request bodies. The broker's main thread buffers each whole body before it passes the body
+// to the console's thread.
 
 /** The maximum size of one body. */
 export const BODY_BYTES = 32 * 1024 * 1024
@@ -10,7 +10,8 @@ export class BodyBudget {
   readonly #bytesOf = new Map<string, number>()
   #bytes = 0
 
-  /** Returns the function that ends the reservation, or null if the user or all users together have no room left. */
+  /** Reserves memory for a body, and returns a function that releases it. Returns null if the limit for this user or
+   *  the total limit would be exceeded. */
   reserve(principal: string, bytes: number): (() => void) | null {
     if (this.#bytes + bytes > ALL_BYTES || (this.#bytesOf.get(principal) ?? 0) + bytes > USER_BYTES) return null
     this.#add(principal, bytes)

@@ -30,7 +30,7 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-/** This URL also works in the bundle in build/bin. */
+/** The path of the thread's program. This relative URL also resolves correctly from the bundle in build/bin. */
 const PROGRAM = new URL('./console-worker.js', import.meta.url)
 const HEAP_MB = 512
 /** The limit on requests that wait for the thread. One page has only a few requests open at a time. */
@@ -62,7 +62,7 @@ export class ConsoleThread {
     })
   }
 
-  /** Starts the thread if it does not run. */
+  /** Starts the thread unless it is already running. */
   start(): Worker {
     this.#worker ??= this.#create()
     return this.#worker
@@ -98,7 +98,8 @@ export class ConsoleThread {
     })
     worker.on('error', error => this.#logger.warn({ err: error }, 'console-failed'))
     worker.on('exit', code => this.#ended(code))
-    // `unref` is called after the listeners were added, because adding them keeps the process alive again.
+    // Calls `unref` only after adding the listeners, because adding a listener makes the worker keep the process alive
+    // again.
     worker.unref()
     return worker
   }
@@ -108,7 +109,7 @@ export class ConsoleThread {
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()
     for (const each of waiting) {
-      // An unused thread ends with code 0. These requests arrived at that moment, so they go to the next thread.
+      // An idle thread exits with code 0. Requests that arrived while it was exiting are sent to a new thread.
       if (code === 0 && !this.#isClosed) this.#send(each)
       else each.reject(new MoldauError('ERR_TOO_LARGE', 'the request took too much memory; ask for less'))
     }

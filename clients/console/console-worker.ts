@@ -1,4 +1,5 @@
-// The program of the thread in console-thread.ts. Ends when no page has asked for some time and no replay runs.
+// The program that runs in the thread of console-thread.ts. It exits when there has been no request for some time and
+// no replay is running.
 import { parentPort, workerData } from 'node:worker_threads'
 import { buildApi } from './api/app.ts'
 import { Callers } from './api/callers.ts'

@@ -2,7 +2,8 @@
 import { type Static, type TInteger, type TSchema, type TString, Type } from 'typebox'
 
 export const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()])
-/** For requests. With `nullable`, fastify would convert null to the first type of the union, an empty text or 0. */
+/** The variant of `nullable` for request schemas. With `nullable`, fastify would coerce null to the first type of the
+ *  union, which gives '' or 0. */
 export const orNull = <T extends TString | TInteger>(schema: T) =>
   Type.Unsafe<Static<T> | null>({ ...schema, type: [schema.type, 'null'] })
 export const count = (description?: string) => Type.Integer(description === undefined ? {} : { description })
@@ -77,7 +78,7 @@ export const TopicRow = Type.Object({
   replicas: count('Of each partition'),
   outOfSync: count('Partitions with a replica out of sync'),
   withoutLeader: count(),
-  bytes: nullable(count('Of all replicas; null without Describe on the cluster')),
+  bytes: nullable(count('Total size of all replicas; null without Describe on the cluster')),
   groups: count('Groups that have committed offsets of this topic'),
   ...Traffic
 })
@@ -102,14 +103,14 @@ export const Partition = Type.Object({
   inSync: Type.Array(count()),
   start: nullable(count('The first offset')),
   end: nullable(count('The offset that the next record gets')),
-  bytes: nullable(count('On the disk of the leader'))
+  bytes: nullable(count('Size on the disk of the leader'))
 })
 
 export const Topic = Type.Object({
   topic: Type.String(),
   isInternal: Type.Boolean(),
   partitions: Type.Array(Partition),
-  bytes: nullable(count('Of all replicas; null without Describe on the cluster')),
+  bytes: nullable(count('Total size of all replicas; null without Describe on the cluster')),
   ...Traffic,
   oldest: nullable(timestamp('The time of the oldest record')),
   deletion: nullable(
@@ -143,7 +144,7 @@ export const SettingChanges = Type.Record(Type.String(), orNull(Type.String()), 
 
 export const TopicChange = Type.Object(
   {
-    partitions: Type.Optional(Type.Integer({ minimum: 1, description: 'The new number, which can only grow' })),
+    partitions: Type.Optional(Type.Integer({ minimum: 1, description: 'The new partition count; it can only grow' })),
     settings: Type.Optional(SettingChanges)
   },
   { additionalProperties: false }
@@ -151,8 +152,8 @@ export const TopicChange = Type.Object(
 
 /** Either `text` or `base64` is set. */
 export const Bytes = Type.Object({
-  size: count('All bytes, also those that are not shown'),
-  text: Type.Optional(Type.String({ description: 'If the bytes are valid UTF-8' })),
+  size: count('The full size in bytes, before truncation'),
+  text: Type.Optional(Type.String({ description: 'Set if the bytes are valid UTF-8' })),
   base64: Type.Optional(Type.String())
 })
 
@@ -167,7 +168,7 @@ export const RecordView = Type.Object({
 
 export const RecordPage = Type.Object({
   records: Type.Array(RecordView),
-  cursor: nullable(Type.String({ description: 'Continues after these records; null if there are no more' })),
+  cursor: nullable(Type.String({ description: 'The cursor for the next page; null if there are no more records' })),
   searched: count('Offsets that this request has read'),
   left: count('Offsets that are left to read'),
   skipped: count('Live only: records that were left out, because the topic grows faster than the view reads')
@@ -178,7 +179,7 @@ export const RecordDraft = Type.Object(
     partition: Type.Optional(orNull(Type.Integer({ minimum: 0 }))),
     key: Type.Optional(orNull(Type.String())),
     value: orNull(Type.String()),
-    /** The key and the value as base64 instead of text. */
+    /** If true, `key` and `value` are base64 instead of text. */
     isBase64: Type.Optional(Type.Boolean()),
     headers: Type.Optional(Type.Array(Type.Object({ key: Type.String(), value: orNull(Type.String()) })))
   },
@@ -195,7 +196,7 @@ export const ReplayRequest = Type.Object(
     filters: Type.Optional(Type.Array(Type.String())),
     rate: Type.Optional(Type.String({ description: '1000/s or 5MB/s' })),
     keepTimestamps: Type.Optional(Type.Boolean()),
-    create: Type.Optional(Type.Boolean({ description: 'Creates the target like the source if it is missing' })),
+    create: Type.Optional(Type.Boolean({ description: 'Creates a missing target with the settings of the source' })),
     dryRun: Type.Optional(Type.Boolean())
   },
   { additionalProperties: false }

@@ -2,7 +2,7 @@
 import { type Static, Type } from 'typebox'
 import { count, nullable, Setting, SettingChanges, timestamp } from './contract.ts'
 
-/** One request handles at most this many dead letters, so that it ends within the time limits of HTTP. */
+/** One redrive request handles at most this many dead letters, so that it finishes before HTTP timeouts. */
 export const REDRIVE_MAX = 10_000
 
 const Queue = Type.Object(
@@ -18,7 +18,7 @@ const Queue = Type.Object(
         deadLetterFault: nullable(Type.String({ description: 'Why dead letters cannot be written' })),
         countedSinceMs: timestamp('When the leader began to count accepted, returned and failed records'),
         accepted: count(),
-        returned: count('Deliveries that were released or whose lock ended'),
+        returned: count('Deliveries that were released or whose lock expired'),
         failed: count('Records that were rejected or have reached the delivery limit')
       })
     ),
@@ -40,7 +40,7 @@ const Queue = Type.Object(
       Type.Object(
         {
           topic: nullable(Type.String()),
-          pending: nullable(count('Records in that topic after the latest redrive'))
+          pending: nullable(count('Dead letters that have not been sent back yet'))
         },
         { description: 'Null without DescribeConfigs on the group' }
       )
@@ -55,7 +55,7 @@ export const GroupRow = Type.Object({
   type: Type.String(),
   members: nullable(count()),
   lag: nullable(count('Records that the group has not read yet')),
-  behindMs: nullable(count('The age of the oldest of these records')),
+  behindMs: nullable(count('The age of the oldest unread record')),
   trend: nullable(Type.Number({ description: 'Growth of the lag in records per second; negative: it catches up' })),
   topics: Type.Array(Type.String())
 })
@@ -69,7 +69,7 @@ export const Group = Type.Object({
   protocol: Type.String(),
   queue: nullable(Queue),
   settings: nullable(
-    Type.Array(Setting, { description: 'Those for its type. Null without DescribeConfigs on the group' })
+    Type.Array(Setting, { description: 'The settings for this group type. Null without DescribeConfigs on the group' })
   ),
   members: Type.Array(
     Type.Object({
@@ -105,10 +105,10 @@ export const Group = Type.Object({
       atMs: timestamp('When the rebalance began'),
       cause: Type.String(),
       generation: count('The generation that the rebalance created'),
-      tookMs: nullable(count('Null while it is under way')),
+      tookMs: nullable(count('The duration of the rebalance; null while it is in progress')),
       note: nullable(Type.String({ description: 'For example members that did not join in time' }))
     }),
-    { description: 'The newest first. It begins when the present coordinator took over the group.' }
+    { description: 'Newest first. Lists only rebalances since the current coordinator took over the group.' }
   )
 })
 
@@ -152,7 +152,7 @@ export const RedriveResult = Type.Object({
   isChanged: Type.Boolean(),
   deadLetterTopic: Type.String(),
   sent: count('Records that were sent back, or would be in a dry run'),
-  fromCopies: count('Those of them that have no headers, because the original record was deleted'),
+  fromCopies: count('Records that were sent without headers, because the original was deleted'),
   unavailable: count('Dead letters whose record cannot be sent back'),
   remaining: count('Records in the dead-letter topic that are left for the next request'),
   examples: Type.Array(

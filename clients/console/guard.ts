@@ -1,6 +1,6 @@
-// Which HTTP requests may use the console. A web page from elsewhere can make a browser send requests to this address:
+// Decides which HTTP requests may use the console. A foreign web page can make a browser send requests to this address:
 // by a link, a form, an image, or a host name that resolves to this machine (DNS rebinding). The headers Host, Origin
-// and Sec-Fetch-Site show that.
+// and Sec-Fetch-Site reveal such requests.
 import { isLoopback } from '../../broker/http/tls-settings.ts'
 
 export interface RequestSource {
@@ -17,7 +17,7 @@ export interface RequestSource {
 export interface Allowed {
   /** The host of moldau.http.listener. */
   readonly listenerHost: string
-  /** moldau.console.hosts */
+  /** The value of moldau.console.hosts. */
   readonly hosts: readonly string[]
 }
 
@@ -47,7 +47,7 @@ export function originProblem(source: RequestSource, allowed: Allowed): string |
   } else if (site !== undefined && site !== 'same-origin' && site !== 'none') {
     return 'other web pages may not use this broker'
   }
-  // Forms can send other types without asking the browser for permission first.
+  // Only JSON is accepted, because a form on a foreign page can send other content types without a CORS preflight.
   const hasBody = !READS.includes(method) && contentType !== undefined
   if (hasBody && !/^application\/json\b/i.test(contentType)) return 'the body must be application/json'
   return null
@@ -58,7 +58,7 @@ function isListed(host: string, hosts: readonly string[]): boolean {
   return hosts.some(each => [host.toLowerCase(), hostName(host)].includes(each.toLowerCase()))
 }
 
-/** Without port and brackets. */
+/** Returns the host without its port and without IPv6 brackets. */
 function hostName(host: string): string {
   const [, v6, name = ''] = /^(?:\[([^\]]*)\]|([^:]*))(?::\d*)?$/.exec(host) ?? []
   return (v6 ?? name).toLowerCase()

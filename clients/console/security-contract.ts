@@ -55,7 +55,7 @@ export const AccessAnswer = Type.Object({
   reason: Type.String(),
   acl: nullable(Acl),
   text: Type.String({ description: 'The answer and its reason as one sentence' }),
-  caveats: Type.Array(Type.String({ description: 'What is unknown and may change the answer' }))
+  caveats: Type.Array(Type.String({ description: 'Facts that could not be checked and may change the answer' }))
 })
 
 const EntityName = Type.Optional(orNull(name('Null stands for the default')))
@@ -75,7 +75,7 @@ export const Certificate = Type.Object({
   listener: Type.String(),
   store: oneOf(['key', 'trust']),
   subject: Type.String(),
-  notAfterMs: Type.Integer({ description: 'The end of its validity, in milliseconds since 1970' })
+  notAfterMs: Type.Integer({ description: 'The expiry time, in milliseconds since 1970' })
 })
 export const CertificateList = Type.Object({
   certificates: Type.Array(Type.Object({ ...Certificate.properties, level: oneOf(['ok', 'warning', 'problem']) }))

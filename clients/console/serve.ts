@@ -1,4 +1,4 @@
-// Adds the console to the broker's HTTP server: the files of the page, and /api, which a thread of its own answers.
+// Adds the console to the broker's HTTP server: the files of the page, and /api, which is served by a separate thread.
 import { readFileSync } from 'node:fs'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { advertised } from '../../broker/config/broker-settings.ts'
@@ -38,7 +38,7 @@ const PAGE_HEADERS = {
 
 /** With moldau.console=auto, only programs on this machine can reach the console. */
 function isConsoleOn({ config, listenerHost }: Pick<HttpContext, 'config' | 'listenerHost'>): boolean {
-  // The console is a client of this node's broker.
+  // The console connects to this node's broker as a client, so a controller-only node cannot serve it.
   if (!config.isBroker) return false
   const choice = config.get('moldau.console')
   return choice === 'auto' ? isLoopback(listenerHost) : choice === 'on'
@@ -52,12 +52,12 @@ export function serveConsole(app: FastifyInstance, context: HttpContext): boolea
   const thread = new ConsoleThread(() => optionsFor(context), logger)
   app.addHook('onClose', () => thread.close())
   for (const [path, [file, type]] of Object.entries(FILES)) {
-    // Read once: a build replaces the files while an older program still runs.
+    // Each file is read once at startup, because a rebuild may replace it while this process is running.
     const content = readFileSync(new URL(file, import.meta.url))
     app.get(path, async (request, response) => {
       const problem = hostProblem(sourceOf(request), allowed)
       if (problem !== null) return refuse(response, problem)
-      // The page asks for data at once, so the thread starts while the browser loads the other files.
+      // Starts the thread while the browser is still loading the other files, because the page requests data at once.
       if (path === '/' && access === null) thread.start()
       return response.headers(PAGE_HEADERS).type(type).send(content)
     })
@@ -67,7 +67,7 @@ export function serveConsole(app: FastifyInstance, context: HttpContext): boolea
 }
 
 function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThread, allowed: Allowed): void {
-  // The thread parses bodies.
+  // Bodies are passed on unparsed, because the console's thread parses them.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body))
   app.addHook('onRequest', async (request, response) => {
@@ -78,8 +78,8 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
   })
   addSessionRoutes(app, context)
   const bodies = new BodyBudget()
-  // The login is checked before the body is read, so that a caller without one cannot fill the memory. It is checked
-  // again afterwards, because the user may have been deleted while the body arrived.
+  // The login is checked before the body is read, so that an unauthenticated caller cannot fill the memory. It is
+  // checked again afterwards, because the user may have been deleted while the body arrived.
   const onRequest = async (request: FastifyRequest, response: FastifyReply): Promise<unknown> => {
     const caller = await context.access?.callerOf(request, response)
     if (caller === undefined || request.socket.destroyed) return
@@ -87,7 +87,8 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
     const release = bodies.reserve(caller.principal, chunked ? BODY_BYTES : Math.min(Number(length), BODY_BYTES))
     if (release === null)
       return response.code(429).send({ error: 'too many uploads are open; try again', code: 'ERR_TOO_LARGE' })
-    // A response that waits behind another one on its connection gets no 'close' when the socket closes.
+    // Releases the reserved memory once. The socket's 'close' event triggers this too, because a response that is
+    // queued behind another response emits no 'close' of its own when the socket closes.
     const end = (): void => {
       if (!request.socket.listeners('close').includes(end)) return
       request.socket.off('close', end)
@@ -155,14 +156,16 @@ function sourceOf({ method, headers, socket }: FastifyRequest): RequestSource {
   }
 }
 
-/** The console connects to the listener that brokers use among each other, since every broker can reach it. */
+/** The console connects to the inter-broker listener, because this broker can reach that listener on every other
+ *  broker. */
 function optionsFor({ config, listeners, security }: HttpContext): ConsoleOptions {
   const clients = listeners.filter(each => !each.isController)
   const inner = clients.find(each => each.name === config.interBrokerListener) ?? clients[0]
   const shown = clients[0]
   const local = (host: string): string => (['', '0.0.0.0', '::'].includes(host) ? 'localhost' : host)
   const port = inner?.port ?? 0
-  // A certificate is valid for the advertised name, which may differ from the address of the socket.
+  // For a TLS listener the console uses the advertised address, because the certificate is valid for that name and may
+  // not be valid for the address of the socket.
   const encrypted = advertised(config, listeners).filter(each => security.tlsOf(each.name) !== null)
   const withScram = encrypted.filter(
     ({ name, securityProtocol }) =>

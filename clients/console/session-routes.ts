@@ -33,7 +33,7 @@ function credentialsIn(body: string): Credentials | null {
     if (typeof name === 'string' && typeof password === 'string') return { name, password }
     return typeof token === 'string' ? { token } : null
   } catch {
-    // The message of the parser is not passed on, because it quotes the body with the password.
+    // The parser's error message is dropped, because it quotes the body, which contains the password.
     return null
   }
 }

@@ -41,8 +41,8 @@ export class LocalCluster {
         })
       ])
     )
-    // Ends the brokers when this process exits. If this process is killed, no code runs here, but the brokers notice it
-    // and end by themselves.
+    // Kills the brokers when this process exits. If this process is itself killed, the handler does not run, but the
+    // brokers notice and exit by themselves.
     process.on('exit', this.#killNow)
   }
 
@@ -64,7 +64,7 @@ export class LocalCluster {
     return this.#processes.has(nodeId)
   }
 
-  /** Addresses of the nodes that can respond. */
+  /** Returns the addresses of the nodes that are running and not paused. */
   places(): Place[] {
     return this.layout.filter(({ nodeId }) => this.process(nodeId).state === 'running')
   }

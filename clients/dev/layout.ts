@@ -51,7 +51,7 @@ const USUAL_PORT = 9092
 export const CONTROLLER_STEP = 100
 /** Distance from a broker's port to the port of its console. */
 const CONSOLE_STEP = 200
-/** Distances from a broker's port to all ports of its node. */
+/** The offsets of all ports of a node, relative to its broker port. */
 const STEPS: readonly number[] = [0, CONTROLLER_STEP, CONSOLE_STEP]
 const HTTP_LISTENER = 'moldau.http.listener'
 const NEXT_RANGE = 1000
@@ -107,7 +107,7 @@ export function nodesOf(
     const consolePort = withConsole && !set.some(each => keyOf(each) === HTTP_LISTENER) ? own.port + CONSOLE_STEP : null
     const data = join(directory, `data-${nodeId}`)
     const place = placeOf({ ...own, directory: data, voters })
-    // broker.id is the older name of node.id. It is set too, because another broker.id in the environment would
+    // broker.id is the older name of node.id. It is set too, so that a different broker.id in the environment cannot
     // contradict node.id.
     const fixed = { ...place, 'broker.id': String(nodeId) }
     const refused = set.find(each => Object.hasOwn(fixed, keyOf(each)))
@@ -203,8 +203,8 @@ function checkSize(directory: string, brokers: number): void {
   )
 }
 
-/** Returns the number of nodes of the cluster in this directory: the number of voters in the properties file of a node
- *  that has data. Files of nodes without data are ignored, because they may come from a failed attempt. */
+/** Returns the size of the cluster in this directory, which is the number of voters in the properties file of any node
+ *  that has data. Files of nodes without data are ignored, because they may be left over from a failed start. */
 function nodesIn(directory: string): number {
   const ids = entriesOf(directory)
     .filter(name => /^data-\d+$/.test(name) && existsSync(join(directory, name, META_PROPERTIES)))
@@ -248,8 +248,8 @@ async function freeRange(brokers: number, steps: readonly number[]): Promise<num
   throw new MoldauError('ERR_CONFIG', 'no free ports were found; give --port')
 }
 
-/** Checks the ports that this number of brokers, controllers and consoles needs. `port` is that of the first broker.
- *  Returns the first port that is in use, or null. */
+/** Returns the first port in use among those that a cluster of this size needs for its brokers, controllers and
+ *  consoles, or null if all are free. `port` is the first broker's port. */
 export async function firstTaken(port: number, brokers: number, steps = STEPS): Promise<number | null> {
   for (let index = 0; index < brokers; index++) {
     for (const each of steps.map(step => port + step + index)) if (!(await isFree(each))) return each

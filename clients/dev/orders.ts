@@ -1,5 +1,5 @@
-// Runs the commands of `moldau dev` in order. The next command does not wait until the previous one has taken effect: a
-// starting node may need nodes that are not started yet, and a starting node can be killed.
+// Runs the commands typed into `moldau dev`, in order. A command does not wait for the previous one to take effect,
+// because a starting node may need nodes that are not started yet, and the user may want to kill a starting node.
 import type { LocalCluster } from './cluster.ts'
 import { type Command, HELP, type Verb } from './commands.ts'
 import { nodeName, say, sayPlainly, statusLines } from './console.ts'

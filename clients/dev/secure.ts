@@ -14,8 +14,8 @@ export interface SecuredCluster {
   readonly nodes: readonly NodeLayout[]
   readonly administrator: Administrator
   readonly login: Login
-  /** Connects as a node does, to the listener between brokers. That still works after the administrator's password
-   *  has changed. */
+  /** Connects to the inter-broker listener with a node's certificate. This keeps working after the administrator's
+   *  password has changed. */
   readonly network: Network
 }
 
@@ -39,7 +39,8 @@ export async function secureCluster(open: readonly NodeLayout[], directory: stri
     })
     const text = editProperties(node.text, changes, HEADING)
     replaceFile(node.file, text)
-    // Other users of the machine can see a command line, so the administrator is only in the file.
+    // moldau.first.users contains the administrator's credentials. It is only written to the file, because other users
+    // of the machine can see a command line.
     const fixed = [...changes].filter(([key, value]) => value !== null && key !== 'moldau.first.users')
     const kept = node.set?.filter(each => !changes.has(keyOf(each))) ?? []
     nodes.push({ ...node, brokerPort, text, set: [...kept, ...fixed.map(each => each.join('='))] })

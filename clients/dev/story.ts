@@ -54,8 +54,8 @@ export class Story {
     )
   }
 
-  /** Prints a line at once, and another one when the node's replicas are in sync. A node that was paused during its
-   *  start has to become ready first. */
+  /** Called when a node has restarted or resumed. Prints a line at once, and another one when the node's replicas are
+   *  in sync. A node that was paused during its start has to become ready first. */
   returns(what: string): void {
     const { nodeId } = this.#node
     this.#say(` ${what}`)

@@ -26,7 +26,7 @@ export interface Place {
   readonly nodeId: number
   readonly host: string
   readonly port: number
-  /** In a secured cluster, this port is asked instead. */
+  /** The inter-broker port. In a secured cluster, requests go to this port instead of `port`. */
   readonly brokerPort?: number
 }
 
@@ -42,7 +42,7 @@ export class Watch {
     this.#network = network
   }
 
-  /** Creates a second watch with connections of its own. */
+  /** Creates a second `Watch` with its own connections. */
   another(): Watch {
     return new Watch(this.#network)
   }

@@ -156,8 +156,9 @@ function runningCluster({ nodes, links, faults, dataClock, stop }: Parts): Runni
   }
 }
 
-/** Waits until no running node names this one as the controller. A kafkajs producer asks the controller for its producer
- *  id, and gives up if the connection is refused. The wait is limited, because a node that is cut off notices nothing. */
+/** Waits until no running node reports this node as the controller. kafkajs asks the controller for its producer id,
+ *  and gives up if the connection is refused. The wait has a timeout, because a node that is cut off from the others
+ *  never learns of the new controller. */
 async function untilNotController(nodeId: number, nodes: readonly InProcessNode[]): Promise<void> {
   const namesIt = ({ state, broker }: InProcessNode): boolean =>
     state === 'running' && broker?.services.controller.activeControllerId === nodeId

@@ -31,7 +31,7 @@ export class Disk {
       })
   }
 
-  /** Resolves when the killed broker no longer uses the disk, and another one may open its directory. */
+  /** Resolves when the killed broker no longer uses the disk, so that a new run may open its directory. */
   async released(): Promise<void> {
     for (let turn = 0; turn < LAST_TURNS; turn++) await new Promise(resolve => setImmediate(resolve))
     while (this.#underWay.size > 0) await Promise.allSettled(this.#underWay)

@@ -46,7 +46,7 @@ export class Life {
     for (const fn of [...this.#ends]) fn()
   }
 
-  /** Calls `fn` when this run ends. The returned function ends the subscription. */
+  /** Calls `fn` when this run ends. Returns a function that unsubscribes. */
   onEnd(fn: () => void): () => void {
     this.#ends.add(fn)
     return () => {

@@ -40,7 +40,7 @@ export class Links {
     this.#tell()
   }
 
-  /** Calls `watcher` after each change. The returned function ends the subscription. */
+  /** Calls `watcher` after each change. Returns a function that unsubscribes. */
   onChange(watcher: () => void): () => void {
     this.#watchers.add(watcher)
     return () => {

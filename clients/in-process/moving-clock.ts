@@ -39,7 +39,7 @@ export class MovingClock implements Clock {
   }
 
   /** Moves the clock forward, and runs the timers that are due at the new time, in order. Each timer runs once, as on a
-   *  machine that continues after it was suspended. */
+   *  machine that wakes from suspend. */
   advance(ms: number): void {
     this.#aheadMs += ms
     const nowMs = this.monotonicMs()

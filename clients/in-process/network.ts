@@ -1,5 +1,5 @@
 // The network for one run of a broker in this process. It uses real sockets. They stop while the broker is paused, are
-// reset when it is killed, and hold back data while the way to another broker is cut. The broker that has opened a
+// reset when it is killed, and hold back data while the link to another broker is cut. The broker that has opened a
 // connection holds back the data of both directions. The accepting broker cannot do this, because it does not know
 // which broker has connected.
 import type { ByteStream, Listening, ListenOptions, Network } from '../../broker/net/network.ts'

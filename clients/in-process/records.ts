@@ -123,7 +123,8 @@ async function unreadOf(remote: Remote, group: string): Promise<readonly string[
   return unread
 }
 
-/** Markers and aborted records have offsets too, which consumers need not commit. */
+/** True if the span contains a record that a consumer would receive. Transaction markers and aborted records also take
+ *  up offsets, but a consumer need not commit past them. */
 async function hasRecord(remote: Remote, span: Span): Promise<boolean> {
   for await (const { records } of readSpans(remote, [span], { isolation: 'read_committed' })) {
     if (records.length > 0) return true

@@ -1,5 +1,5 @@
 // One connection of a broker in this process. It is a real socket that transfers data only while the broker runs and
-// the way to its peer is not cut. Data that is held back is delivered later in its order, or dropped if the connection
+// the link to its peer is not cut. Data that is held back is delivered later in order, or dropped if the connection
 // ends.
 import { EventEmitter } from 'node:events'
 import type { ByteStream } from '../../broker/net/network.ts'

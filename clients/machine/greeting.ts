@@ -15,7 +15,8 @@ export class Greeting {
     )
   }
 
-  /** A restarted broker prints its startup message again. */
+  /** Collects a line of the startup message. Repeated lines are ignored, because a restarted broker prints the message
+   *  again. */
   add(line: string): void {
     if (this.#isPrinted && !this.#seen.has(line) && line.startsWith(' ')) process.stdout.write(`${line}\n`)
     this.#seen.add(line)

@@ -1,9 +1,10 @@
-// What the layout of several brokers needs to know about this machine: its cores, and places for data. It only reads.
+// Reads the facts about this machine that layout.ts needs: the number of cores, and where data directories can be
+// created. It writes nothing.
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 
-/** Node 20 does not consider the CPU limit of a container. */
+/** Returns the number of cores, capped by the container's CPU limit, which Node 20 itself ignores. */
 export function usableCores(): number {
   const file = '/sys/fs/cgroup/cpu.max'
   const [quota, period] = existsSync(file) ? readFileSync(file, 'utf8').split(' ') : []
@@ -11,7 +12,8 @@ export function usableCores(): number {
 }
 
 /** An additional broker's directory is a sibling of the first broker's directory. It is a subdirectory instead if the
- *  first is a mount point, such as a container volume, or if no sibling can be created. An existing one is reused. */
+ *  first is a mount point, such as a container volume, or if no sibling can be created. An existing directory is
+ *  reused. */
 export function directoryOf(first: string, nodeId: number): string {
   if (!existsSync(first)) return `${resolve(first)}-${nodeId}`
   const real = realpathSync(first)

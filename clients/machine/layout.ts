@@ -6,7 +6,8 @@ import { isEveryAddress } from '../../broker/config/endpoints.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
 export const BROKERS_MAX = 32
-/** Node 2 has the brokers 2, 1002, 2002 and so on, so machines with different node ids never share an id. */
+/** The id step between the brokers of a machine. Node 2 has the brokers 2, 1002, 2002 and so on, so the broker ids of
+ *  different machines never collide. */
 const ID_STEP = 1000
 const ADDED_CONTROLLER = 'CONTROLLER'
 
@@ -22,7 +23,7 @@ export interface PlannedBroker {
 
 export interface Host {
   directoryOf(first: string, nodeId: number): string
-  /** Replaces port 0, so that a broker keeps its address when it is started again. */
+  /** Returns a fixed port for a listener with port 0, so that a broker keeps its address across restarts. */
   freePort(): number
 }
 
@@ -32,7 +33,7 @@ export function brokerIdOf({ nodeId }: BrokerConfig, index: number): number {
 
 export function layoutOf(config: BrokerConfig, count: number, host: Host): PlannedBroker[] {
   if (!config.isBroker) fail('a node with process.roles=controller has no brokers')
-  if (config.nodeId >= ID_STEP) fail(`node.id must be below ${ID_STEP}, because the further brokers get higher ids`)
+  if (config.nodeId >= ID_STEP) fail(`node.id must be below ${ID_STEP}, because the additional brokers get higher ids`)
   const added = config.controllerListener === '' ? addedController(config) : null
   const given = added ? [...config.listeners, added] : config.listeners
   const ofFirst = given.map(each => ({ ...each, port: each.port || host.freePort() }))
@@ -104,17 +105,17 @@ function identityOf(nodeId: number): Record<string, string> {
   }
 }
 
-/** If the settings name no other nodes, the further brokers find the quorum through the first broker. */
+/** If the settings name no other nodes, the additional brokers find the quorum through the first broker. */
 function joining(config: BrokerConfig, ofFirst: readonly Listener[]): Record<string, string> {
   const own = ofFirst.find(each => each.name === (config.controllerListener || ADDED_CONTROLLER))
   if (own === undefined || config.hasOtherNodes) return {}
-  // A certificate usually has the advertised name.
+  // Prefers the advertised host, because that is usually the name in the certificate.
   const named = config.advertisedControllers.find(each => each.name === own.name)?.host ?? 'localhost'
   const host = isEveryAddress(own.host) ? named : own.host
   return { 'controller.quorum.voters': '', 'controller.quorum.bootstrap.servers': addressText(host, own.port) }
 }
 
-/** Each advertised port gets the same offset as its listener's port, so that a forwarded port range works. */
+/** Each advertised port is shifted by the same amount as its listener's port, so that forwarding a port range works. */
 function advertised(config: BrokerConfig, listeners: readonly Listener[]): string {
   const portIn = (list: readonly Listener[], name: string): number => list.find(each => each.name === name)?.port ?? 0
   const moved = config.advertisedListeners.map(({ name, host, port }) => {

@@ -2,7 +2,8 @@
 
 const LINES_PER_PIECE = 256
 
-/** Prometheus requires that all samples of a metric follow its only HELP and TYPE lines. */
+/** Groups the samples by metric, because Prometheus allows only one HELP and TYPE line per metric, followed by all of
+ *  its samples. */
 export function mergedMetrics(brokers: readonly { readonly nodeId: number; readonly text: string }[]): string[] {
   const metrics = new Map<string, { readonly head: Set<string>; readonly samples: string[] }>()
   for (const { nodeId, text } of brokers) {

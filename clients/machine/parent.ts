@@ -35,7 +35,7 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
     })
   })
   process.stderr.on('error', () => {})
-  // A second Ctrl-C ends this process at once.
+  // A second Ctrl-C exits this process at once, so the brokers have to be killed on exit.
   process.on('exit', () => {
     for (const each of brokers) void each.process.kill()
   })
@@ -50,8 +50,8 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
   if (failed.length > 0) throw new MoldauError('ERR_CLOSED', `broker ${failed.join(', ')} ended with an error`)
 }
 
-/** The parent chooses the HTTP port. The first broker could choose the port of another broker, or a different port
- *  after each restart. */
+/** Chooses the HTTP port in the parent. If the first broker chose it, that broker could take another broker's port, or
+ *  a different port after each restart. */
 async function httpListener({ config }: Starting, layout: readonly PlannedBroker[]): Promise<string> {
   const listener = config.get('moldau.http.listener')
   const [, host, wanted] = /^(.*):(\d+)$/.exec(listener) ?? []
@@ -62,7 +62,8 @@ async function httpListener({ config }: Starting, layout: readonly PlannedBroker
   return `${host}:${port}`
 }
 
-/** The first broker locks the machine's directory before the others start. The last one creates the first topics. */
+/** Starts the first broker before the others, because it locks the machine's directory. The last broker creates the
+ *  topics of moldau.topics. */
 async function startAll(brokers: readonly Supervised[]): Promise<void> {
   const start = (broker: Supervised): Promise<void> =>
     broker.start().catch((cause: Error) => {

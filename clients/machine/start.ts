@@ -25,7 +25,7 @@ export async function startUnderParent(options: StartOptions): Promise<void> {
   await start(sources, { ...options, parent })
 }
 
-/** With `auto`, a machine that has lost cores still starts all brokers that have data. */
+/** With `auto`, all brokers that have data are started, even if the machine now has fewer cores. */
 function brokerCount({ config, logger }: Starting): number {
   const directory = (index: number): string => directoryOf(config.dataDirectory, brokerIdOf(config, index))
   const wanted = config.get('moldau.brokers')

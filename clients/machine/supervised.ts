@@ -4,7 +4,7 @@ import type { Logger } from '../../broker/runtime/logger.ts'
 import { ProcessLink } from '../../broker/runtime/process-link.ts'
 import { NodeProcess, type NodeProcessOptions } from '../dev/node-process.ts'
 
-/** The pause before a restart doubles as long as the broker fails soon after its start. */
+/** The pause before a restart doubles each time the broker fails soon after starting. */
 const PAUSE_MIN_MS = 100
 const PAUSE_MAX_MS = 30_000
 
@@ -17,7 +17,7 @@ export interface SupervisedOptions extends Pick<NodeProcessOptions, 'nodeId' | '
 export class Supervised {
   readonly process: NodeProcess
   link: ParentLink | null = null
-  /** Null while the process runs, and after a signal has killed it. */
+  /** Null while the process runs, and also if a signal has killed it. */
   exitCode: number | null = null
   readonly #logger: Logger
   #isRestarted = false
@@ -52,7 +52,7 @@ export class Supervised {
     this.#isRestarted = true
   }
 
-  /** The process keeps running, but is not started again. */
+  /** Disables restarts without stopping the running process. */
   release(): void {
     this.#isStopped = true
     clearTimeout(this.#restart)

@@ -24,11 +24,12 @@ export interface AccessAnswer {
   readonly acl: NamedAcl | null
   /** The answer and its reason as one sentence. */
   readonly text: string
-  /** What could not be taken into account and may change the answer. */
+  /** Notes about facts that could not be checked and that may change the answer. */
   readonly caveats: readonly string[]
 }
 
-/** A setting is null if the broker does not tell its value. Apache Kafka hides both whenever they are set. */
+/** `superUsers` and `allowsIfNoAcl` are null if the broker hides the value. Apache Kafka hides both settings whenever
+ *  they are set. */
 export interface AccessRules {
   readonly acls: readonly NamedAcl[]
   readonly superUsers: string | null

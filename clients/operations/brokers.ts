@@ -73,7 +73,8 @@ function replicasByBroker(topics: readonly TopicInfo[]): ReadonlyMap<BrokerId, n
   return counts
 }
 
-/** Returns the leader of the metadata quorum. Returns `otherwise` for a cluster without a metadata quorum or leader. */
+/** Returns the leader of the metadata quorum, or `otherwise` if the cluster has no metadata quorum or the quorum has no
+ *  leader. */
 export async function controllerOf(remote: Remote, otherwise: BrokerId): Promise<BrokerId> {
   const quorum = await metadataQuorum(remote)
   return quorum === undefined || quorum.leaderId < 0 ? otherwise : quorum.leaderId

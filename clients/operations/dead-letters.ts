@@ -1,4 +1,4 @@
-// The dead-letter topic of a share group (KIP-1191), and the part of it that no redrive has sent back yet.
+// Reads the dead-letter topic of a share group (KIP-1191), and finds the dead letters that have not been redriven yet.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
@@ -22,7 +22,7 @@ export interface DeadLetter extends TopicPartition {
 export interface DeadLetterStatus {
   /** Null if the group has no dead-letter topic. */
   readonly topic: string | null
-  /** The number of records in that topic after the latest redrive; null if it cannot be read. */
+  /** The number of dead letters that have not been redriven yet; null if it cannot be read. */
   readonly pending: number | null
 }
 
@@ -34,8 +34,8 @@ export interface PendingSpan extends TopicPartition {
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const PROGRESS_SUFFIX = '.redrive'
 
-/** The share group whose start offsets say how far redrives have read the dead letters of `group`. The committed offsets
- *  of a consumer group would expire, and the next redrive would then send everything again. */
+/** Returns the name of the share group whose start offsets store the redrive progress of `group`. A consumer group is
+ *  not used for this, because its committed offsets expire, and the next redrive would then send everything again. */
 export const progressGroupOf = (group: string): string => group + PROGRESS_SUFFIX
 
 export const isProgressGroup = ({ group, type }: { group: string; type: string }): boolean =>
@@ -83,7 +83,8 @@ export async function pendingSpans(remote: Remote, group: string, info: TopicInf
   const partitions = info.partitions.map(each => each.partition)
   const progress = await remote.persist(async () => {
     const offsets = await shareOffsets(remote, progressGroupOf(group), [{ topicName: topic, partitions }])
-    // An offset that cannot be read must not count as missing, because a redrive would then begin at the start.
+    // A failed offset lookup must not be treated as "no offset", because the redrive would then start from the
+    // beginning.
     const failed = offsets.find(each => each.errorCode !== ErrorCode.NONE)
     if (failed !== undefined) throw new ResponseError(failed.errorCode, `group ${progressGroupOf(group)}`)
     return new Map(offsets.map(each => [each.partition, each.offset]))

@@ -1,5 +1,5 @@
-// Deletes a group, or changes its settings. Dead letters need settings of the group and of a topic, which are made
-// together here.
+// Deletes a group, or changes its settings. Enabling dead letters changes settings of both the group and the
+// dead-letter topic.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { deleteGroups } from '../../protocol/messages/delete-groups.ts'
@@ -15,7 +15,8 @@ import { createEach, whenKnown } from './topics.ts'
 
 export interface GroupChange {
   readonly settings?: SettingChanges | undefined
-  /** Switches dead letters on with this topic. An empty name stands for the cluster's prefix and the group's name. */
+  /** Enables dead letters with this topic. If it is empty, the topic name is the cluster's dead-letter prefix followed
+   *  by the group's name. */
   readonly deadLetterTopic?: string | undefined
 }
 
@@ -23,7 +24,8 @@ const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const DEFAULT_PREFIX = 'dlq.'
 const COPY = 'errors.deadletterqueue.copy.record.enable'
 const TOPIC_SETTINGS = [{ name: 'errors.deadletterqueue.group.enable', value: 'true' }]
-/** A dead letter may be the last copy of a record, so a new topic for them does not depend on the cluster's default. */
+/** The replication factor of a new dead-letter topic, capped at the number of brokers. The cluster's default is not
+ *  used, because a dead letter may be the last copy of a record. */
 const REPLICAS = 3
 
 export async function deleteGroup(remote: Remote, { group, members }: GroupInfo): Promise<void> {
@@ -34,8 +36,8 @@ export async function deleteGroup(remote: Remote, { group, members }: GroupInfo)
   if (errorCode === ErrorCode.NONE) return
   const error = new ResponseError(errorCode, `group ${group}`, errorMessage, 'DELETE')
   if (errorCode === ErrorCode.NON_EMPTY_GROUP) {
-    // A seek makes all members join again. Until they have joined, the coordinator lists no members, so the message
-    // contains no number.
+    // The list of members can be empty here: after a seek, the coordinator lists no members until they have rejoined.
+    // The message then omits their number.
     const count = members.length === 0 ? 'members' : plural(members.length, 'member')
     error.message = `group ${group} has ${count}; stop ${members.length === 1 ? 'it' : 'them'} first, then delete the group`
   }
@@ -47,7 +49,7 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
   const { settings = {}, deadLetterTopic } = change
   const given = splitChanges(settings)
   await checkSettingNames(remote, ofGroup(group), Object.keys(settings))
-  // A wrong value or a missing right must be found before a topic is created.
+  // Validates the settings first, so that an invalid value or a missing right fails before a topic is created.
   await alterSettings(remote, ofGroup(group), given.set, given.unset, { validateOnly: true })
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)
   const lines = topic === null ? [] : [await prepareTopic(remote, topic)]

@@ -106,7 +106,8 @@ export async function timesAt(
   positions: readonly (TopicPartition & { readonly offset: Offset })[]
 ): Promise<readonly (TimestampMs | null)[]> {
   await prepareCompression()
-  // Several groups may read the same partition, but a ListOffsets request may contain each partition only once.
+  // Deduplicates the partitions, because several groups may read the same partition, and a ListOffsets request may
+  // contain each partition only once.
   const partitions = new Map(
     positions.map(({ topic, partition }) => [keyOf({ topic, partition }), { topic, partition }])
   )

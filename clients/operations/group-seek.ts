@@ -137,7 +137,7 @@ export async function applySeek(remote: Remote, info: GroupInfo, moves: readonly
     )
   } catch (error) {
     if (!hasErrorCode(error, ErrorCode.NON_EMPTY_GROUP)) throw error
-    throw stillRuns(info, 'a share group can only be moved without members')
+    throw stillRuns(info, 'a share group can only be moved while it has no members')
   }
 }
 
@@ -164,7 +164,7 @@ async function commitMoves(remote: Remote, info: GroupInfo, moves: readonly Move
       if (errorCode === ErrorCode.NONE) continue
       // Apache Kafka does not know the field `removeMembers`, and returns this error while the group has members.
       if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID)
-        throw stillRuns(info, 'only moldau brokers can move a group that runs')
+        throw stillRuns(info, 'only moldau brokers can move a group with running members')
       throw new ResponseError(errorCode, `group ${group}, topic ${name}, partition ${partitionIndex}`, null, 'READ')
     }
   }

@@ -49,7 +49,7 @@ export function ageText(ms: number): string {
   return parts.join('')
 }
 
-/** "1 partition", "2 partitions" */
+/** Formats a count with its noun: "1 partition", "2 partitions". */
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`
 }

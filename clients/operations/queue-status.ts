@@ -1,4 +1,4 @@
-// The state of a queue, as the leaders of its partitions have it. Only moldau's brokers report this state.
+// The state of a queue, as reported by the leaders of its partitions. Only moldau brokers report this state.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -12,10 +12,10 @@ export interface QueuePartition extends TopicPartition {
   /** Records that are rejected or out of deliveries, and whose dead letters are not written yet. */
   readonly awaitingDeadLetter: number
   readonly deadLetterFault: string | null
-  /** The leader counts the following totals in memory, since this time. */
+  /** The time since which the leader has counted the totals below. It keeps them only in memory. */
   readonly countedSinceMs: TimestampMs
   readonly accepted: number
-  /** Deliveries that were released or whose lock ended. */
+  /** Deliveries that were released or whose lock has expired. */
   readonly returned: number
   /** Records that were rejected or have reached the delivery limit. */
   readonly failed: number

@@ -16,7 +16,7 @@ const MIDDLE_STATES = ['CompletingRebalance', 'Reconciling']
 /** Java consumers give this reason when max.poll.interval.ms is exceeded (AbstractCoordinator.java). */
 const POLL_TIMEOUT = 'poll timeout has expired'
 
-/** Expects and returns the newest first. */
+/** `history` and the result are both ordered newest first. */
 export function rebalancesOf(history: readonly StateChange[]): readonly Rebalance[] {
   const found: Rebalance[] = []
   for (const { atMs, generationId, state, reason } of [...history].reverse()) {
@@ -32,7 +32,7 @@ export function rebalancesOf(history: readonly StateChange[]): readonly Rebalanc
       last.note ??= /; (did not rejoin .+)$/.exec(reason)?.[1] ?? null
       if (!MIDDLE_STATES.includes(state)) last.tookMs = atMs - last.atMs
     } else if (state === 'Empty' && last !== undefined) {
-      // Unless it is a classic group, a group becomes empty in one step when its last member leaves.
+      // When its last member leaves, a group that is not classic goes straight to Empty, without a rebalancing state.
       found.push({ atMs, cause: reason, generation: generationId, tookMs: 0, note: null })
     }
   }

@@ -18,12 +18,12 @@ export interface Recovered {
   readonly isCopy: boolean
 }
 
-/** Offsets with at most this distance are read in one pass, together with the records between them. */
+/** Offsets that are at most this far apart are read in one pass, together with the records between them. */
 const NEAR_OFFSETS = 200
 
-/** Yields each of `letters` once; no two of them may refer to the same record. `groupPartitions` has the keys of the
- *  partitions that the group reads. Any producer can write a record that looks like a dead letter, so a letter that
- *  names another partition gets no content. */
+/** Yields each of `letters` once, with the content of its original record. No two letters may refer to the same record.
+ *  `groupPartitions` has the keys of the partitions that the group reads. A letter that names any other partition gets
+ *  no content, because any producer can forge a dead letter. */
 export async function* recover(
   remote: Remote,
   letters: readonly DeadLetter[],
@@ -39,7 +39,8 @@ export async function* recover(
   }
 }
 
-/** The group may read a topic that this user may not see. Its dead letters must not be skipped. */
+/** Throws if the topic is hidden from this user. Otherwise the topic would look deleted, and the redrive would skip its
+ *  dead letters. */
 async function checkNotHidden(remote: Remote, topic: string): Promise<void> {
   const errorCode = (await remote.metadata([topic])).topics[0]?.errorCode
   if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
@@ -72,7 +73,8 @@ async function* recoverIn(
 
 const hasCopy = ({ key, value }: LogRecord): boolean => key !== null || value !== null
 
-/** A topic that was deleted and created again has other records at the same offsets. */
+/** True if the record differs from the copy in its dead letter. This detects a topic that was deleted and recreated,
+ *  and now has other records at the same offsets. */
 function differsFromCopy(record: LogRecord, letter: LogRecord): boolean {
   const equal = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
   return hasCopy(letter) && !(equal(record.key, letter.key) && equal(record.value, letter.value))

@@ -36,13 +36,14 @@ export interface RedriveResult {
   readonly deadLetterTopic: string
   /** The number of records that were sent back, or that would be sent in a dry run. */
   sent: number
-  /** How many of them come from the copy in their dead letter. */
+  /** How many of the `sent` records were taken from the copy in the dead letter instead of the original record. */
   fromCopies: number
   /** Dead letters that were skipped because their record cannot be sent back. */
   unavailable: number
   /** The records in the dead-letter topic that this run has not examined. */
   remaining: number
-  /** The first dead letters. `value` is the beginning of the original value, or null if the record is unavailable. */
+  /** A sample of the first dead letters. `value` is the truncated original value, or null if the record is
+   *  unavailable. */
   readonly examples: (Omit<DeadLetter, 'record' | 'group'> & { readonly value: string | null })[]
   /** What the user should know about the effects, one sentence each. */
   readonly notes: string[]
@@ -51,10 +52,10 @@ export interface RedriveResult {
 export const STEP_RECORDS = 500
 const EXAMPLES_MAX = 10
 const EXAMPLE_BYTES = 40
-/** Limits the memory for recognizing a second dead letter of the same record. */
+/** The maximum size of the set that detects duplicate dead letters of the same record. */
 const REMEMBERED_MAX = 100_000
 
-/** Handles only the dead letters that exist at its start, so it ends even if the records fail again at once. */
+/** Handles only the dead letters that exist when it starts, so it terminates even if the records fail again at once. */
 export async function redrive(remote: Remote, group: string, options: RedriveOptions): Promise<RedriveResult> {
   const { type } = await knownGroup(remote, group)
   if (type !== 'share')
@@ -91,7 +92,7 @@ class Redrive {
     const spans = (await pendingSpans(this.#remote, this.#group, info as TopicInfo)).filter(each => each.from < each.to)
     this.#groupPartitions = new Set((await shareOffsets(this.#remote, this.#group)).map(keyOf))
     this.#result.remaining = offsetCount(spans)
-    // A large record may fit into its topic only if it is compressed.
+    // Writes with compression, because a large record may fit the topic's size limit only when compressed.
     if (!this.#o.dryRun) this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
     for (const span of spans) this.#result.remaining -= (await this.#sendSpan(span)) - span.from
     this.#result.notes.push(...(await this.#notes()))
@@ -108,7 +109,7 @@ class Redrive {
   async #sendSpan(span: PendingSpan): Promise<Offset> {
     let next = span.from
     if (this.#stepSize === 0) return next
-    // A user that may not store the progress must fail before any record is sent.
+    // Stores the progress once up front, so that a user without the right to store it fails before any record is sent.
     await this.#storeProgress(span, next)
     for await (const read of readSpans(this.#remote, [span], { isolation: 'read_uncommitted' })) {
       const letters = [...read.records]
@@ -129,8 +130,9 @@ class Redrive {
       await setShareOffsets(this.#remote, progressGroupOf(this.#group), [{ topic, partition, offset }])
   }
 
-  /** Removes the letters of the next step from `letters`. After a change of the leader, a record may have a second dead
-   *  letter, which is left out. The same offset with another copy belongs to a later topic of the same name. */
+  /** Removes the dead letters for the next step from `letters`, and returns them without duplicates. A leader change
+   *  can write a second dead letter for the same record. Two letters with the same offset but different content are not
+   *  duplicates: the topic was deleted and recreated between them. */
   #takeStep(letters: DeadLetter[]): DeadLetter[] {
     if (this.#seen.size > REMEMBERED_MAX) this.#seen.clear()
     const step = new Map<string, DeadLetter>()

@@ -19,8 +19,8 @@ export interface CopyOptions extends Pick<WriterOptions, 'compression'> {
 
 const PREFIX = 'moldau.replay.'
 
-/** Adds headers with the topic, partition, offset and time of the original record. If the record is a copy itself, it
- *  keeps the headers of the first original. */
+/** Adds headers with the topic, partition, offset and time of the original record. If the record is itself a copy, its
+ *  existing origin headers are kept. */
 export function headersWithOrigin(topic: string, partition: number, record: LogRecord): readonly RecordHeader[] {
   if (record.headers.some(each => each.key === `${PREFIX}topic`)) return record.headers
   const origin = { topic, partition, offset: record.offset, timestamp: record.timestamp }
@@ -36,7 +36,7 @@ export class Copy {
   readonly #o: CopyOptions
   /** The next offset to read, by partition. */
   readonly #next: Map<number, Offset>
-  /** Copies that are not acknowledged yet. The key is a number that counts the copies. */
+  /** Copies that are not acknowledged yet, keyed by a running number. */
   readonly #open = new Map<number, { readonly partition: number; readonly offset: Offset }>()
   written = 0
 

@@ -17,8 +17,8 @@ export interface Part extends Span {
 }
 
 const ISOLATION = 'read_committed'
-/** `lastRead` searches for the last record of a range from its end. If the last offsets have no record, because of
- *  transaction markers or compaction, it reads a part that is larger by this factor. */
+/** `lastRead` searches backwards for the last record of a range. The last offsets may have no record because of
+ *  transaction markers or compaction, so each retry reads a window that is larger by this factor. */
 const STEP_FACTOR = 16
 
 /** Returns the range of each partition. It never includes records that are written later: otherwise copying a topic to

@@ -17,7 +17,7 @@ export async function checkResource(remote: Remote, { type, name }: Resource): P
   throw new MoldauError('ERR_UNKNOWN_NAME', `there is no broker ${name}; there are ${ids.join(', ')}`)
 }
 
-/** Throws ERR_UNKNOWN_NAME for a name that is similar to the name of a setting, but unknown. */
+/** Throws ERR_UNKNOWN_NAME for a likely typo: an unknown name that is similar to the name of a known setting. */
 export async function checkSettingNames(remote: Remote, of: Resource, names: readonly string[]): Promise<void> {
   const [settings = []] = await settingsOf(remote, [of.type === 'broker' ? await runningBroker(remote, of.name) : of])
   const known = settings.map(each => each.name)
@@ -27,7 +27,8 @@ export async function checkSettingNames(remote: Remote, of: Resource, names: rea
   }
 }
 
-/** Every broker knows the same names, except for names that were set for one broker. */
+/** Returns the broker `name` if it is running, and otherwise any running broker. Any broker can list the setting names,
+ *  because all brokers know the same names, apart from those that were set for a single broker. */
 export async function runningBroker(remote: Remote, name = ''): Promise<Resource> {
   const ids = (await remote.metadata([])).brokers.map(each => String(each.nodeId))
   return { type: 'broker', name: ids.includes(name) ? name : (ids[0] ?? '') }

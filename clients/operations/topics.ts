@@ -57,7 +57,7 @@ export async function createLike(remote: Remote, { name: source, partitions }: T
 export async function whenKnown(remote: Remote, name: string): Promise<TopicInfo> {
   return await remote.persist(async () => {
     const found = (await topicsOf(remote, null)).find(each => each.name === name)
-    // `persist` repeats the request after this error.
+    // Throws a retriable error, so that `persist` repeats the request.
     if (found === undefined) throw new ResponseError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name}`)
     return found
   })

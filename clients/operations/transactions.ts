@@ -57,8 +57,9 @@ export async function openTransactions(remote: Remote): Promise<readonly OpenTra
   return [...open, ...hanging].sort((a, b) => a.sinceMs - b.sinceMs)
 }
 
-/** A coordinator forgets a partition only when its marker is written. So records are hanging if they have no marker
- *  both before and after the coordinator was asked. */
+/** Returns the hanging transactions among `suspects`. A coordinator keeps a partition in a transaction until the marker
+ *  is written. So a transaction is hanging if no coordinator knows it, and its marker is missing both before and after
+ *  the coordinators were asked. */
 async function hangingOf(
   remote: Remote,
   suspects: readonly UndecidedRecords[],
@@ -71,7 +72,8 @@ async function hangingOf(
   const still = new Map(
     (await undecidedIn(remote, suspects)).map(each => [placeOf(each.producerId, each), each.firstOffset])
   )
-  // A transaction whose coordinator has moved may be missing in the lists of both brokers.
+  // Retries if a coordinator has moved meanwhile, because neither the old nor the new one may have listed the
+  // transaction.
   if (coordinatorsIn(await topicsOf(remote, [STATE_TOPIC])).join() !== coordinators.join()) throw unavailable()
   const hanging = suspects.filter(
     each => !isKnown(each) && still.get(placeOf(each.producerId, each)) === each.firstOffset
@@ -86,8 +88,8 @@ async function hangingOf(
   }))
 }
 
-/** ListTransactions leaves out the ids that the user may not describe, so their transactions would seem to hang. Only a
- *  user with the right for all ids may describe a random one. */
+/** Throws unless the user may describe all transactional ids, which is tested with a random id. ListTransactions omits
+ *  the ids that the user may not describe, so their transactions would appear to be hanging. */
 async function checkSeesAllIds(remote: Remote): Promise<void> {
   const { transactionStates } = await remote.any(describeTransactions, { transactionalIds: [randomUUID()] })
   const errorCode = transactionStates[0]?.errorCode
@@ -127,12 +129,12 @@ function byProducer(all: readonly UndecidedRecords[]): Map<number, UndecidedReco
   return found
 }
 
-/** "billing-1 (producer 12)" */
+/** Formats the producer of a transaction: "billing-1 (producer 12)". */
 export function ownerOf({ info, producerId }: OpenTransaction): string {
   return info === null ? `producer ${producerId}` : `${info.transactionalId} (producer ${producerId})`
 }
 
-/** "orders-0 at offset 17", for each partition. */
+/** Formats each partition that the transaction blocks: "orders-0 at offset 17". */
 export function blockedBy({ undecided }: OpenTransaction): string[] {
   return undecided.map(({ topic, partition, firstOffset }) => `${topic}-${partition} at offset ${firstOffset}`)
 }

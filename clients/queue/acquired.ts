@@ -16,7 +16,7 @@ export type Acquired = OffsetRange &
     | { readonly kind: 'unreadable'; readonly error: MoldauError }
   )
 
-/** Returns parts that contain each offset of `ranges` exactly once. */
+/** Splits the acquired `ranges` into parts, such as records and gaps. Each acquired offset is in exactly one part. */
 export function acquiredIn(batches: Buffer, ranges: readonly AcquiredRange[]): readonly Acquired[] {
   const found = [...batchesOf(batches)].flatMap(position => acquiredInBatch(batches, position, ranges))
   return ranges.flatMap(range => {

@@ -22,11 +22,12 @@ export interface PlannedFetch<L> {
   readonly maxWaitMs: number
 }
 
-/** A stop waits for the fetches in flight, so this time also limits the stop of an idle worker. */
+/** The maximum wait of a long poll. Stopping waits for the fetches in flight, so this also bounds how long an idle
+ *  worker takes to stop. */
 export const LONG_POLL_MS = 500
 const PAUSE_MAX_MS = 200
 
-/** The minimum time from the start of a fetch to the start of the next fetch from the same leader. */
+/** The minimum interval between the starts of two fetches from the same leader. */
 export function fetchIntervalMs(emptyFetches: number): number {
   return emptyFetches === 0 ? 0 : Math.min(PAUSE_MAX_MS, 2 ** emptyFetches)
 }
@@ -38,7 +39,8 @@ export function planFetches<L extends LeaderState>(
   nowMs: number
 ): readonly PlannedFetch<L>[] {
   let free = wanted - leaders.reduce((sum, each) => sum + each.requested, 0)
-  // A waiting fetch keeps its part of `wanted`. That is harmless only if no leader has records and each gets a part.
+  // A long poll ties up its share of `wanted` until it returns. So long polls are used only if the last fetch from
+  // every leader was empty, and `wanted` is large enough to give each leader a share.
   const mayWait = wanted >= leaders.length && leaders.every(each => each.emptyFetches > 0)
   const due = leaders
     .filter(each => !each.isBusy && each.fetchDueMs <= nowMs)

@@ -16,7 +16,7 @@ export interface PartitionResult {
 }
 
 export const RETRY_MS = 200
-/** Errors after which the broker has no locks for the partition. */
+/** Errors that mean the broker no longer leads the partition, and so holds no locks for it. */
 const NOT_LEADER: readonly number[] = [
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.FENCED_LEADER_EPOCH,
@@ -40,7 +40,8 @@ export class HeldLocks {
   }
 
   add(lock: Lock): void {
-    // An acknowledgement names only the offset, so that of the earlier job would settle the new delivery.
+    // If the record was delivered again, the earlier job loses its lock. An acknowledgement names only the offset, so
+    // acknowledging the earlier job would settle the new delivery.
     this.#locks.get(lockKey(lock))?.lose('the broker has delivered the record again')
     this.#locks.set(lockKey(lock), lock)
   }
@@ -49,8 +50,8 @@ export class HeldLocks {
     for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.lose(reason)
   }
 
-  /** The worker cannot leave this check to the leader: a leader confirms every acknowledgement of a record that is
-   *  before the start offset, even if another worker has finished the record. */
+  /** Marks the expired locks as lost. The worker cannot rely on the leader to detect expiry: a leader confirms any
+   *  acknowledgement below the share partition's start offset, even if another worker has finished the record. */
   expire(nowMs: number): void {
     const expired = this.all.filter(each => each.expiresMs <= nowMs)
     this.lose(expired, 'share.record.lock.duration.ms has passed without a renewal')
@@ -74,22 +75,25 @@ export class HeldLocks {
     for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.confirm()
   }
 
-  /** Handles the error of one partition in a fetch. The next leader may already deliver its records to other workers. */
+  /** Handles a partition's error in a fetch response. If the leader has changed, the partition's locks are lost,
+   *  because the new leader may already be delivering these records to other workers. */
   fetchFailed(source: SharePartition, { errorCode }: PartitionResult): void {
     if (!NOT_LEADER.includes(errorCode)) return
     const locks = this.all.filter(each => sourceKey(each.source) === sourceKey(source))
     this.lose(locks, `${errorMessage(errorCode)} (${errorName(errorCode)})`)
   }
 
-  /** Handles the error with which the leader has refused the locks of one partition. */
+  /** Handles the error with which the leader has refused the acknowledgements or renewals for one partition. */
   refused(locks: readonly Lock[], isRenewal: boolean, result: PartitionResult, nowMs: number): void {
     const { errorCode } = result
     const isWrongState = errorCode === ErrorCode.INVALID_RECORD_STATE
     if ((isWrongState || errorCode === ErrorCode.INVALID_REQUEST) && locks.length > 1) {
-      // One lost lock makes the leader refuse all locks of the partition, and the response does not say which it is.
+      // A single lost lock makes the leader refuse the whole request for the partition, and the response does not say
+      // which lock was lost. So each lock is retried in a separate request.
       for (const lock of locks) lock.isSentAlone = true
     } else if (isWrongState && isRenewal) {
-      // A group that forbids renewals causes the same error as a lost lock. Its locks stay valid until they expire.
+      // A group that forbids renewals returns the same error as a lost lock. So the worker stops renewing, and keeps
+      // the locks until they expire.
       for (const lock of locks) if (lock.outcome === null) lock.dueMs = lock.expiresMs
     } else if (isRetriable(errorCode) && !NOT_LEADER.includes(errorCode)) {
       for (const lock of locks) lock.dueMs = nowMs + RETRY_MS

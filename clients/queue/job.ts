@@ -21,7 +21,7 @@ export interface Queue extends AsyncIterable<Job> {
   /** Calls `handler` for each job, for up to `concurrency` jobs at a time. If the handler has not settled its job, the
    *  job is accepted when the handler returns and released when it throws. Resolves when the queue has stopped. */
   run(handler: (job: Job) => unknown): Promise<void>
-  /** Stops the queue as `signal` does. Resolves when the worker has left the group and closed its connections. That
-   *  includes waiting for jobs, so a handler should not await it. */
+  /** Stops the queue, like aborting the `signal` option. Resolves when the worker has left the group and closed its
+   *  connections. Stopping waits for running jobs, so a handler should not await this promise. */
   close(): Promise<void>
 }

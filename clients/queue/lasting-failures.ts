@@ -1,8 +1,9 @@
-// Chooses the failures of requests that a worker reports. A change of a leader or coordinator causes failures for a
-// moment, which need no attention. If failures continue, each message is reported once.
+// Decides which request failures a worker reports. A leader or coordinator change causes transient failures, which are
+// not reported. If a failure persists, its message is reported once.
 
 const REPORTED_AFTER_MS = 3000
-/** Longer than the default time limit of a request, so that repeated time-outs count as one series of failures. */
+/** A series of failures ends after this long without a failure. It is longer than the default request timeout, so that
+ *  repeated timeouts count as one series. */
 const SERIES_ENDS_AFTER_MS = 15_000
 const MESSAGES_MAX = 100
 

@@ -24,7 +24,7 @@ export interface Delivery {
   readonly lock: Lock
 }
 
-/** A lock is renewed after this part of its duration, which leaves time to repeat a failed renewal. */
+/** A lock is renewed after this fraction of its duration, which leaves time to retry a failed renewal. */
 const RENEW_AFTER = 1 / 3
 
 export class Lock {
@@ -32,10 +32,11 @@ export class Lock {
   readonly range: OffsetRange
   /** Resolves with null when the leader has confirmed the outcome, and with an error when the lock is lost. */
   readonly ended: Promise<MoldauError | null>
-  /** When the next request for this lock is due: its renewal, or its acknowledgement if it has an outcome. */
+  /** The time at which the next request for this lock is due: the acknowledgement if the job is settled, and otherwise
+   *  a renewal. */
   dueMs = 0
   expiresMs = 0
-  /** True if a request may contain no other lock of the same partition. */
+  /** True if this lock must be the only lock of its partition in a request. */
   isSentAlone = false
   readonly #lost = new AbortController()
   readonly #onSettled: () => void
@@ -55,7 +56,7 @@ export class Lock {
     return this.#outcome
   }
 
-  /** True while the worker has the lock and has chosen no outcome. */
+  /** True while the worker holds the lock and has not settled the job. */
   get isOpen(): boolean {
     return this.#outcome === null && !this.#lost.signal.aborted
   }
@@ -70,7 +71,7 @@ export class Lock {
     if (this.#outcome === null) this.dueMs = nowMs + durationMs * RENEW_AFTER
   }
 
-  /** Chooses the outcome, unless the lock has one or is lost. */
+  /** Sets the outcome. Does nothing if the lock already has an outcome or is lost. */
   settle(outcome: Outcome): void {
     if (!this.isOpen) return
     this.#outcome = outcome

@@ -1,5 +1,6 @@
 // Keeps a worker in its share group, and finds the leaders of the partitions that the coordinator assigns to it.
-// Heartbeats and metadata requests repeat independently, so that a missing coordinator does not hide a new leader.
+// Heartbeats and metadata requests repeat independently, so that the worker finds a new leader even while the
+// coordinator is unavailable.
 import type { Address } from '../../broker/net/network.ts'
 import type { Clock, Timer } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -57,11 +58,11 @@ export class Membership {
     this.#hasLeft = true
     this.#heartbeatTimer?.cancel()
     this.#routesTimer?.cancel()
-    // If the request fails, the coordinator removes the member after its session time-out.
+    // A failure is ignored, because the coordinator then removes the member after its session timeout.
     await this.#send(LEAVING_EPOCH).catch(() => {})
   }
 
-  /** Looks for the leaders again after a pause. */
+  /** Looks up the partition leaders again after a pause. */
   refreshRoutes(): void {
     if (this.#hasLeft) return
     this.#routesTimer ??= this.#o.clock.after(RETRY_MS, () => {
@@ -72,7 +73,8 @@ export class Membership {
 
   #send(memberEpoch: number): Promise<Heartbeat> {
     const { remote, groupId, memberId, topics } = this.#o
-    // The coordinator repeats the assignment if the request names the topics, so a lost response does no harm.
+    // Every heartbeat names the topics, which makes the coordinator resend the assignment. So a lost response does no
+    // harm.
     const request = { groupId, memberId, memberEpoch, subscribedTopicNames: topics }
     return remote.toCoordinator(groupId, shareGroupHeartbeat, request, response => response.errorCode)
   }
@@ -103,7 +105,8 @@ export class Membership {
     }
     this.#epoch = memberEpoch
     this.#assignment = assignment?.topicPartitions ?? this.#assignment
-    // The assignment is often ready shortly after the join. A new member would wait a whole interval for it.
+    // The heartbeat interval starts short and grows to the coordinator's value. The assignment is often ready soon
+    // after the join, and a new member would otherwise wait a full interval for it.
     this.#intervalMs = Math.min(heartbeatIntervalMs, this.#intervalMs * INTERVAL_GROWTH)
     void this.#findRoutes()
   }

@@ -1,4 +1,4 @@
-// The options of queue(). They are checked at run time, because JavaScript programs have no compiler that checks them.
+// The options of queue(). They are validated at run time, because callers in plain JavaScript get no type checking.
 import { inspect } from 'node:util'
 import { MoldauError } from '../../protocol/failure.ts'
 
@@ -8,8 +8,8 @@ export interface QueueOptions {
   /** Brokers as HOST:PORT. The default is bootstrap.servers in `properties`, then $MOLDAU_BOOTSTRAP, then
    *  localhost:9092. */
   readonly bootstrap?: string | readonly string[] | undefined
-  /** The maximum number of jobs that the worker has at a time. Without this option it has one job, and a loop must
-   *  settle that job before it takes the next one. */
+  /** The maximum number of unsettled jobs at a time. Without this option the worker has one job at a time, and a loop
+   *  must settle each job before it takes the next one. */
   readonly concurrency?: number | undefined
   /** Where the group begins in a topic that it has never read. The default is the group's share.auto.offset.reset if
    *  that is set, and otherwise 'start'. */
@@ -20,7 +20,7 @@ export interface QueueOptions {
   readonly stopTimeoutMs?: number | undefined
   /** Settings by the names of Kafka's clients: security.protocol, ssl.*, sasl.*, client.id, request.timeout.ms. */
   readonly properties?: Readonly<Record<string, string | number | boolean>> | undefined
-  /** Receives the problems after which the worker continues. By default they are written to standard error. */
+  /** Called with each error that does not stop the worker. By default these errors are written to standard error. */
   readonly onWarning?: ((warning: Error) => void) | undefined
 }
 
@@ -87,7 +87,7 @@ function checkOption(name: string, value: unknown): void {
   }
   const { expected, allows } = RULES[name as keyof QueueOptions]
   if (value === undefined || allows(value)) return
-  // The properties may contain a password.
+  // The value of `properties` is not shown in the error, because it may contain a password.
   const given = name === 'properties' ? '' : `, but it is ${inspect(value, { depth: -1 })}`
   throw usageError(`the option '${name}' must be ${expected}${given}`)
 }

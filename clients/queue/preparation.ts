@@ -17,7 +17,8 @@ import { SHARE_VERSION } from './session.ts'
 
 export type Connection = RemoteOptions & Required<Pick<RemoteOptions, 'network' | 'clientId' | 'requestTimeoutMs'>>
 
-/** Shorter than a lock and than a member's session, so that the worker can reach another broker before they end. */
+/** Shorter than the lock duration and the session timeout, so that the worker can try another broker before either
+ *  expires. */
 const REQUEST_TIMEOUT_MS = 10_000
 const RESET = 'share.auto.offset.reset'
 
@@ -35,9 +36,9 @@ export async function connectionOf(options: QueueOptions): Promise<Connection> {
   }
 }
 
-/** Kafka's default makes a share group skip the records that were written before its first fetch, which the user of a
- *  queue does not expect. The worker sets offsets instead of changing the group's setting, because that needs no more
- *  rights than reading does. */
+/** Sets the group's start offsets in topics that it has never read. By default, a share group would skip the records
+ *  written before its first fetch, which the user of a queue does not expect. The worker sets offsets instead of
+ *  changing share.auto.offset.reset, because setting offsets needs only the rights of a consumer. */
 export async function prepareGroup(
   remote: Remote,
   names: readonly string[],
@@ -54,7 +55,7 @@ export async function prepareGroup(
   try {
     await setShareOffsets(remote, group, await offsetsAt(remote, queries))
   } catch (error) {
-    // The group has another type, which the first heartbeat reports.
+    // The group exists but is not a share group. The first heartbeat will report that error.
     if (hasErrorCode(error, ErrorCode.GROUP_ID_NOT_FOUND)) return
     // Another worker that starts at the same time has set the offsets.
     if (hasErrorCode(error, ErrorCode.FENCED_STATE_EPOCH)) return
@@ -78,7 +79,7 @@ async function unreadTopics(
   group: string,
   topics: readonly TopicInfo[]
 ): Promise<readonly TopicInfo[]> {
-  // The offset is -1 if a member has joined, but no member has fetched.
+  // A partition can be listed with the offset -1, if a member has joined but never fetched. It counts as unread.
   const offsets = await shareOffsets(remote, group)
   const read = new Set(
     offsets.filter(each => each.offset >= 0 || each.errorCode !== ErrorCode.NONE).map(each => each.topic)

@@ -43,7 +43,7 @@ const RECORD_LIMIT_MODE = 1
 const OPENING_EPOCH = 0
 const CLOSING_EPOCH = -1
 const EPOCH_MAX = 0x7fffffff
-/** A leader returns the first batch even if it is larger. */
+/** The size limit of a fetch. A leader returns the first batch even if it is larger. */
 const FETCH_BYTES = 1024 * 1024
 const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: 'the response omits the partition' }
 
@@ -63,7 +63,8 @@ export class Session implements LeaderState {
   #epoch = OPENING_EPOCH
   /** The partitions that the leader has in this session. */
   #registered: ReadonlyMap<string, SharePartition> = new Map()
-  /** After exceeding a quota, the next response is late by this time. */
+  /** The throttle time of the last response. If the worker has exceeded a quota, the next response is delayed by this
+   *  time. */
   #throttleMs = 0
 
   constructor(address: Address, options: SessionOptions) {
@@ -75,8 +76,8 @@ export class Session implements LeaderState {
     return this.locks.size > 0
   }
 
-  /** Without a connection, only connects. A fetch from a broker that hangs would keep the worker from asking other
-   *  leaders for these records until the request times out. */
+  /** Sends a fetch. If there is no connection yet, only connects and sends ApiVersions. A fetch sent to a hung broker
+   *  would tie up the worker's capacity until the timeout, so that it could not fetch from other leaders. */
   fetch(maxRecords: number, maxWaitMs: number): void {
     if (this.#link === null) {
       void this.#track(this.#connection().send(apiVersions, 0, {}))
@@ -93,11 +94,12 @@ export class Session implements LeaderState {
     void this.#track(this.#acknowledge(acknowledgements))
   }
 
-  /** Ends the session with a request, so that the leader has removed it when the promise resolves. */
+  /** Closes the session with an explicit request, so that the leader has removed the session when the promise
+   *  resolves. */
   async close(): Promise<void> {
     if (this.#epoch !== OPENING_EPOCH) {
       const request = { ...this.#identity, shareSessionEpoch: CLOSING_EPOCH, topics: [] }
-      // If the request fails, the end of the connection has the same effect.
+      // A failure is ignored, because closing the connection also ends the session.
       await this.#link?.send(shareAcknowledge, SHARE_VERSION, request).catch(() => {})
     }
     this.disconnect('the session was closed')
@@ -140,7 +142,7 @@ export class Session implements LeaderState {
     } catch (cause) {
       const isOfConnection = isFailure(cause) && !(cause instanceof ResponseError)
       const error = isOfConnection ? new MoldauError(cause.code, `${this.#title}: ${cause.message}`) : (cause as Error)
-      // After a failed request it is unknown which epoch the leader expects.
+      // After a failed request, the session epoch that the leader expects is unknown. So the session has to start over.
       this.disconnect(error.message)
       this.fetchDueMs = this.#o.clock.monotonicMs() + RETRY_MS
       this.#o.onFailure(error)

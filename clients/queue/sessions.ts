@@ -40,7 +40,8 @@ export class Sessions {
     const running = new Set(brokers.map(addressText))
     for (const [address, session] of this.#sessions) {
       session.assigned = byLeader.get(address) ?? []
-      // A fetch from a broker that hangs would otherwise keep the worker from asking the new leader.
+      // Aborts requests to a broker that has left. A hung fetch would otherwise keep the worker from fetching from the
+      // new leader.
       if (!running.has(address)) session.disconnect(`the broker at ${address} has left the cluster`)
     }
     this.schedule()
@@ -81,7 +82,7 @@ export class Sessions {
       session.disconnect('the session has no partitions')
       this.#sessions.delete(address)
     }
-    // If a session has both to send, acknowledgements and fetches alternate.
+    // If a session has both acknowledgements and a fetch to send, it alternates between them.
     for (const session of this.#all) if (session.hasJustFetched) acknowledgeDue(session, nowMs)
     const leaders = this.#all.filter(each => each.assigned.length > 0 || each.requested > 0)
     for (const { leader, maxRecords, maxWaitMs } of planFetches(leaders, this.#o.wanted(), nowMs)) {
@@ -91,7 +92,8 @@ export class Sessions {
     this.#setTimer(nowMs)
   }
 
-  /** A request that is overdue needs no timer: it waits for another request or for a job, whose end calls `schedule`. */
+  /** Sets a timer for the next future deadline. An overdue request needs no timer: it is waiting for another request or
+   *  a job, and `schedule` is called when that one ends. */
   #setTimer(nowMs: number): void {
     const times = this.#all
       .flatMap(({ fetchDueMs, locks }) => [fetchDueMs, ...locks.all.flatMap(each => [each.dueMs, each.expiresMs])])

@@ -15,12 +15,15 @@ import { connectionOf, prepareGroup } from './preparation.ts'
 import { Sessions } from './sessions.ts'
 
 const STOP_TIMEOUT_MS = 10_000
-/** How long a stop waits for the brokers to confirm the last acknowledgements, and again to confirm the leave. */
+/** How long a stopping worker waits for the responses to its last acknowledgements. The same timeout applies to leaving
+ *  the group. */
 const LAST_REQUESTS_MS = 3000
-/** With the default limit, a leader isolates records from this delivery on, but only within one response. If the worker
- *  fetched more meanwhile, a record that crashes it would use up the last deliveries of the other records. */
+/** A record with at least this delivery count may be one that crashes workers, so the worker pauses fetching while it
+ *  handles the record. Otherwise the crashes would also use up the last deliveries of other records. With the default
+ *  delivery limit, the leader isolates records from the same count on, but only within one response. */
 const ISOLATED_FROM_DELIVERY = 4
-/** A long job must not leave the rest of the worker's capacity unused. */
+/** The maximum time for which an isolated job pauses fetching, so that a long job does not leave the worker's other
+ *  capacity unused. */
 const ISOLATION_MS = 10_000
 
 export class Worker {
@@ -28,7 +31,7 @@ export class Worker {
   readonly #o: QueueOptions
   readonly #clock: Clock
   readonly #failures = new LastingFailures()
-  /** Aborted at the end of the stop, to close the connections to the coordinator and for metadata. */
+  /** Aborted when the worker has finished stopping, to close the coordinator and metadata connections. */
   readonly #closed = new AbortController()
   #sessions: Sessions | null = null
   #membership: Membership | null = null
@@ -36,7 +39,7 @@ export class Worker {
   readonly #fetched: Delivery[] = []
   /** The number of jobs that the application has received and not finished. */
   #inWork = 0
-  /** The number of jobs for which fetching is paused. */
+  /** The number of isolated jobs (see ISOLATED_FROM_DELIVERY). The worker does not fetch while there are any. */
   #isolated = 0
   #wantsJob = false
   #isStopping = false
@@ -56,7 +59,8 @@ export class Worker {
     for await (const { job, lock } of this.#deliveries(isSequential)) {
       this.#countUntil(lock.ended)
       yield job
-      // Waiting would never end, and releasing each such job would use up the deliveries of all records.
+      // A sequential loop must settle each job, so this throws. Waiting for the job would block forever, and releasing
+      // it automatically would use up the deliveries of every record.
       if (isSequential && lock.isOpen) {
         const advice = "call accept(), release() or reject(), or set 'concurrency' to settle jobs later"
         throw usageError(`${lock.title}: the loop continued without settling the job; ${advice}`)
@@ -82,7 +86,7 @@ export class Worker {
       lock.settle('release')
       const reason = cause instanceof Error ? cause.message : inspect(cause)
       const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${reason}`
-      // A lost lock is reported below, and is usually the reason why the handler has failed.
+      // If the lock was lost, only that is reported (below), because it is usually why the handler has failed.
       if (!job.signal.aborted) this.#warn(new Error(message, { cause }))
     }
     const lost = await lock.ended
@@ -97,7 +101,8 @@ export class Worker {
     })
   }
 
-  /** With `isSequential`, no work on a job continues after the caller has left its loop. */
+  /** Starts the worker and yields its deliveries. With `isSequential`, unsettled jobs are released as soon as the
+   *  caller leaves its loop, because no code is still working on them. */
   async *#deliveries(isSequential: boolean): AsyncGenerator<Delivery, void, undefined> {
     if (this.#isStopping || this.#o.signal?.aborted) return
     this.#lifetime = keepingAlive(this.#live())

@@ -45,7 +45,7 @@ export function parseFilterWith(typed: string, compile: Compile): Filter {
   return record => fieldsAt(parsedJson(record[part]?.toString() ?? ''), path).some(each => matches(textOf(each)))
 }
 
-/** Undefined if the text is no JSON. */
+/** Returns undefined if the text is not JSON. */
 function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text)

@@ -62,17 +62,19 @@ export async function removeAcls(remote: Remote, selections: readonly AclSelecti
 /** Spells an IPv6 address as Java does, such as 0:0:0:0:0:0:0:1, because Kafka may compare the host of an ACL as text. */
 export function javaHost(host: string): string {
   const address = /^[\da-f:]+$/i.test(host) ? addressOf(host) : null
-  // Only the number of an IPv6 address has a digit before its eight groups.
+  // `addressOf` marks an IPv6 address with an extra leading hex digit, which `slice` removes. Only IPv6 gives eight
+  // groups.
   const groups = address?.toString(16).slice(1).match(/.{4}/g)
   return groups?.length === 8 ? groups.map(group => group.replace(/^0+(?=.)/, '')).join(':') : host
 }
 
-/** Adds the type User to a bare name. A colon after an equals sign is part of the subject of a certificate. */
+/** Adds the prefix `User:` to a name without a principal type. A colon after an equals sign does not end a type,
+ *  because it is part of a certificate's subject. */
 export function principalOf(name: string): string {
   return /^[A-Za-z]+:/.test(name) ? name.replace(/^user:/i, 'User:') : `User:${name}`
 }
 
-/** "ALLOW User:alice to WRITE on topic orders from 10.0.0.1" */
+/** Formats an ACL: "ALLOW User:alice to WRITE on topic orders from 10.0.0.1". */
 export function aclText(acl: NamedAcl): string {
   const from = acl.host === WILDCARD ? '' : ` from ${acl.host}`
   return `${acl.permission} ${acl.principal} to ${acl.operation} on ${resourceText(acl)}${from}`

@@ -26,7 +26,7 @@ function parseAddress(text: string, origin: string): Address {
   }
   const { scheme = 'PLAINTEXT', v6, host = v6, port = String(DEFAULT_PORT) } = ADDRESS.exec(text)?.groups ?? {}
   if (host === undefined) return refuse('is not an address; write HOST:PORT, for example localhost:9092')
-  // The system's resolver would interpret a number as an IPv4 address: 9092 is 0.0.35.132.
+  // A bare number is refused, because the system's resolver would treat it as an IPv4 address: 9092 is 0.0.35.132.
   if (/^\d+$/.test(host)) return refuse(`has no host; write localhost:${host}`)
   if (/^https?$/i.test(scheme)) return refuse('is a web address; write HOST:PORT of a Kafka listener')
   const number = Number(port)

@@ -42,7 +42,7 @@ const SOURCES = [
   'this group'
 ]
 const SET_HERE: Readonly<Record<Resource['type'], readonly number[]>> = { topic: [1], broker: [2, 3], group: [8] }
-/** Resources in one request. Larger requests would delay other clients of the broker. */
+/** The maximum number of resources in one request. Larger requests would delay other clients of the broker. */
 const ASKED_MAX = 100
 const SET = 0
 const DELETE = 1

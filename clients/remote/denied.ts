@@ -5,7 +5,7 @@ export function isDenied(error: unknown): boolean {
   return error instanceof ResponseError && error.errorCode in DENIED_RESOURCES
 }
 
-/** For a part of a result that can be left out. Resolves with `otherwise` if the user lacks the right to that part. */
+/** Awaits an optional part of a result. Resolves with `otherwise` if the user lacks the right to read that part. */
 export async function unlessDenied<T, U>(part: Promise<T>, otherwise: U): Promise<T | U> {
   try {
     return await part

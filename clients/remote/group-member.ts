@@ -29,7 +29,7 @@ export interface TopicPartitionOffset extends TopicPartition {
  *  how the leader of the group assigns the partitions. */
 const STRATEGIES = ['range', 'roundrobin', 'RoundRobinAssigner']
 const SESSION_TIMEOUT_MS = 30_000
-/** How long a rebalance waits for this member, so that it can print its last records. */
+/** The rebalance timeout. It gives this member time to print its last records before it rejoins. */
 const REBALANCE_TIMEOUT_MS = 60_000
 const HEARTBEAT_MS = 1000
 const PROTOCOL_TYPE = 'consumer'
@@ -41,7 +41,7 @@ const FETCH_ONE_GROUP = 7
 export class GroupMember {
   readonly groupId: string
   readonly #topics: readonly string[]
-  /** A client that only sends requests of the group, so that a heartbeat never waits behind a fetch. */
+  /** A separate client for the group requests, so that a heartbeat never waits behind a fetch. */
   readonly #remote: Remote
   #memberId = ''
   #generation = -1
@@ -183,7 +183,7 @@ export class GroupMember {
       const why =
         type === 'share' || type === 'streams'
           ? `it is a ${type} group`
-          : 'its members use another assignment strategy than range or roundrobin'
+          : 'its members use an assignment strategy other than range or roundrobin'
       throw new ResponseError(joined.errorCode, `group ${this.groupId}`, `${why}; choose another group`)
     }
     if (this.#mustJoinAgain(joined.errorCode)) return null

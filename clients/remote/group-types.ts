@@ -1,4 +1,4 @@
-// Each of the four types of groups has its own API that describes it. This file gives their responses one form.
+// Each of the four group types has its own Describe API. This file converts their responses to one common format.
 import { decodeAssignment } from '../../protocol/cluster/consumer-protocol.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { consumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
@@ -17,7 +17,8 @@ export interface GroupMember {
   readonly clientId: string
   readonly clientHost: string
   readonly partitions: readonly TopicPartition[]
-  /** Only in streams groups, as SUBTOPOLOGY_PARTITION. Tasks that are warming up count as standby tasks. */
+  /** The member's tasks, formatted as SUBTOPOLOGY_PARTITION. Only set in streams groups. Warm-up tasks count as standby
+   *  tasks. */
   readonly tasks?: { readonly active: string[]; readonly standby: string[] }
 }
 
@@ -92,7 +93,8 @@ function classicMembers({ members }: Entry<typeof describeGroups>): readonly Gro
   }))
 }
 
-/** The list is empty if the members are not consumers, because their assignments have another format. */
+/** Decodes the assignment of a classic member. Returns an empty list if the member is not a consumer, because its
+ *  assignment then has another format. */
 function classicPartitions(assignment: Buffer): readonly TopicPartition[] {
   if (assignment.length === 0) return []
   try {

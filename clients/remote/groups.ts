@@ -26,7 +26,8 @@ export interface CommittedOffset extends TopicPartition {
 /** A committed offset, or the start offset of a share group. */
 export interface Position extends TopicPartition {
   readonly offset: Offset
-  /** Only for a share group, which may have finished some of the records after its start offset. */
+  /** Only set for share groups. Their lag cannot be computed from `offset`, because some later records may be
+   *  finished. */
   readonly lag?: number | null
 }
 
@@ -46,7 +47,8 @@ const NOT_OF_THIS_TYPE: readonly number[] = [ErrorCode.GROUP_ID_NOT_FOUND, Error
 const NONE = { groups: [] }
 
 export async function committedOffsets(remote: Remote, groupId: string): Promise<readonly CommittedOffset[]> {
-  // With requireStable, partitions with an offset in an open transaction would have no offset in the response.
+  // requireStable is off, because it would hide the committed offset of each partition with a pending transactional
+  // commit.
   const request = { groups: [{ groupId, topics: null }], requireStable: false }
   const { groups } = await remote.toCoordinator(groupId, offsetFetch, request, firstCode, OFFSETS_BY_NAME)
   const [found] = groups
@@ -132,7 +134,8 @@ async function groupsByBroker(
   })
 }
 
-/** Describes the given groups of one broker. Only the offsets of share groups need a request for each group. */
+/** Describes the given groups of one broker. The requests are batched, except for the offsets of share groups, which
+ *  need one request per group. */
 async function detailsOf(remote: Remote, broker: BrokerId, groups: readonly Listed[]): Promise<readonly ListedGroup[]> {
   const idsOf = (type: GroupType): string[] => groups.filter(each => typeOf(each) === type).map(each => each.groupId)
   const send: SendDescribe = (api, request) => remote.to(broker, api, request)

@@ -26,7 +26,7 @@ const AGE = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d|w))+$/
 const TIME =
   /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,3})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
 
-/** Throws ERR_USAGE with an example for everything else. Times without a zone are local. */
+/** Parses a place. Throws ERR_USAGE with an example if the text is invalid. Times without a zone are local. */
 export function parsePlace(text: string, nowMs: TimestampMs = Date.now()): Place {
   const word = text.trim().toLowerCase()
   if (word === 'start' || word === 'earliest' || word === 'beginning') return { kind: 'start' }
@@ -70,7 +70,7 @@ function parseTime(text: string, nowMs: TimestampMs): TimestampMs {
   return Number.isNaN(timestamp) || !isDay ? refuse('is a time that does not exist') : timestamp
 }
 
-/** The rest of the message about a text that is not a place: how to write what the user probably means. */
+/** Returns the end of the error message for an invalid place, which suggests what the user probably meant. */
 function suggestionFor(word: string, nowMs: TimestampMs): string {
   const clock = /^(\d{1,2}:\d\d)(?::\d\d)?$/.exec(word)?.[1]
   if (clock !== undefined) return `has no date; write ${dayText(nowMs)}T${clock.padStart(5, '0')}`
@@ -89,7 +89,7 @@ function dayText(nowMs: TimestampMs, days = 0): string {
   return `${date.getFullYear()}-${month}-${day}`
 }
 
-/** Parses 1 or 1,2,5. */
+/** Parses a list of partitions, such as `1` or `1,2,5`. */
 export function parsePartitions(text: string): readonly number[] {
   if (/^\d{1,9}(,\d{1,9})*$/.test(text)) return text.split(',').map(Number)
   throw new MoldauError('ERR_USAGE', `'${text}' is not a partition; write a number, or several as 0,2`)

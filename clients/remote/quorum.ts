@@ -20,7 +20,7 @@ export interface QuorumMember {
   /** ZERO_UUID for a voter at kraft.version 0. */
   readonly directoryId: Uuid
   readonly logEndOffset: Offset
-  /** The number of the leader's records that the node lacks. */
+  /** The number of records by which the node is behind the leader. */
   readonly lag: number
   /** By the leader's clock; -1 for never. */
   readonly lastFetchTimestamp: TimestampMs
@@ -42,7 +42,8 @@ export interface QuorumDescription {
 
 const REQUEST = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
 const TIMEOUT_MS = 20_000
-/** A running voter fetches several times in this period. */
+/** A voter that does not fetch for this long counts as stopped. A running voter fetches several times in this
+ *  period. */
 const SILENT_MS = 2000
 const UPGRADE = 1
 
@@ -89,8 +90,8 @@ export async function upgradeQuorum(remote: Remote): Promise<void> {
   check(await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 }), 'kraft.version')
 }
 
-/** Makes a running controller a voter. A silent voter with the same id and another directory is removed first. Raises
- *  kraft.version if necessary. Returns false if the node is a voter already. */
+/** Makes a running controller a voter. If a stopped voter has the same node id but another directory id, it is removed
+ *  first. Raises kraft.version if necessary. Returns false if the node is a voter already. */
 export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
   const { kraftVersion, voters, observers } = await describeQuorum(remote)
   const voter = voters.find(each => each.nodeId === nodeId)
@@ -104,7 +105,8 @@ export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolea
   if (voter) await removeVoter(remote, nodeId)
   const request = { clusterId: null, timeoutMs: TIMEOUT_MS, voterId: nodeId, voterDirectoryId: directoryId, listeners }
   const response = await remote.any(addRaftVoter, request)
-  // A request is repeated if the leader changes. The first attempt may then have made the change.
+  // DUPLICATE_VOTER counts as success: the request is retried after a leader change, and the first attempt may have
+  // succeeded.
   if (response.errorCode !== ErrorCode.DUPLICATE_VOTER) check(response, `node ${nodeId}`)
   return true
 }
@@ -112,7 +114,8 @@ export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolea
 async function isFetching(remote: Remote, { nodeId, lastFetchTimestamp }: QuorumMember): Promise<boolean> {
   await pause(SILENT_MS)
   const { voters } = await describeQuorum(remote)
-  // The leader computes the timestamp for each response, so the same fetch may get a slightly different one.
+  // The comparison has a margin, because the leader recomputes the timestamp for each response. So the same fetch can
+  // be reported with slightly different timestamps.
   return voters.some(each => each.nodeId === nodeId && each.lastFetchTimestamp > lastFetchTimestamp + SILENT_MS / 4)
 }
 

@@ -6,7 +6,8 @@ import { type Remote, ResponseError } from './remote.ts'
 
 const ENTITY_TYPES = ['user', 'client-id', 'ip'] as const
 
-/** The entity of a quota. Null stands for the default of the type. An address cannot be combined with another type. */
+/** The entity that a quota applies to. A null name selects the default entity of that type. An IP address cannot be
+ *  combined with a user or a client id. */
 export type QuotaEntity = { readonly [type in (typeof ENTITY_TYPES)[number]]?: string | null }
 
 export interface Quota {
@@ -51,7 +52,7 @@ export async function alterQuota(
   })
 }
 
-/** "user alice, default client-id" */
+/** Formats an entity: "user alice, default client-id". */
 export function entityText(entity: QuotaEntity): string {
   return ENTITY_TYPES.filter(type => entity[type] !== undefined)
     .map(type => (entity[type] === null ? `default ${type}` : `${type} ${entity[type]}`))

@@ -89,8 +89,7 @@ export async function* readSpans(
           if (result.records.length > 0) read.push(result)
         }
       }
-      // Requests the next records before the present ones are yielded, so that the next ones arrive while the caller
-      // works.
+      // Sends the next fetch before yielding the current records, so that it is in flight while the caller works.
       if (read.length > 0 && left.size > 0) await fetches.send(left)
       for (const result of read) {
         // The caller may have aborted the signal while it handled the previous result.
@@ -243,7 +242,8 @@ function recordsOf({ offset, to }: Progress, fetched: Fetched): Omit<ReadRecords
   let nextOffset = offset
   let compression: Codec = 'none'
   for (const position of batchesOf(buffer)) {
-    // A response may contain more batches than were asked for. Compaction may have removed the last offsets of the span.
+    // The response may contain batches beyond `to`. `nextOffset` then advances to `to`, even if compaction has removed
+    // the last records of the span.
     if (to !== null && baseOffset(buffer, position) >= to)
       return { records, nextOffset: Math.max(nextOffset, to), compression }
     const last = lastOffset(buffer, position)

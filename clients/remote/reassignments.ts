@@ -12,7 +12,7 @@ export interface Reassignment extends TopicPartition {
   readonly to: readonly BrokerId[]
 }
 
-/** A topic may be deleted, and a reassignment may complete, at any time. */
+/** The error codes that count as success, because a topic may be deleted or a reassignment may complete at any time. */
 const HARMLESS: readonly number[] = [
   ErrorCode.NONE,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,

@@ -21,14 +21,14 @@ export interface RemoteOptions {
   readonly clientId?: string
   /** The time limit for one response. */
   readonly requestTimeoutMs?: number
-  /** The time limit for a request with all its repetitions. */
+  /** The time limit for a request including all its retries. */
   readonly apiTimeoutMs?: number
   readonly network?: Network
-  /** Called once for each reason for which an operation has been repeated for WAIT_NOTED_MS. */
+  /** Called when an operation has been retried for WAIT_NOTED_MS. It is called only once for each distinct reason. */
   readonly onWait?: (reason: string) => void
   /** Closes the client, even while it connects. */
   readonly signal?: AbortSignal
-  /** Where the user gives security settings, for the message about a missing login. */
+  /** The flag or option that takes security settings. The error message about a missing login names it. */
   readonly securityOrigin?: string
 }
 
@@ -55,8 +55,8 @@ const API_TIMEOUT_MS = 60_000
 const HANDSHAKE_MS = 5000
 const RETRY_MS = 100
 const WAIT_NOTED_MS = 3000
-/** The number of attempts for a request that any broker can handle. Such a request is only repeated if the connection
- *  was lost. */
+/** The number of attempts for a request that any broker can handle. Such a request is retried only after a lost
+ *  connection. */
 const ATTEMPTS = 3
 const GROUP = 0
 
@@ -64,12 +64,12 @@ export class Remote {
   readonly #o: RemoteOptions
   readonly #nodes = new Map<BrokerId, Node>()
   #bootstrap: Node | null = null
-  /** True after a response that a listener with SASL gives only after a login. */
+  /** True once the broker has answered a request other than ApiVersions, which proves that no SASL login is missing. */
   #hasBeenServed = false
   /** The coordinator of each group, by group id. */
   readonly #coordinators = new Map<string, BrokerId>()
   readonly #notedReasons = new Set<string>()
-  /** The running search for a broker that responds, and the node that it tried last. */
+  /** The search in progress for a responsive bootstrap broker. `#candidate` is the node that the search tried last. */
   #search: Promise<void> | null = null
   #candidate: Node | null = null
 
@@ -135,8 +135,8 @@ export class Remote {
       return await this.#send(node, api, request, options)
     } catch (error) {
       if (!isLost(error)) throw error
-      // The node is forgotten, because the caller may repeat the request. By then another broker may be the leader, or
-      // this broker may have another address.
+      // Drops the cached node, because by the time of a retry another broker may be the leader, or this broker may have
+      // another address.
       this.#nodes.delete(nodeId)
       node.link.close()
       const address = addressText(node.address)
@@ -247,7 +247,7 @@ export class Remote {
     let refusal: MoldauError | undefined
     const advertised = [...this.#nodes.values()].map(each => each.address)
     const addresses = new Map([...this.#o.addresses, ...advertised].map(each => [addressText(each), each]))
-    // The broker that has just failed is tried last, because it costs a whole time limit if it hangs.
+    // The broker that has just failed is tried last, because a hung broker would cost a full timeout.
     if (this.#bootstrap !== null && addresses.delete(addressText(this.address)))
       addresses.set(addressText(this.address), this.address)
     for (const address of addresses.values()) {
@@ -255,14 +255,16 @@ export class Remote {
       this.#candidate = node
       try {
         await versionsOf(node)
-        // The previous link stays usable until now, so that a request after a failed search starts another search.
+        // The previous link is closed only after a successful search. If the search fails, the next request fails on
+        // that link and starts a new search.
         this.#bootstrap?.link.close()
         this.#bootstrap = node
         return
       } catch (error) {
         node.link.close()
         if (!isFailure(error) || error.code === 'ERR_CLOSED') throw error
-        // The next address is still tried, because only this broker's certificate may have expired.
+        // Continues with the next address after an authentication error, because the cause may be specific to this
+        // broker, such as an expired certificate.
         if (error.code === 'ERR_AUTHENTICATION') refusal ??= error
         else problems.push(`${addressText(address)}: ${listenerProblem(await whatAnswers(address))}`)
       }
@@ -289,10 +291,10 @@ export class Remote {
   }
 }
 
-/** The part of a client that sends requests. The simulator can provide it without sockets and timers. */
+/** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
 export type Requests = Pick<Remote, 'any' | 'to' | 'metadata' | 'persist'>
 
-/** The error codes that deny a right, each with the type of its resource. */
+/** The authorization error codes, each with the type of the resource that it refers to. */
 export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
   [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: 'topic',
   [ErrorCode.GROUP_AUTHORIZATION_FAILED]: 'group',
@@ -304,10 +306,11 @@ export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
 export class ResponseError extends MoldauError {
   readonly errorCode: number
 
-  /** `what` names the topic, group or partition. `message` is the broker's own message, which is used if it exists
-   *  because it is more precise. `needed` is named if the error code denies a right. */
+  /** `what` names the topic, group or partition. `message` is the broker's own message, which is preferred because it
+   *  is more precise. `needed` is the operation to name if the error is an authorization error. */
   constructor(errorCode: number, what: string, message?: string | null, needed?: Operation) {
-    // Kafka's message for a denied request may be a dump of that whole request.
+    // For an authorization error the broker's message is not used, because Kafka may put a dump of the whole request in
+    // it.
     const right = needed === undefined ? 'a right' : `the right ${needed}`
     const resource = DENIED_RESOURCES[errorCode]
     const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`

@@ -8,7 +8,7 @@ import { type Remote, ResponseError } from './remote.ts'
 
 export interface ShareOffset extends TopicPartition {
   readonly errorCode: number
-  /** -1 after an error, and until the leader has applied share.auto.offset.reset. */
+  /** -1 after an error, or if the leader has not applied share.auto.offset.reset yet. */
   readonly offset: Offset
   /** The number of unfinished records; null if the coordinator does not know it. */
   readonly lag: number | null

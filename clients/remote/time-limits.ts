@@ -1,4 +1,4 @@
-// The time limits among the properties of a Kafka client.
+// Reads the timeouts from the properties of a Kafka client.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { RemoteOptions } from './remote.ts'
 

@@ -26,8 +26,8 @@ export interface TopicInfo {
 export type Isolation = 'read_committed' | 'read_uncommitted'
 
 const INTERNAL = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state', '__cluster_metadata'])
-/** Partitions in one ListOffsets request. A broker handles a request in one turn of its event loop, so larger requests
- *  would delay other clients. */
+/** The maximum number of partitions in one ListOffsets request. A broker handles a request in one turn of its event
+ *  loop, so larger requests would delay other clients. */
 const ASKED_MAX = 250
 
 /** Special timestamps of ListOffsets. */
@@ -71,7 +71,8 @@ async function unknownTopic(remote: Requests, name: string): Promise<MoldauError
   return new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${name}'${hint}`)
 }
 
-/** "; did you mean 'orders'?", or a list if there are only a few names. */
+/** Returns a suffix for an error about an unknown name: "; did you mean 'orders'?", or all names if there are only a
+ *  few. */
 export function hintFor(word: string, names: readonly string[]): string {
   const [nearest] = names
     .map(name => ({ name, edits: editDistance(word.toLowerCase(), name.toLowerCase()) }))
@@ -137,7 +138,7 @@ export async function listedOffsets(
 
 /** Throws ERR_UNKNOWN_NAME if the topic has no such partition. */
 export function partitionOf({ name, partitions }: TopicInfo, partition: number): PartitionInfo {
-  // The partitions are ordered by number, so that most are found at their index.
+  // The partitions are ordered by number, so the lookup by index usually succeeds.
   const at = partitions[partition]
   const found = at?.partition === partition ? at : partitions.find(each => each.partition === partition)
   if (found !== undefined) return found

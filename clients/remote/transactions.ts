@@ -34,7 +34,8 @@ export interface UndecidedRecords extends LedPartition {
   readonly lastTimestamp: TimestampMs
 }
 
-/** Ids or partitions in one request. A broker handles a request in one turn of its event loop. */
+/** The maximum number of ids or partitions in one request. A broker handles a request in one turn of its event loop, so
+ *  larger requests would delay other clients. */
 const ASKED_MAX = 250
 
 /** Asks these brokers for the transactions that they coordinate and that match the filter. */
@@ -74,7 +75,8 @@ async function describe(remote: Remote, coordinator: BrokerId, transactionalIds:
   })
 }
 
-/** Partitions that their leader cannot describe now are left out. */
+/** Returns the records that have no transaction marker yet. Skips partitions that their leader cannot describe right
+ *  now. */
 export async function undecidedIn(
   remote: Remote,
   partitions: readonly LedPartition[]

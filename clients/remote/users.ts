@@ -21,7 +21,7 @@ export interface User {
 }
 
 export interface PasswordOptions {
-  /** By default both, so that the user can log in with whichever one a listener offers. */
+  /** The default is both SCRAM mechanisms, so that the user can log in with whichever one a listener offers. */
   readonly mechanisms?: readonly ScramMechanism[]
   readonly iterations?: number
 }

@@ -62,12 +62,13 @@ function acceptsTls({ host, port }: Address, limitMs: number): Promise<boolean> 
     }
     const timer = setTimeout(() => finish(false), limitMs)
     socket.once('secureConnect', () => finish(true))
-    // Such an error also shows that the server uses TLS, for example if it requires a client certificate.
+    // A TLS alert or certificate error also proves that the server uses TLS. It occurs, for example, if the server
+    // requires a client certificate.
     socket.on('error', error => finish(/alert|certificate/i.test(error.message)))
   })
 }
 
-/** Says in a message to the user why a client cannot use the address. */
+/** Returns the part of an error message that says why a client cannot use the address. */
 export function listenerProblem(listener: Listener): string {
   switch (listener) {
     case 'refused':

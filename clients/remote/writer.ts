@@ -19,7 +19,8 @@ export interface OutgoingRecord extends Omit<RecordDraft, 'timestamp' | 'offsetD
   readonly partition?: number | null
   /** By default, the time at which `write` is called. */
   readonly timestamp?: number | null
-  /** The caller's number for this record, such as its line. Acknowledgements and failures name it. */
+  /** The caller's number for this record, such as its input line number. It is passed back in acknowledgements and
+   *  errors. */
   readonly origin?: number
 }
 
@@ -87,7 +88,8 @@ export class RecordWriter {
     await prepareCompression()
     const response = await remote.persist(async () => {
       const given = await remote.any(initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, { upTo: 5 })
-      // A broker gives this error to a user who may write to no topic. No right on the cluster is needed.
+      // InitProducerId fails with this code if the user may not write to any topic. It is reported as a missing right
+      // on the topic, because a producer needs no right on the cluster.
       if (given.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
         throw new ResponseError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'producer', null, 'WRITE')
       }

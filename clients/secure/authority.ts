@@ -48,13 +48,13 @@ async function create(authority: Issued | null, request: CertificateRequest): Pr
   const universal = (type: Forge.asn1.Type, value: string | Value[]): Value =>
     asn1.create(asn1.Class.UNIVERSAL, type, Array.isArray(value), value)
   const sequence = (...values: Value[]): Value => universal(asn1.Type.SEQUENCE, values)
-  // RFC 5280 requires the short form of a time until the end of 2049.
+  // RFC 5280 requires UTCTime, with a two-digit year, for dates until the end of 2049.
   const time = (date: Date): Value =>
     date.getUTCFullYear() < 2050
       ? universal(asn1.Type.UTCTIME, asn1.dateToUtcTime(date))
       : universal(asn1.Type.GENERALIZEDTIME, asn1.dateToGeneralizedTime(date))
 
-  // node-forge assembles whole certificates only with RSA keys, so it is asked for the name and the extensions alone.
+  // node-forge builds whole certificates only with RSA keys, so it is used only to encode the name and the extensions.
   const draft = pki.createCertificate()
   draft.setSubject(attributesOf(request.subject, asn1.Type.UTF8))
   draft.setExtensions([
@@ -108,7 +108,8 @@ function ownerExtensions(hosts: readonly string[]): object[] {
   ]
 }
 
-/** A certificate lists the attributes in the reverse order of the text. */
+/** Parses a subject such as CN=alice,OU=sales. A certificate stores the attributes in the reverse order of this
+ *  text. */
 function attributesOf(subject: string, stringType: number): Forge.pki.CertificateField[] {
   return (subject.match(/(?:\\.|[^,\\])+/gs) ?? []).reverse().map(part => {
     const [, shortName, value = ''] = ATTRIBUTES.exec(part.trimStart()) ?? []
@@ -122,7 +123,7 @@ function validity(days: number): Date[] {
   return [Math.min(0, days) - 1, days].map(offset => new Date(Date.now() + offset * DAY_MS))
 }
 
-/** The first byte makes the number positive. */
+/** The first byte is chosen so that the serial number is positive. */
 function serialNumber(): string {
   return `\x01${randomBytes(16).toString('latin1')}`
 }

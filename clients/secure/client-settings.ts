@@ -41,7 +41,7 @@ sasl.password=${password}
 `
 }
 
-/** The code reads the password from a file, so that it can be committed. */
+/** Returns example code for kafkajs. The code reads the password from a file, so that the code is safe to check in. */
 export function kafkajsCode({ servers, user, authorityFile }: Login, passwordFile: string): string {
   const literal = JSON.stringify
   return `import { readFileSync } from "node:fs"

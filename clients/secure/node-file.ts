@@ -30,9 +30,10 @@ export function readNodeFile(path: string): NodeFile {
   return parsed({ ...readSettingsFile(path, stored), stored })
 }
 
-/** The settings of `moldau start` without a file. With a `host` in the network, other machines can connect. */
+/** Creates a settings file with the defaults that `moldau start` uses without a file. If `host` is not a loopback
+ *  address, the listener accepts connections from other machines. */
 export function newNodeFile(path: string, host: string | undefined): NodeFile {
-  // A setting without effect would cause a warning at each start.
+  // Omits the settings that moldau ignores, because each would cause a warning at every start.
   const settings = new Map(Object.entries(WITHOUT_FILE).filter(([key]) => !settingOf('broker', key)?.ignored))
   if (host !== undefined && !isLoopback(host)) {
     settings.set('listeners', 'PLAINTEXT://:9092')
@@ -56,12 +57,14 @@ export function secretsDirectoryOf({ config }: NodeFile): string | null {
 export function secured(file: NodeFile, security: NodeSecurity): NodeFile {
   const directory = secretsDirectoryOf(file)
   if (directory === null) checkIsOpen(file)
-  // A secured file keeps the changes of its owner. If it is a copy for a new node, it gets that node's certificate.
+  // If the file is already secured, only its key store path is updated, so manual edits are kept. A file that was
+  // copied for a new node thereby gets that node's certificate.
   const changes =
     directory === null
       ? securedSettings(file.config, security)
       : new Map([['ssl.keystore.location', join(directory, basename(security.nodeFile))]])
-  // The changes are derived from values whose placeholders were replaced. Such values must not be written to the file.
+  // Refuses to change a setting that contains a ${...} placeholder. The new value is derived from the resolved value,
+  // which must not be written to the file.
   const provided = readProperties(file.text, file.path).find(
     ({ key, value }) => changes.has(key) && value.includes('${')
   )

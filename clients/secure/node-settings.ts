@@ -1,5 +1,5 @@
-// The changes that turn the settings of an open node into those of a secured one. Clients keep their ports and log in
-// with SCRAM over TLS. Nodes use mutual TLS, because they must reach each other before any SCRAM user exists.
+// The changes that turn the settings of an unsecured node into those of a secured node. Clients keep their ports and
+// log in with SCRAM over TLS. Nodes use mutual TLS, because they must reach each other before any SCRAM user exists.
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { isLoopback } from '../../broker/http/tls-settings.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -12,13 +12,14 @@ export interface NodeSecurity {
   readonly nodeFile: string
   readonly authorityFile: string
   readonly administrator: Pick<Administrator, 'name' | 'firstUser'>
-  /** The port for other brokers, in case the node has no listener of its own for them. */
+  /** The port for a new inter-broker listener, used if the node does not have a separate one yet. */
   readonly brokerPort: number
-  /** True if the settings of any node name another node. Those of the first node of a cluster need not do so. */
+  /** True if the settings of any node name another node. This node's own settings cannot tell, because the first node
+   *  of a cluster need not name the others. */
   readonly hasOtherNodes: boolean
 }
 
-/** The distance from the port for clients to a new port for other brokers. */
+/** The offset from the client port to the port of a new inter-broker listener. */
 export const BROKER_STEP = 300
 export const HEADING = 'TLS, SCRAM and ACLs, added by moldau. This file now contains a secret.'
 
@@ -114,7 +115,7 @@ function listenerSettings(config: BrokerConfig, { brokerPort, hasOtherNodes }: N
   ]
 }
 
-/** The settings for the listener PLAINTEXT follow it to its new name. */
+/** Renames the settings with the prefix of the PLAINTEXT listener, so that they apply to the renamed listener. */
 function movedSettings(config: BrokerConfig, name: string): Entry[] {
   const old = prefixOf('PLAINTEXT')
   return config.prefixedKeys
@@ -125,7 +126,7 @@ function movedSettings(config: BrokerConfig, name: string): Entry[] {
     ])
 }
 
-/** Such a listener needs HTTPS, because passwords are sent to it. */
+/** True if other machines can reach the HTTP listener. It then needs HTTPS, because passwords are sent to it. */
 function servesHttpToOthers(config: BrokerConfig): boolean {
   const address = config.get('moldau.http.listener')
   return address !== 'off' && !isLoopback(address.replace(/^\[|\]?:\d+$/g, ''))

@@ -12,7 +12,7 @@ export function createFile(path: string, content: string | Buffer, mode = OWNER_
   onDisk(path, () => writeFileSync(path, content, { flag: 'wx', mode, flush: true }))
 }
 
-/** Creates or replaces a file. A symbolic link to it remains. */
+/** Creates or replaces a file. If the path is a symbolic link, the link is kept and its target is replaced. */
 export function replaceFile(path: string, content: string | Buffer): void {
   onDisk(path, () => {
     const target = existsSync(path) ? realpathSync(path) : path
@@ -20,7 +20,8 @@ export function replaceFile(path: string, content: string | Buffer): void {
     const temporary = `${target}.${randomUUID()}`
     try {
       writeFileSync(temporary, content, { flag: 'wx', mode: OWNER_ONLY, flush: true })
-      // After a run with sudo, the account of the broker must still be able to read its file.
+      // Keeps the file's owner when running as root, so that the broker's account can still read the file after a run
+      // with sudo.
       if (before !== undefined && process.getuid?.() === 0) chownSync(temporary, before.uid, before.gid)
       renameSync(temporary, target)
     } finally {

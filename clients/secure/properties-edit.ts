@@ -20,7 +20,7 @@ export function propertiesText(settings: Iterable<readonly [string, string]>): s
   return Array.from(settings, ([key, value]) => `${propertyLine(key, value)}\n`).join('')
 }
 
-/** Replaces each setting where it stands, and appends new ones below the comment `heading`. */
+/** Replaces each existing setting in place, and appends new settings below the comment `heading`. */
 export function editProperties(text: string, changes: Changes, heading: string): string {
   const lineEnd = LINE_END.exec(text)?.[0] ?? '\n'
   const lines: string[] = text.match(/[^\r\n]*(?:\r\n|\r|\n)|[^\r\n]+/g) ?? []
@@ -39,6 +39,6 @@ export function editProperties(text: string, changes: Changes, heading: string):
   )
   const edited = lines.join('')
   if (added.length === 0) return edited
-  // The empty line also ends a last setting that has a backslash at its end.
+  // The blank line also terminates the last setting if that setting ends with a continuation backslash.
   return edited + [...(edited.endsWith(lineEnd) ? [] : ['']), '', `# ${heading}`, ...added, ''].join(lineEnd)
 }

@@ -1,5 +1,5 @@
 // The directory with the authority of a cluster, the certificates of its nodes and the login of its administrator.
-// What exists there is kept, so that a second run cannot lock out running nodes or clients.
+// Existing keys and passwords are kept, so that a second run cannot lock out running nodes or clients.
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -83,8 +83,8 @@ export class Secrets {
     return 'created'
   }
 
-  /** Issues a certificate if the node has none, or if its certificate lacks a host or expires soon. The hosts of the
-   *  earlier certificate remain. */
+  /** Issues a certificate if the node has none, or if its certificate lacks a host or expires soon. A new certificate
+   *  keeps the hosts of the earlier one. */
   async ensureCertificate(
     nodeId: number,
     hosts: readonly string[],
@@ -107,7 +107,8 @@ export class Secrets {
     return described(file, earlier === null ? 'created' : 'renewed', new X509Certificate(certificate))
   }
 
-  /** Returns the existing administrator, or a new one that `saveLogin` has yet to write. */
+  /** Returns the existing administrator, or a new one. A new administrator is not stored until `saveLogin` is
+   *  called. */
   async administrator(wanted?: string): Promise<Administrator> {
     // The directory may contain unrelated files, such as keystore.password.
     const known = this.#names(PASSWORD_FILE).filter(
@@ -115,7 +116,7 @@ export class Secrets {
     )
     const name = wanted ?? (known.length === 1 ? (known[0] as string) : 'admin')
     if (known.length > 0 && !known.includes(name)) {
-      const advice = "name that one with --admin, and add other users with 'moldau user add'"
+      const advice = "name the existing one with --admin, and add other users with 'moldau user add'"
       throw new MoldauError('ERR_USAGE', `the administrator in ${this.directory} is ${known.join(' or ')}; ${advice}`)
     }
     const base = join(this.directory, name)
@@ -145,7 +146,8 @@ export class Secrets {
     return login
   }
 
-  /** The key is read only to issue a certificate. At other times it can be kept in a safer place. */
+  /** The authority's key is read only to issue a certificate, so the operator can keep it in a safer place at other
+   *  times. */
   async #authority(): Promise<Issued> {
     const parts = [this.authorityKeyFile, this.authorityFile].map(path =>
       readInputFile(path, 'a new certificate needs')

@@ -49,7 +49,7 @@ export interface Secured extends Certified {
   readonly login: Login | null
 }
 
-/** Makes or renews certificates, and changes no settings. If no node is named, all nodes in the directory are meant. */
+/** Makes or renews certificates, and changes no settings. If no node is named, it covers all nodes in the directory. */
 export async function makeCertificates(paths: readonly string[], options: SecureOptions): Promise<Certified> {
   const files = readFiles(paths)
   return await certify(secretsFor(files, options), files, options)
@@ -59,7 +59,7 @@ export async function secure(paths: readonly string[], options: SecureOptions): 
   const before = paths.length > 0 ? readFiles(paths) : [defaultFile(options)]
   const secrets = secretsFor(before, options)
   const administrator = await secrets.administrator(options.admin)
-  // A running cluster does not know a new password, so none is made for a cluster that is already secured.
+  // No new password is generated for a cluster that is already secured, because the running cluster would not know it.
   const hasPassword =
     existsSync(administrator.passwordFile) ||
     (!secrets.hasLogin && before.every(file => secretsDirectoryOf(file) === null))
@@ -111,14 +111,14 @@ function secretsFor(files: readonly NodeFile[], { dir, renew }: SecureOptions): 
   if (dir === undefined && used.length > 1) {
     throw new MoldauError(
       'ERR_CONFIG',
-      `the files use ${used.join(' and ')}; name the one with the authority with --dir`
+      `the files use ${used.join(' and ')}; use --dir to name the one that contains the certificate authority`
     )
   }
   const secrets = new Secrets(dir ?? used[0] ?? join(dirname(files[0]?.path ?? DEFAULT_FILE), DEFAULT_DIRECTORY))
   if (!secrets.hasAuthority && (renew || used.length > 0)) {
     throw new MoldauError(
       'ERR_CONFIG',
-      `${secrets.authorityFile} is missing; name the directory of the cluster's authority with --dir`
+      `${secrets.authorityFile} is missing; use --dir to name the directory of the cluster's certificate authority`
     )
   }
   return secrets

@@ -2,8 +2,8 @@
 // stands for all clients.
 
 /** How a node dies. kill: the disk keeps all written data. power-loss: the node's connections become silent, and the
- *  disk keeps only synced data. crash: the node's connections are reset, and the disk also keeps single sectors of
- *  unsynced data. */
+ *  disk keeps only synced data. crash: the node's connections are reset, and the disk keeps synced data and some random
+ *  sectors of unsynced data. */
 export type Death = 'kill' | 'power-loss' | 'crash'
 export type LinkFault = 'cut' | 'slow'
 
@@ -31,7 +31,7 @@ export interface Arena {
   setDiskSlow(node: number, isSlow: boolean): void
   /** Makes the next sync fail. The returned function ends this fault, and returns true if a sync has failed. */
   failSync(node: number): () => boolean
-  /** Makes a log directory other than that of the metadata fail. The returned function ends this fault. */
+  /** Makes one log directory fail, but never the one with the metadata log. The returned function ends this fault. */
   failDirectory(node: number): () => void
   hasOfflineDirectory(node: number): boolean
   /** Replaces the disk by an empty one. Allowed only while the node has no process. */

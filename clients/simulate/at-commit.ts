@@ -1,19 +1,21 @@
-// Delays half of the crashes until a client gets a response that promises durability: the commit of a transaction, a new
-// assignment, or the acknowledgement of a queue's record. Markers, or records that were confirmed too early, are then
-// under way for about a millisecond, which a fault at a random time almost never meets. For the same reason, half
-// of all faults wait for a node that changes the voters or moves a log, and affect that node.
+// Schedules faults for the moments when they are most likely to expose a bug. Half of the crashes wait until a client
+// gets a response that promises durability: a transaction commit, a new assignment, or the acknowledgement of a queue's
+// record. At that moment, markers or prematurely confirmed records are in flight for about a millisecond, a window that
+// a randomly timed fault would almost never hit. For the same reason, half of all faults wait until a node changes the
+// voters or moves a log, and then hit that node.
 import type { Agenda } from './agenda.ts'
 import type { Fault, FaultKind } from './faults.ts'
 
 const CRASHES: readonly FaultKind[] = ['kill', 'power-loss', 'torn-write', 'power-loss-all', 'power-loss-one-stays']
 const DELAY_US_MAX = 2_000_000
 
-/** Functions that one kind of client calls at each such response. */
+/** The listeners that one kind of client calls whenever it gets a response that promises durability. */
 export type CommitListeners = Set<() => void>
 
 export interface Moments {
   readonly commits: readonly CommitListeners[]
-  /** Functions that are called with the id of a node that changes the voters or moves a log. Null if no node does. */
+  /** Functions that are called with the id of a node that changes the voters or moves a log. Null if the run has no
+   *  such changes. */
   readonly changes: Set<(nodeId: number) => void> | null
 }
 

@@ -34,7 +34,7 @@ export async function explain(
   }
   const before = result.faults.filter(each => each.atMs <= atMs)
   const shrunk = await shrink(before, fails, tries)
-  print(tries === 0 ? '  what struck:' : `  the shortest list of faults that was found in ${shrunk.tries} more runs:`)
+  print(tries === 0 ? '  the faults:' : `  the shortest list of faults that was found in ${shrunk.tries} more runs:`)
   const brokers = layoutOf(asked.options).nodes.length
   for (const each of shortest.struck) print(`    ${shownStruck(each, drawn, brokers)}`)
   if (shortest.struck.length === 0) print('    none: it fails without any fault')
@@ -46,8 +46,8 @@ export async function explain(
   )
 }
 
-/** Describes one fault. The fault may have hit another node than the one that was chosen, if the chosen node could not
- *  be affected. */
+/** Describes one fault. The fault may have hit a different node than the seed chose, if it could not be applied to the
+ *  chosen node. */
 function shownStruck({ kind, node, fromMs, toMs, fault }: Struck, drawn: readonly Fault[], brokers: number): string {
   const number = fault === undefined ? '' : ` (drawn as ${drawn.indexOf(fault)})`
   const end = Number.isFinite(toMs) ? `to ${seconds(toMs)}` : 'not over'

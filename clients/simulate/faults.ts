@@ -7,14 +7,14 @@ import type { Random } from '../../broker/runtime/clock.ts'
 export const FAULTS = {
   kill: 'a process is killed (SIGKILL); its disk keeps all written data',
   'power-loss': 'a node loses power, becomes silent, and loses all unsynced data',
-  'torn-write': 'a machine crashes and keeps only single sectors of its unsynced data',
+  'torn-write': 'a machine crashes and keeps only random sectors of its unsynced data',
   'power-loss-all': 'all nodes lose power at once',
   'power-loss-one-stays': 'all nodes lose power at once, and one of them returns much later than the others',
   pause: 'a process is suspended and continues later (SIGSTOP)',
   cut: 'two nodes, or a node and the clients, are disconnected; sent data arrives later',
   'cut-one-way': 'data from one node does not reach another; the other direction works',
   isolate: 'a node is disconnected from all other nodes and clients',
-  'slow-link': 'data between two nodes arrives late, at most by some seconds',
+  'slow-link': 'data between two nodes is delayed by up to a few seconds',
   reset: 'all connections of a node break',
   restart: 'a broker stops cleanly and starts again',
   'restart-all': 'all brokers stop cleanly and start again',
@@ -59,17 +59,16 @@ export interface FaultPlan {
 /** Faults of one burst begin within this time. */
 const STORM_MS = 14_000
 const STORM_SIZE = 6
-/** Instead of a burst, a single long fault is drawn with a probability of 1 / ONE_LONG_IN. checkers/availability.ts can
- *  only check a cluster that was whole before the fault. So a pause before the long fault lets the cluster become
- *  whole. */
+/** The probability of a single long fault instead of a burst is 1 / ONE_LONG_IN. A pause precedes the long fault,
+ *  because checkers/availability.ts can only check a cluster that had fully recovered before the fault. */
 const ONE_LONG_IN = 5
 const LONG_MS = { least: 45_000, more: 15_000 }
 /** The length of the pause before a long fault. In this time the faults of the previous burst end, and the cluster
  *  recovers. */
 const CALM_MS = 35_000
 
-/** With this number of brokers, one broker may lose its disk. There are still other replicas, and a majority of the
- *  quorum still has its votes. */
+/** The minimum number of brokers with which one broker may lose its disk: other replicas remain, and a majority of the
+ *  voters still remember their votes. */
 export const LEAST_FOR_LOSS = 3
 
 /** Faults that lose data if there are fewer brokers than LEAST_FOR_LOSS. */
@@ -107,7 +106,7 @@ export function drawFaults(random: Random, plan: FaultPlan): Fault[] {
   while (kinds.length > 0) {
     const isLong = random.below(ONE_LONG_IN) === 0
     const size = isLong ? 1 : 1 + random.below(STORM_SIZE)
-    // Between half and one and a half times the average.
+    // The gap before a burst is random, between 0.5 and 1.5 times the average gap.
     const gapMs = (plan.everyMs * size * (50 + random.below(101))) / 100
     at += gapMs + (isLong && faults.length > 0 ? CALM_MS : 0)
     if (at >= plan.untilMs) break
@@ -141,7 +140,7 @@ function drawDuration(random: Random, kind: FaultKind): number {
     case 'power-loss-one-stays':
     case 'wipe':
     case 'flipped-bit':
-      // Half of the nodes return quickly. The others are down for longer, so their session may end first.
+      // Half of these faults are short. The rest keep the node down for longer, possibly beyond its session timeout.
       return random.below(2) === 0 ? 50 + random.below(1500) : 1000 + random.below(14_000)
     case 'restart':
     case 'restart-all':

@@ -1,5 +1,5 @@
 // The consumer and streams groups of one run, and an administrator that changes their topics and moves their offsets.
-// They need nothing but the protocol, so the soak with real processes runs them too.
+// These clients use only the Kafka protocol, so the soak with real processes runs them too.
 
 import type { CommitListeners } from './at-commit.ts'
 import { demandSoon } from './checkers/settled.ts'
@@ -56,7 +56,8 @@ export class GroupWorkload {
     const { dice, onFailed } = this.#o
     await this.#feeds.create()
     for (const group of this.#groups) group.run().catch(onFailed)
-    // Some changes are left for `verify`, where no joining member and no new coordinator can hide that one was missed.
+    // Some topic changes are left for `verify`. By then no member joins and no coordinator moves, so nothing else can
+    // trigger a rebalance and hide that the coordinator has missed a change.
     const changes = dice.between(1, FEED_CHANGES.length)
     while (!this.#isStopping) {
       if (this.#feeds.version < changes && dice.isOneIn(15)) await this.#feeds.change()
@@ -70,7 +71,8 @@ export class GroupWorkload {
     for (const group of this.#groups) group.calm()
   }
 
-  /** Called when the cluster is whole. The groups must settle, and settle again after each single change. */
+  /** Called when the cluster has recovered from all faults. The groups must settle, and settle again after each single
+   *  change. */
   async verify(): Promise<void> {
     const lack = (): string | null => this.#groups.map(group => group.lack()).find(each => each !== null) ?? null
     const settled = (): Promise<void> => demandSoon(this.#admin.room.clock, 'group-settles', lack)

@@ -1,4 +1,4 @@
-// Causes the faults of a run. Chooses a node that can be affected, ends each fault at its time, and starts stopped
+// Injects the faults of a run. Chooses a suitable node for each fault, ends each fault at its time, and starts stopped
 // processes again. After the disk of one node was damaged, no other disk is damaged until all data is on all disks
 // again. If two of three copies were damaged, acknowledged records could be lost.
 import type { Clock } from '../../broker/runtime/clock.ts'
@@ -37,7 +37,7 @@ export class Injector {
   /** Nodes that are starting, stopping, or down for a planned time. */
   readonly #busy = new Set<number>()
   readonly #excused = new Map<number, number>()
-  /** Nodes with a changed bit on their disk. */
+  /** Nodes with a flipped bit on their disk. */
   readonly #bent = new Set<number>()
   #damaged = -1
   #active = 0
@@ -88,7 +88,8 @@ export class Injector {
     const isDamaging = DAMAGING.has(fault.kind)
     if (isDamaging) {
       this.#damaging++
-      // A broker must survive the failure of one directory.
+      // A failed directory does not go through `#damage`, which would allow the broker to exit: a broker must survive
+      // the failure of one directory.
       if (fault.kind === 'failed-directory') this.#damaged = node
       else this.#damage(node, fault.ms)
     }
@@ -103,14 +104,15 @@ export class Injector {
     })
   }
 
-  /** Restarts a node as its administrator would, unless the node is down or paused. */
+  /** Restarts a node as an operator would, unless the node is down or paused. */
   restart(node: number): void {
     if (!this.#canStrike('restart', node)) return
     this.strikes++
     void this.#restart(node, 0)
   }
 
-  /** Called at regular times. A broker uses a failed directory again only after a restart. */
+  /** Called periodically. Restarts a broker whose directory fault has ended, because a broker uses a failed directory
+   *  again only after a restart. */
   repair(): void {
     const node = this.#damaged
     if (node >= 0 && this.#damaging === 0 && this.#arena.hasOfflineDirectory(node)) this.restart(node)

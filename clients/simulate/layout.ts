@@ -1,6 +1,6 @@
 // The nodes of a simulated cluster: their roles, machines, racks and log directories, and the first voters.
 
-/** What a run can use in addition to a fixed cluster. */
+/** The optional features of a run. Without them, the cluster has fixed voters and one log directory per node. */
 export const FEATURES = ['voters', 'directories', 'throttles', 'racks'] as const
 export type Feature = (typeof FEATURES)[number]
 
@@ -13,7 +13,7 @@ export const RACKS = ['north', 'south', 'west']
 
 /** In a fixed cluster of at most this size, every node votes and has a replica of every partition. */
 const SMALL = 5
-/** The number of replicas and of first voters in all other clusters. */
+/** The replication factor and the number of initial voters in all other clusters. */
 const USUAL_COPIES = 3
 /** If voters change, this many nodes are controllers only, and this many brokers can become controllers too. */
 const CANDIDATES = { controllers: 2, brokers: 4 }
@@ -22,7 +22,8 @@ export interface NodePlan {
   readonly id: number
   readonly isBroker: boolean
   readonly isController: boolean
-  /** True if the settings name the voters. Otherwise they have addresses at which the node asks for them. */
+  /** True if the node's settings list the voters. Otherwise they list bootstrap servers from which the node learns the
+   *  voters. */
   readonly listsVoters: boolean
   /** The same number for all nodes of a machine. */
   readonly machine: number
@@ -48,7 +49,7 @@ export interface Layout {
   readonly partitions: number
 }
 
-/** If voters change, the quorum begins with a single voter for odd seeds. */
+/** Returns the layout for a run. With the feature 'voters' and an odd seed, the quorum starts with a single voter. */
 export function layoutOf({ brokers, machines = brokers, features = [] }: LayoutOptions, seed = 0): Layout {
   const sharesMachines = machines < brokers
   const isPlain = brokers <= SMALL && !sharesMachines && features.length === 0
@@ -77,7 +78,7 @@ export function hostOf(id: number): string {
   return `broker-${id}`
 }
 
-/** The settings that depend on the place of a node in the cluster. */
+/** Returns the settings that differ between the nodes of the cluster. */
 export function placeOf(layout: Layout, node: NodePlan): Record<string, string | number> {
   const { features, firstVoters, candidates, sharesMachines } = layout
   const host = hostOf(node.id)

@@ -16,7 +16,7 @@ export interface LedgerOptions {
   readonly topic: string
   /** A batch must be synced on this number of disks when it is committed. */
   readonly copies: number
-  /** True if model producers write to this partition. All of their batches are in the history. */
+  /** True if the simulated producers write to this partition. All of their batches are recorded in history.ts. */
   readonly isOfWriters: boolean
   readonly nodeIds: readonly number[]
 }

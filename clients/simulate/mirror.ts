@@ -46,8 +46,8 @@ export class Mirror {
   /** Batches that were durable on a disk before that disk was replaced or damaged. These batches still count as
    *  replicated. */
   readonly #taken = new Set<Row>()
-  /** The offset up to which an earlier process had synced the log. A new process only knows the synced end that was
-   *  stored on the disk, until it has synced the log again. */
+  /** The offset up to which an earlier process of this node had synced the log. It is kept because a new process may
+   *  report less: until it syncs again, it knows only the synced offset that was checkpointed on the disk. */
   #earlierEnd: Offset = 0
   #isDamaged = false
   /** The batches below this index were compared with the committed ones. */

@@ -48,7 +48,7 @@ export class SimNode {
   readonly id: number
   readonly host: string
   readonly disk: SimDisk
-  /** A change takes effect at the next start. */
+  /** The node's roles and settings. A change takes effect at the next start. */
   plan: NodePlan
   readonly #o: NodeParts
   #status: NodeStatus = 'down'

@@ -1,6 +1,6 @@
 // The queue of one run: a producer and the workers of a share group. The seed chooses the delivery limit, whether there
 // are pauses and not-before times, and when the dead-letter topic and a further partition appear. At the end the queue
-// must become empty. Then its offsets are set back, and the last records must be delivered again.
+// must become empty. Then its start offsets are reset, and the last records must be delivered again.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -37,7 +37,7 @@ export interface QueueWorkloadOptions extends Pick<WorkerParts, 'leaderEpochOf'>
   readonly onFailed: (error: unknown) => void
 }
 
-/** The workers before or after the offsets are set back. */
+/** One set of workers with its checker. A run has one round before the offsets are reset, and one after. */
 interface Round {
   readonly deliveries: Deliveries
   readonly workers: readonly Worker[]
@@ -75,7 +75,8 @@ export class QueueWorkload {
     const { dice, rest } = this.#o
     const admin = this.#admin
     const hasDelays = !dice.isOneIn(3)
-    // The settings come first, so that every broker that knows the topic also knows them.
+    // Configures the queue before creating its topic, so that every broker that knows the topic also knows the
+    // settings.
     await configureQueue(admin, this.#rules, hasDelays)
     await createOwnTopic(admin, JOBS_TOPIC, { 'segment.ms': '20000' }, this.#partitionCount)
     this.#round = this.#startWorkers()
@@ -88,7 +89,8 @@ export class QueueWorkload {
       await sleep(admin.room.clock, dice.below(500 * rest))
     }
     await createDeadLetterTopic(admin)
-    // A partition has no lag until the state of one of its records is stored.
+    // Writes a last record to each partition, because the coordinator reports no lag for a partition until it has
+    // stored the state of at least one record.
     for (let partition = 0; partition < this.#partitionCount; partition++) await this.#produce(partition, false)
   }
 
@@ -96,7 +98,7 @@ export class QueueWorkload {
     this.#isStopping = true
   }
 
-  /** Called when the cluster is whole and the producer has stopped. */
+  /** Called when the cluster has recovered from all faults and the producer has stopped. */
   async verify(): Promise<void> {
     const values = await readJobs(this.#admin, this.#partitionCount)
     await this.#finish(this.#round as Round, values)
@@ -144,7 +146,8 @@ export class QueueWorkload {
     return size === this.#partitionCount ? null : `the workers have ${size} of ${this.#partitionCount} partitions`
   }
 
-  /** Sets the start offset of the first partition. Returns null, or the reason of a failure. */
+  /** Resets the start offset of the first partition. Returns null on success, and otherwise the reason for the
+   *  failure. */
   async #setBack(startOffset: Offset): Promise<string | null> {
     const topics = [{ topicName: JOBS_TOPIC, partitions: [{ partitionIndex: 0, startOffset }] }]
     const link = new CoordinatorLink(this.#admin, QUEUE_GROUP)

@@ -1,5 +1,5 @@
-// A batch in the form in which checkers keep it: the values that identify it, without its bytes. If several logs have
-// the same batch, they share one object, so that replicas can be compared by reference.
+// A row is the checkers' summary of a batch: the values that identify the batch, without its bytes. If several logs
+// have the same batch, they share one row object, so that replicas can be compared by reference.
 import { readMarker } from '../../protocol/cluster/marker.ts'
 import {
   baseOffset,

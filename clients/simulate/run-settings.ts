@@ -5,12 +5,13 @@ import type { Layout } from './layout.ts'
 import { QUEUE_SETTINGS } from './models/queue/jobs.ts'
 import { DISK_RESERVE_BYTES } from './world-arena.ts'
 
-/** 'basic' are producers, consumers, a classic group and an administrator. Transactions read the records of these
- *  producers. The other three kinds are groups with these protocols. */
+/** 'basic' stands for producers, consumers, a classic group and an administrator. The 'transactions' clients read the
+ *  records of these producers. The other three kinds are groups with the protocol of that name. */
 export const CLIENT_KINDS = ['basic', 'transactions', 'consumer', 'streams', 'share'] as const
 export type ClientKind = (typeof CLIENT_KINDS)[number]
 
-/** The largest difference between the wall clock of a broker and the simulated time, except during a fault. */
+/** The largest difference between the wall clock of a broker and the simulated time, except during a clock-jump
+ *  fault. */
 export const SKEW_MS = 50
 
 /** Returns min.insync.replicas. It is 1, Apache Kafka's default, for every seventh seed. Other settings depend on the
@@ -19,7 +20,7 @@ export function copiesFor(seed: number, replicationFactor: number): number {
   return seed % 7 === 5 ? 1 : Math.min(2, replicationFactor)
 }
 
-/** Returns those kinds of faults that the cluster can have, and must survive without a loss. */
+/** Returns the kinds of faults that apply to this cluster and that it must survive without losing data. */
 export function kindsFor(kinds: readonly FaultKind[], layout: Layout, copies: number): FaultKind[] {
   const { features, replicationFactor, nodes } = layout
   return kinds.filter(kind => {
@@ -29,8 +30,9 @@ export function kindsFor(kinds: readonly FaultKind[], layout: Layout, copies: nu
   })
 }
 
-/** With three partitions, the classic group is in the first one, and that of the transactional programs in another one.
- *  In a shared partition, the classic group's uncommitted offsets would keep a former coordinator from answering. */
+/** Returns offsets.topic.num.partitions. With three partitions, the classic group and the transactional programs' group
+ *  are in different ones. In a shared partition, the classic group's unreplicated offset commits would keep a stale
+ *  coordinator from answering, which would hide its stale responses from the checkers. */
 export function offsetsPartitionsFor(clients: readonly ClientKind[]): number {
   return clients.includes('transactions') ? 3 : 1
 }
@@ -78,10 +80,10 @@ export function settingsFor(
     'moldau.disk.reserve.bytes': DISK_RESERVE_BYTES,
     // In every second run the cache is small, so that a reader that is only slightly behind has to read from files.
     ...(seed % 2 === 0 ? { 'moldau.tail.cache.bytes': 32 * 1024 } : {}),
-    // In two of four runs, records that a snapshot contains are soon deleted from the metadata log. Followers that are
-    // late then have to fetch the snapshot.
+    // In two of four runs, records that a snapshot contains are soon deleted from the metadata log. Lagging followers
+    // then have to fetch the snapshot.
     ...(seed % 4 > 1 ? SHORT_METADATA_LOG : {}),
-    // A new replica then needs many fetches, between which the throttle applies.
+    // Small replica fetches make a new replica need many of them, so that the throttle takes effect between fetches.
     ...(features.includes('throttles') ? { 'replica.fetch.max.bytes': 2000 } : {}),
     ...(features.includes('racks') ? { 'replica.selector.class': RACK_AWARE } : {}),
     ...(rest > 1 ? CALM : {})

@@ -60,13 +60,13 @@ const EVERY_MS = 20_000
 const START_LIMIT_MS = 60_000
 /** Time limit for each step of the final phase. */
 const HEAL_LIMIT_MS = 180_000
-/** By how much the numbers of leaderships of two brokers may differ after a balance, which also considers their
- *  load. */
+/** The allowed difference between the leader counts of two brokers after balancing. The counts need not be equal,
+ *  because balancing also considers load. */
 const BALANCED_SPREAD = 2
 const TICK_MS = 500
 /** ResourceType of topics in configuration records. */
 const TOPIC_RESOURCE = 2
-/** If there is no acknowledgement for longer than this, that time does not count as time under load. */
+/** A gap between two acknowledgements that is longer than this does not count as time under load. */
 const ACK_GAP_MS = 5000
 
 export async function simulate(options: RunOptions): Promise<RunResult> {
@@ -288,7 +288,7 @@ class Run {
     if (isInTime) return
     throw new Violation(
       'progress',
-      `${HEAL_LIMIT_MS / 1000} s after healing not yet: ${what}; ${this.#lack() ?? 'it is whole'}`
+      `${HEAL_LIMIT_MS / 1000} s after healing, not yet true: ${what}; ${this.#lack() ?? 'cluster is healthy'}`
     )
   }
 

@@ -93,7 +93,8 @@ export class SimStream extends EventEmitter implements ByteStream, Receiver {
     return this.#peer
   }
 
-  // Called by the simulated network, as the operating system handles received segments.
+  // The methods below are called by the simulated network. They do what the operating system does with received
+  // segments.
 
   receive(kind: SegmentKind, bytes: Buffer | null): void {
     if (this.#isGone) {
@@ -141,7 +142,7 @@ export class SimStream extends EventEmitter implements ByteStream, Receiver {
     this.#link.agenda.after(this.#link.drawUs(), () => this.process.run('io', () => this.#send()))
   }
 
-  // Called by the process.
+  // The methods below are called by the process.
 
   setNoDelay(): this {
     return this
@@ -245,8 +246,8 @@ export class SimStream extends EventEmitter implements ByteStream, Receiver {
     this.#leave(Object.assign(new Error(message), { code }))
   }
 
-  /** Closes the connection, as the operating system does when the process has ended. If there is unread data, the
-   *  connection is reset. */
+  /** Closes the connection, as the operating system does when the process has ended. The connection is reset if
+   *  `isReset` is true or there is unread data. */
   give(isReset: boolean): void {
     if (this.#isGone) return
     this.#isGone = true

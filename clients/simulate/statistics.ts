@@ -31,12 +31,12 @@ export interface Statistics {
   transactions: number
   committedTransactions: number
   timedOutTransactions: number
-  /** How often a member of a changing group has got further partitions or tasks. */
+  /** How often a member of a consumer or streams group was assigned additional partitions or tasks. */
   assignments: number
   /** Conversions of a group between the classic and the consumer protocol. */
   migrations: number
   seeks: number
-  /** Records that the workers of the queue have got. */
+  /** Records delivered to the workers of the queue. */
   deliveries: number
   deadLetters: number
   /** Successful changes by the simulated administrator. */
@@ -164,7 +164,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.transactions} transactions: ${s.committedTransactions} committed, ${s.timedOutTransactions} timed out`,
     `${s.assignments} assignments, ${s.migrations} migrations and ${s.seeks} seeks in consumer and streams groups`,
     `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
-    `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by late nodes`,
+    `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
     `${countOf(s)} faults:`,

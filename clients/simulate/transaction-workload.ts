@@ -22,10 +22,11 @@ const STATE_SETTINGS = {
   'min.cleanable.dirty.ratio': '0.01',
   'delete.retention.ms': '10000'
 }
-/** The protocols of each task at transaction.version 2. */
+/** For each task, the transaction protocols that its producers choose from when transaction.version is 2. */
 const PROTOCOLS: readonly (readonly Protocol[])[] = [[0], [2], [0, 2]]
 const SAFE_DOWNGRADE = 2
-/** Longer than every transaction time-out of the processors. */
+/** How long the final check waits for open transactions to end. It exceeds every transaction timeout of the
+ *  processors. */
 const END_LIMIT_MS = 60_000
 
 export interface TransactionWorkloadOptions {
@@ -78,7 +79,7 @@ export class TransactionWorkload {
     for (const each of this.#readers.values()) each.stop()
   }
 
-  /** Called when the cluster is whole and the input is complete. */
+  /** Called when the cluster has recovered from all faults and the input is complete. */
   async verify(): Promise<void> {
     for (const each of this.#processors) each.finish()
     await this.#processing

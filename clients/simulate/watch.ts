@@ -84,7 +84,8 @@ export class Watch {
     if (known !== undefined) return known
     const topic = name.slice(0, name.lastIndexOf('-'))
     const { nodeIds, topics } = this.#o
-    // Only copies on voters count for the metadata log, so checkers/voters.ts checks them.
+    // The ledger does not count copies of the metadata log. checkers/voters.ts does, because only copies on voters
+    // count.
     const copies = topic === METADATA_TOPIC ? 0 : this.#o.copies
     const ledger = new Ledger({ name, topic, copies, nodeIds, isOfWriters: topics.has(topic) })
     this.ledgers.set(name, ledger)

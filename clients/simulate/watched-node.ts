@@ -51,7 +51,7 @@ export class WatchedNode implements Watched {
   get quorum(): QuorumView {
     const { quorum } = (this.#services as Services).controller.metadataLog
     const { nodeId, directoryId, voterSet, epoch, role, logEndOffset } = quorum
-    // A leader has voted for itself, but its `votedId` does not show that.
+    // A leader has voted for itself, but its `votedId` does not show that vote, so it is filled in here.
     const votedId = role.kind === 'leader' ? nodeId : quorum.votedId
     const electedBy = role.kind === 'leader' ? role.grantingVoters : []
     if (this.#keys?.voterSet !== voterSet) {

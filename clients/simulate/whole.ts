@@ -3,7 +3,7 @@
 import type { Ledger } from './ledger.ts'
 import type { SimNode } from './node.ts'
 
-/** Returns null if the cluster is whole. Otherwise returns what is missing. */
+/** Returns null if the cluster is whole. Otherwise returns the reason why it is not. */
 export function lackOf(nodes: readonly SimNode[], ledgers: Iterable<Ledger>): string | null {
   for (const node of nodes) {
     if (node.status !== 'up' || node.broker === null) return `node ${node.id} is ${node.status}`
@@ -22,7 +22,8 @@ export function lackOf(nodes: readonly SimNode[], ledgers: Iterable<Ledger>): st
     const partitions = nodes[0]?.services?.metadata.image.topicsByName.get(ledger.topic)?.partitions
     const replicas = partitions?.[Number(ledger.name.slice(ledger.topic.length + 1))]?.replicas
     for (const [id, mirror] of ledger.mirrors) {
-      // The metadata log is not a topic, and is on every node.
+      // Skips nodes that have no replica of the partition. For the metadata log `replicas` is undefined, so every node
+      // is checked.
       if (replicas?.includes(id) === false) continue
       if (mirror.isOld) return `${ledger.name} is not open on node ${id}`
       if (mirror.syncedEnd < ledger.end) {

@@ -42,7 +42,7 @@ import type { Watch } from './watch.ts'
 import type { World } from './world.ts'
 
 export const TOPIC = 'events'
-/** Each of this many partitions is the input of a transactional program. */
+/** The number of partitions that are the input of a transactional program, with one program for each. */
 const INPUTS = 3
 /** Topics whose replicas the checkers do not compare, because compaction and retention change their logs. */
 export const UNWATCHED: ReadonlySet<string> = new Set([TIMED_TOPIC, KEYED_TOPIC, STATE_TOPIC, '__share_group_state'])
@@ -60,7 +60,7 @@ interface Model {
   stop(): void
 }
 
-/** Clients that stop with the producers, and may make last checks at the end. */
+/** A client that stops together with the producers, and may run final checks. */
 interface Verifier extends Model {
   verify?(): Promise<void>
 }
@@ -306,7 +306,7 @@ export class Workload {
     this.#operating = Promise.all([this.#operating, this.#replicaAdder.run().catch(onFailed)])
   }
 
-  /** For each partition, the time since which consumers get only errors. */
+  /** For each partition, the time since which consumers have got only errors. */
   get failingReadsSinceMs(): Map<string, number> {
     const since = new Map<string, number>()
     for (const [partition, { failingSinceMs }] of this.#readers) {
@@ -342,7 +342,7 @@ export class Workload {
     })
   }
 
-  /** Moves the group back to random batches. Called after all producers have stopped. */
+  /** Seeks the group back to a random batch in each partition. Called after all producers have stopped. */
   async moveGroup(): Promise<void> {
     const { group, ledgers } = this
     if (ledgers.every(({ end }) => end === 0)) return

@@ -163,7 +163,8 @@ export class WorldArena implements Arena {
     return this.#node(index).offlineDirectories.length > 0
   }
 
-  /** `damaged` is the index of the only node whose disk has had faults since the cluster was whole, or -1. */
+  /** Checks that only faulty directories are offline. `damaged` is the index of the only node that has had disk faults
+   *  since the cluster last recovered, or -1. */
   checkDirectories(damaged: number): void {
     if (damaged < 0) this.#faulty = []
     for (const [index, { id, status, services, offlineDirectories }] of this.#world.nodes.entries()) {

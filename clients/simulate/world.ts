@@ -19,7 +19,7 @@ import { Trace } from './trace.ts'
 export interface WorldOptions {
   readonly seed: number | string
   readonly brokers?: number
-  /** By default, it is that of a fixed cluster of `brokers` nodes. */
+  /** The default is the layout of a fixed cluster with `brokers` nodes. */
   readonly layout?: Layout
   /** Settings of every broker, by Kafka's names. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
@@ -48,7 +48,7 @@ export class World {
   readonly dice: Dice
   readonly network: SimNetwork
   readonly layout: Layout
-  /** The nodes that have handled an event. `afterEach` takes them from this list. */
+  /** The nodes that have handled an event since the last check. `afterEach` empties this list. */
   readonly active: SimNode[] = []
   readonly nodes: readonly SimNode[]
   /** The newest log lines of all brokers. */
@@ -69,8 +69,8 @@ export class World {
     const { seed, brokers = 1, settings = {}, latency = { leastUs: 50, mostUs: 500 }, skewMs = 0 } = options
     const layout = options.layout ?? layoutOf({ brokers })
     this.layout = layout
-    // The memory pool reuses small slabs sooner. So code that reads memory after it was released is more likely to get
-    // wrong data.
+    // With small slabs, the memory pool reuses memory sooner. So code that reads memory after releasing it is more
+    // likely to get wrong data and be detected.
     memoryPool.renew(SLAB_BYTES)
     memoryPool.isPoisonous = true
     this.dice = new Dice(String(seed))

@@ -1,4 +1,5 @@
-// The API behind the console, as a fastify application without a socket: the broker's HTTP server passes requests on.
+// The API behind the console, as a fastify application that does not listen on a socket. The broker's HTTP server
+// forwards requests to it.
 import assert from 'node:assert/strict'
 import swagger from '@fastify/swagger'
 import Fastify, {
@@ -31,7 +32,7 @@ export interface Api {
 
 const ROUTES = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes, ...securityRoutes]
 const BODY_BYTES = 32 * 1024 * 1024
-/** By this header, a route finds the caller of its request. Only `respond` sets it. */
+/** The header by which a route looks up the caller of its request. Only `respond` sets it. */
 const REQUEST_ID = 'request-id'
 
 export async function buildApi(callers: Callers<Cluster>, version: string): Promise<Api> {

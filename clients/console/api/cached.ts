@@ -1,7 +1,8 @@
-// A value that takes time to compute and is shown by several pages. It is computed again when it is asked for and too
-// old. Values that take long are kept longer, so that open pages cost the broker no more than a small share of its time.
+// Caches a value that is expensive to compute and that several pages show. A stale value is recomputed on the next
+// request. The longer the computation takes, the longer the value is cached, so that open pages use only a small share
+// of the broker's time.
 
-/** A value is kept at least this many times as long as computing it took. */
+/** A value is cached for at least the duration of its computation multiplied by this factor. */
 const REST_FACTOR = 20
 
 export class Cached<T> {
@@ -29,7 +30,7 @@ export class Cached<T> {
     return computing
   }
 
-  /** Called after a change that the page must see at once. */
+  /** Invalidates the cached value. Called after a change that the page must show at once. */
   forget(): void {
     this.#untilMs = 0
   }

@@ -1,10 +1,10 @@
-// Keeps a separate state for each caller of /api, so that nothing that was read with the rights of one caller is shown
-// to another. A caller is a principal at an address, because ACLs can name both.
+// Keeps separate state for each caller of /api, so that data read with one caller's rights is never shown to another
+// caller. A caller is identified by principal and IP address, because ACLs can name both.
 import type { Caller } from '../../../broker/net/request-context.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 
 export interface CallerState {
-  /** True while work continues without a request. The state is then never closed. */
+  /** True while background work runs outside of a request. A busy state is never closed. */
   readonly isBusy: boolean
   close(): void
 }

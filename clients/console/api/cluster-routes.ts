@@ -7,7 +7,7 @@ import { type Route, route } from './route.ts'
 
 /** How many topics and groups the overview names. */
 const LISTED_MAX = 5
-/** The list leaves out groups that are behind by less than this. */
+/** The overview lists only groups whose time lag is at least this long. */
 const LISTED_MS = 5000
 
 export const clusterRoutes: readonly Route[] = [
@@ -36,7 +36,7 @@ export const clusterRoutes: readonly Route[] = [
         findings: [...findings],
         traffic: cluster.traffic.series(),
         mayDescribeCluster: cluster.mayDescribeCluster,
-        // The sizes may name topics that the caller may not describe, so the names are taken from the list of topics.
+        // Topic names come from the topic list, because the sizes may include topics that the caller may not describe.
         largest: topics
           .flatMap(({ name, isInternal }) => {
             const bytes = sizes?.topics.get(name)

@@ -24,9 +24,9 @@ import { topicSizes } from './topic-sizes.ts'
 import { Traffic } from './traffic.ts'
 
 export interface ConsoleOptions {
-  /** The address of this broker for the console itself. */
+  /** The address at which the console itself connects to this broker. */
   readonly address: Address
-  /** The address for clients, as commands show it. */
+  /** The address for clients, as shown in the commands that the page suggests. */
   readonly bootstrap: string
   /** The address of a listener for clients with SASL_SSL and SCRAM-SHA-512, if there is one. */
   readonly scramAddress: string | null
@@ -43,9 +43,9 @@ export interface RequestSecurity {
 }
 
 const MEASURE_MS = 5000
-/** The second measurement follows soon, because rates need two. */
+/** The pause after the first traffic measurement. It is short, because no rate can be shown before the second one. */
 const FIRST_PAUSE_MS = 1000
-/** Measuring ends when no page has asked for this long. */
+/** Traffic measurement stops after this long without a request from a page. */
 const UNWATCHED_MS = 30_000
 const REQUEST_TIMEOUT_MS = 10_000
 const API_TIMEOUT_MS = 15_000
@@ -132,16 +132,19 @@ export class Cluster {
     this.#remote = null
   }
 
-  /** A connection of its own, for reading many records: requests of one connection are answered in order. */
+  /** Opens a separate client for reading many records. A broker answers the requests of a connection in order, so such
+   *  reads would delay all other requests on the shared client. */
   async another(): Promise<Remote> {
     return await (await this.remote()).another()
   }
 
-  /** Called for each request of a page. Measures traffic until no page has asked for some time. */
+  /** Called for each request from a page. Keeps the traffic measurement running until the requests stop for
+   *  UNWATCHED_MS. */
   beginRequest(security: RequestSecurity | null): void {
     const before = this.#security
     this.#security = security
-    // The broker's own password or certificate may have been replaced, or the caller's right to the cluster changed.
+    // Reconnects and drops cached data if the broker's own password or certificate was replaced, or if the caller's
+    // right to describe the cluster has changed.
     if (!isDeepStrictEqual(before, security)) {
       this.#disconnect()
       this.changed()
@@ -153,14 +156,14 @@ export class Cluster {
     this.#timer ??= setTimeout(() => void this.#measure(), 0)
   }
 
-  /** The positions of all groups, at most some seconds old. If they cannot be read, for example because a coordinator is
-   *  missing, the last ones are returned, and the overview reports the problem. */
+  /** Returns the lags of all groups, cached for a few seconds. If they cannot be read, for example because a
+   *  coordinator is unavailable, the previous lags are returned and the overview reports the problem. */
   async measuredLags(): Promise<Lags> {
     await this.#lagging.get()
     return this.lags
   }
 
-  /** Called after a change, so that the next request shows its result. */
+  /** Invalidates cached data after a change, so that the next request shows the change. */
   changed(): void {
     for (const each of [this.state, this.topics, this.sizes, this.#checked, this.#lagging]) each.forget()
   }
@@ -197,7 +200,8 @@ export class Cluster {
     }
   }
 
-  /** The most urgent findings first. Those about groups are not cached, so that they agree with the list of groups. */
+  /** Returns the findings, the most urgent first. Findings about groups are not cached, so that they agree with the
+   *  list of groups. */
   async findings(): Promise<readonly Finding[]> {
     const [checked, lags] = await Promise.all([this.#checked.get(), this.measuredLags()])
     const ofGroups: readonly Finding[] =

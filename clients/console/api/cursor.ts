@@ -1,4 +1,5 @@
-// The text with which a page asks for more records: the ranges that are left, as `newest:256:0@10-20,3@0-7`.
+// The cursor with which a page asks for more records. It encodes the order, the block size and the offset ranges that
+// remain to be searched: `newest:256:0@10-20,3@0-7`.
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Order, Range } from './search.ts'
 
@@ -15,7 +16,7 @@ export function cursorText({ order, block, ranges }: Position): string {
   return `${order}:${block}:${ranges.map(({ partition, from, to }) => `${partition}@${from}-${to}`).join(',')}`
 }
 
-/** Throws ERR_USAGE for a text that `cursorText` does not make. */
+/** Throws ERR_USAGE if the text was not produced by `cursorText`. */
 export function parseCursor(text: string): Position {
   const refuse = (): never => {
     throw new MoldauError('ERR_USAGE', 'the cursor is not one that this API has returned')

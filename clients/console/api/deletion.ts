@@ -17,7 +17,8 @@ export interface OldestSegment {
   readonly newestTimestamp: TimestampMs
 }
 
-/** Segments are deleted whole: by age when their newest record is too old, by size when the others are large enough. */
+/** Retention deletes whole segments: by age when the segment's newest record is too old, and by size when the remaining
+ *  segments still reach retention.bytes. */
 export function deletionOf(
   retention: Retention,
   segments: readonly OldestSegment[],

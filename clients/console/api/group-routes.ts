@@ -93,7 +93,7 @@ export const groupRoutes: readonly Route[] = [
   route({
     method: 'DELETE',
     url: '/api/groups/:group',
-    summary: 'Delete a group without members, with its committed offsets',
+    summary: 'Delete an empty group and its committed offsets',
     needs: 'Delete on group {group}',
     params: Named,
     response: Done,
@@ -130,7 +130,8 @@ export const groupRoutes: readonly Route[] = [
   })
 ]
 
-/** The name of a group setting contains the type of the groups for which it has an effect, except for dead letters. */
+/** True if a group setting applies to this type of group. The name of a setting contains its group type, except for the
+ *  dead-letter settings, which apply to share groups. */
 function appliesTo(type: string, setting: string): boolean {
   return setting.startsWith('errors.deadletterqueue.') ? type === 'share' : setting.split('.').includes(type)
 }

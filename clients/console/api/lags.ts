@@ -27,16 +27,16 @@ interface Behind extends TopicPartition {
 }
 
 const POINTS_MAX = 360
-/** The maximum number of partitions whose time lag is measured in one pass, because each needs the read of a batch. The
- *  partitions with the most unread records come first. */
+/** The maximum number of partitions whose time lag is measured in one pass, because each measurement fetches a batch.
+ *  The partitions with the most unread records come first. */
 const TIMES_MAX = 200
-/** The trend is computed over this time. */
+/** The length of the time window over which the lag trend is computed. */
 const TREND_MS = 120_000
 
 export class Lags {
   #groups: readonly GroupLag[] = []
   readonly #points = new Map<string, Point[]>()
-  /** The timestamp of the next record of a group in a partition, with its offset. */
+  /** For each group and partition, the offset and timestamp of the next record that the group will read. */
   #times = new Map<string, { readonly offset: Offset; readonly timestamp: TimestampMs }>()
 
   get groups(): readonly GroupLag[] {
@@ -61,7 +61,7 @@ export class Lags {
     this.add(listed, ends, Date.now())
   }
 
-  /** Adds the state of all groups at a time. */
+  /** Records the lag of all groups as measured at `nowMs`. */
   add(listed: readonly ListedGroup[], ends: ReadonlyMap<string, Offset>, nowMs: number): void {
     this.#groups = listed.map(({ committed, ...group }) => {
       const topics = new Map<string, { lag: number; behindMs: number | null }>()
@@ -92,7 +92,7 @@ export class Lags {
     for (const name of this.#points.keys()) if (!names.has(name)) this.#points.delete(name)
   }
 
-  /** Growth of the lag in records per second; null until it was observed for some seconds. */
+  /** Returns the growth of the lag in records per second, or null until the lag has been observed for a few seconds. */
   trendOf(group: string): number | null {
     const points = this.#points.get(group) ?? []
     const last = points.at(-1)

@@ -1,7 +1,6 @@
-// New records of a topic for the live views of the page. A caller's views with the same question share what is read,
-// so that many open pages cost the broker no more than one.
-// At most once a second, the newest records are read. A busy topic grows
-// faster than a page can show, so the number of the other records is returned instead of the records.
+// New records of a topic for the console's live views. A caller's views with the same query share one feed, so many
+// open pages cost the broker no more than one page. A feed reads the newest records at most once a second. If a topic
+// grows faster than a page can show, the feed skips records and reports how many it has skipped.
 import type { Offset } from '../../../protocol/types.ts'
 import type { Filter } from '../../records/filter.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -24,11 +23,11 @@ interface Tick {
 }
 
 const INTERVAL_MS = 1000
-/** Records of one reading. */
+/** The maximum number of records that one read returns. */
 const LIMIT = 200
-/** With a filter, so many offsets of each partition are searched in one reading. */
+/** With a filter, one read searches this many offsets of each partition. */
 const SEARCHED = 5000
-/** A view begins with about so many older records, so that the view of a quiet topic is not empty. */
+/** A view starts with about this many older records, so that the view of a quiet topic is not empty. */
 const OLDER = 10
 const TICKS_MAX = 10
 const FEEDS_MAX = 50
@@ -41,7 +40,7 @@ export class LiveFeeds {
     const { cursor, ...question } = query
     const key = JSON.stringify(question)
     const feed = this.#feeds.get(key) ?? new Feed(question)
-    // The feeds that were used last stand at the end.
+    // Moves the feed to the end of the map, so that the least recently used feed is evicted first.
     this.#feeds.delete(key)
     this.#feeds.set(key, feed)
     const [oldest] = this.#feeds.keys()
@@ -53,7 +52,7 @@ export class LiveFeeds {
 class Feed {
   readonly #question: Omit<LiveQuery, 'cursor'>
   readonly #matches: Filter
-  /** Part of the cursors, so that a cursor of an earlier feed is recognized. */
+  /** Included in every cursor, so that a cursor from an earlier feed can be detected. */
   readonly #id = Date.now()
   readonly #ticks: Tick[] = []
   /** The next offset to read, by partition. */
@@ -70,7 +69,8 @@ class Feed {
     const [, id, number, skipped] = CURSOR.exec(cursor ?? '') ?? []
     const isKnown = Number(id) === this.#id
     const seen = isKnown ? Number(number) : 0
-    // A new view must not begin where an earlier view ended: it would count all records since then as new.
+    // If the feed's last read is stale, a new view triggers a fresh one. Otherwise the view would count all records
+    // since that read as new arrivals.
     const isStale = !isKnown && performance.now() - this.#readMs > INTERVAL_MS
     if (isStale || (this.#ticks.at(-1)?.number ?? 0) <= seen) {
       this.#reading ??= this.#read(remote).finally(() => {

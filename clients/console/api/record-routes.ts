@@ -24,7 +24,7 @@ export const recordRoutes: readonly Route[] = [
   route({
     method: 'GET',
     url: '/api/topics/:topic/records',
-    summary: 'Find records. A search that takes long returns early, with a cursor to continue',
+    summary: 'Find records. A long search returns early, with a cursor to continue it',
     needs: 'Read on topic {topic}',
     params: Named,
     query: Type.Object({

@@ -1,11 +1,11 @@
-// Records as the page shows them. Large values are cut, so that a list of records stays small.
+// Records as the page shows them. Large values are truncated, so that a list of records stays small.
 import { isUtf8 } from 'node:buffer'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Bytes, RecordView } from '../contract.ts'
 
-/** How many bytes of a key, a value or a header a list contains. */
+/** The record list truncates each key, value and header to this many bytes. */
 export const LISTED_BYTES = 4096
-/** How many bytes the view of a single record contains. */
+/** The view of a single record truncates to this many bytes. */
 export const SHOWN_BYTES = 1024 * 1024
 const HEADERS_MAX = 100
 
@@ -21,7 +21,7 @@ export function recordView(partition: number, record: LogRecord, bytesMax: numbe
   }
 }
 
-/** Binary bytes are limited to a quarter, because a hex dump needs more space than text. */
+/** Binary data is truncated to a quarter of the limit, because a hex dump needs more space than text. */
 export function bytesView(bytes: Buffer | null, bytesMax: number): Bytes | null {
   if (bytes === null) return null
   const size = bytes.length
@@ -30,7 +30,7 @@ export function bytesView(bytes: Buffer | null, bytesMax: number): Bytes | null 
   return { size, base64: bytes.subarray(0, bytesMax / 4).toString('base64') }
 }
 
-/** Moves a cut inside of a character to the beginning of this character. */
+/** Returns the position at which to truncate the text so that no UTF-8 character is split. */
 function endOfText(bytes: Buffer, bytesMax: number): number {
   if (bytes.length <= bytesMax) return bytes.length
   let end = bytesMax

@@ -25,10 +25,11 @@ export interface RecordQuery {
 
 const ISOLATION = 'read_committed'
 const LIMIT = 50
-/** The first blocks of a search. Records may be large, so a search without a filter begins with few. */
+/** How many offsets of each partition a search reads in its first step, without and with a filter. The first number is
+ *  small, because records may be large. */
 const PAGE_BLOCK = 16
 const FILTERED_BLOCK = 4096
-/** One request searches for about this time. The page then shows the progress and asks again. */
+/** One request searches for about this long. The page then shows the progress and sends another request. */
 const SEARCH_MS = 500
 
 /** Without `from`, the search begins with the newest records; otherwise at `from`. */
@@ -64,7 +65,7 @@ async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
   const ranges = bounds
     .map(({ partition, start, end }, index) => ({ partition, from: starts[index] ?? start, to: ends[index] ?? end }))
     .filter(each => each.from < each.to)
-  // With a filter, few records are expected to match.
+  // A filtered search reads larger blocks, because few records are expected to match.
   return { order, block: (query.filters ?? []).length === 0 ? PAGE_BLOCK : FILTERED_BLOCK, ranges }
 }
 
@@ -129,7 +130,8 @@ function note(lane: Progress, partition: number, records: readonly LogRecord[], 
   lane.last = records.at(-1)?.timestamp ?? lane.last
 }
 
-/** Rejects if the offset has no record: deleted, compacted, or a marker of a transaction. */
+/** Fetches one record. Rejects if the offset has none, because it was deleted, compacted, or is a transaction
+ *  marker. */
 export async function oneRecord(
   remote: Remote,
   topic: string,

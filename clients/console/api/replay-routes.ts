@@ -14,7 +14,7 @@ import { type Replays, rangeOf } from './replays.ts'
 import { type Route, route } from './route.ts'
 
 const Identified = Type.Object({ id: Type.String() })
-/** The limit for each caller of a broker with security. */
+/** The maximum number of running replays for each caller, on a broker with security. */
 const RUNNING_MAX = 4
 
 export const replayRoutes: readonly Route[] = [

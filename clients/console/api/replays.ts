@@ -13,7 +13,7 @@ interface Job {
   error: string | null
 }
 
-/** Replays that have ended are forgotten when there are more than this. */
+/** Finished replays are evicted when the number of stored replays exceeds this limit. */
 const KEPT_MAX = 100
 
 export class Replays {

@@ -1,5 +1,5 @@
-// The form of a route of /api: its schemas, from which requests are checked and the OpenAPI document is made, and its
-// handler.
+// The definition of a route of /api: its handler and its schemas. The schemas validate requests and generate the
+// OpenAPI document.
 import { type Static, type TObject, type TSchema, Type } from 'typebox'
 import type { Cluster } from './cluster.ts'
 
@@ -8,13 +8,13 @@ export interface Definition<P extends TObject, Q extends TObject, B extends TSch
   readonly url: string
   /** For the OpenAPI document. */
   readonly summary: string
-  /** The rights that the brokers demand, for the OpenAPI document and for the message of a denial. `{topic}` stands for
-   *  that field of the path or the body. */
+  /** The rights that the route needs, as shown in the OpenAPI document and in the error for a denied request. A
+   *  placeholder such as `{topic}` is replaced with that field of the path or the body. */
   readonly needs: string
   readonly params?: P
   readonly query?: Q
   readonly body?: B
-  /** Null for a response that is no JSON. */
+  /** Null if the response is not JSON. */
   readonly response: R | null
   handle(input: Input<P, Q, B>, cluster: Cluster): Promise<R extends TSchema ? Static<R> : unknown>
 }
@@ -40,5 +40,5 @@ export function route<
 
 export const Done = Type.Object({ done: Type.Boolean() })
 
-/** Query parameters that may be repeated arrive as a text or as a list. */
+/** A repeatable query parameter, which arrives as a string or as a list of strings. */
 export const Texts = Type.Array(Type.String())

@@ -1,6 +1,6 @@
-// Finds records over all partitions of a topic, ordered by time, from the newest or from the oldest. A search stops at
-// its limit or when its time is up, and can be continued at the positions that it returns. So a search through
-// millions of records never takes long in one request, and the caller can show its progress.
+// Searches all partitions of a topic and returns the matches in time order, newest or oldest first. A search stops at
+// its record limit or time limit, and can be continued from the positions that it returns. So each request stays short
+// even with millions of records, and the caller can show the progress.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 
 export type Order = 'newest' | 'oldest'
@@ -8,7 +8,7 @@ export type Order = 'newest' | 'oldest'
 export interface Range {
   readonly partition: number
   readonly from: Offset
-  /** The offset after the last one. */
+  /** The end of the range, exclusive. */
   readonly to: Offset
 }
 
@@ -18,12 +18,12 @@ export interface Found {
   readonly timestamp: TimestampMs
 }
 
-/** What was read of a range. */
+/** The result of reading one range. */
 export interface Read<T extends Found> {
   readonly partition: number
   /** The records that match, in ascending order. */
   readonly found: readonly T[]
-  /** Reading ended here; smaller than the end of the range if the reader has stopped early. */
+  /** The offset at which reading ended. It is below the end of the range if the reader stopped early. */
   readonly next: Offset
   /** The timestamps of the first and the last record that were read, matching or not; null without records. */
   readonly first: TimestampMs | null
@@ -36,16 +36,16 @@ export interface SearchOptions<T extends Found> {
   /** Reads all ranges. For `newest`, each range must be read to its end. */
   readonly read: (ranges: readonly Range[]) => Promise<readonly Read<T>[]>
   readonly isTimeUp: () => boolean
-  /** How many offsets of a partition are read at first; default BLOCK_MIN. Each later block is larger. A search that
-   *  continues an earlier one takes over its `block`. */
+  /** The number of offsets that the first read of a partition covers; the default is BLOCK_MIN. Each later read is
+   *  larger. To continue a search, pass the `block` that it returned. */
   readonly block?: number
 }
 
 export interface Searched<T extends Found> {
   readonly found: readonly T[]
-  /** What is left to search. Ranges without offsets are left out. */
+  /** The ranges that remain to be searched. Empty ranges are omitted. */
   readonly rest: readonly Range[]
-  /** Offsets that need not be searched again. */
+  /** The number of offsets that this call has finished searching. */
   readonly searched: number
   readonly block: number
 }
@@ -54,16 +54,16 @@ const BLOCK_MIN = 16
 const BLOCK_MAX = 16_384
 const GROWTH = 4
 
-/** One partition of a search. */
+/** The state of a search in one partition. */
 interface Lane<T extends Found> {
   readonly partition: number
-  /** What is not read yet. */
+  /** The range of offsets that has not been read yet. */
   from: Offset
   to: Offset
   block: number
   /** Matches that are not returned yet, the next one first. */
   readonly found: T[]
-  /** No record that is still to be read comes before this time in the order of the search. */
+  /** A bound for the timestamps of the unread records: in search order, none of them comes before this time. */
   frontierMs: TimestampMs
 }
 
@@ -87,7 +87,7 @@ export async function search<T extends Found>(
   let hasRead = false
   while (result.length < limit) {
     const next = earliest(lanes, isEarlier)
-    // A partition that may still have an earlier record has to be read first.
+    // Before `next` can be returned, every partition that may still have an earlier record must be read further.
     const unread = lanes.filter(each => {
       return each.found.length === 0 && each.from < each.to && (next === null || !isEarlier(next.at, each.frontierMs))
     })
@@ -146,7 +146,8 @@ function take<T extends Found>(lane: Lane<T>, range: Range, part: Read<T>, isNew
   }
 }
 
-/** Matches that were not returned are searched again by the next request. */
+/** Returns the range of a partition that remains to be searched. It includes the matches that were found but not
+ *  returned, so the next request finds them again. */
 function restOf<T extends Found>({ partition, from, to, found }: Lane<T>, isNewest: boolean): Range {
   const [first] = found
   if (first === undefined) return { partition, from, to }

@@ -126,7 +126,7 @@ export const securityRoutes: readonly Route[] = [
     query: Acl,
     response: Done,
     handle: async ({ query }, cluster) => {
-      // A principal with a type is kept as it is written, so that every listed ACL can be removed.
+      // A principal that already has a type prefix is not normalized, so that every listed ACL can be removed.
       const acl = query.principal.includes(':') ? query : { ...query, principal: principalOf(query.principal) }
       const removed = await removeAcls(await cluster.remote(), [acl])
       if (removed.length === 0) throw new MoldauError('ERR_UNKNOWN_NAME', `there is no ACL "${aclText(acl)}"`)
@@ -174,7 +174,7 @@ export const securityRoutes: readonly Route[] = [
   route({
     method: 'GET',
     url: '/api/certificates',
-    summary: 'The certificates of the broker that responds, the first to expire first',
+    summary: 'The certificates of the responding broker, ordered by expiry',
     needs: DESCRIBE,
     response: CertificateList,
     handle: async (_, { mayDescribeCluster, certificates }) => {
@@ -185,7 +185,7 @@ export const securityRoutes: readonly Route[] = [
   })
 ]
 
-/** Returns only a generated password. A chosen one is not sent back. */
+/** Sets the user's password. The response contains the password only if it was generated here. */
 async function givePassword(cluster: Cluster, name: string, chosen: string | undefined): Promise<NewPassword> {
   const password = chosen ?? generatePassword()
   await setPassword(await cluster.remote(), name, password)
@@ -227,7 +227,8 @@ function withPrincipals<T extends Acl | AccessQuestion>(subject: T): T {
   }
 }
 
-/** Refuses names that are valid in an ACL, but would match no client in a quota. */
+/** Refuses the wildcard `*` and the prefix `User:`. They are valid in an ACL, but in a quota they would match no
+ *  client. */
 function checkEntity(entity: QuotaEntity): void {
   if (Object.values(entity).includes(WILDCARD))
     throw new MoldauError('ERR_USAGE', 'a quota has no wildcard; set the default instead')

@@ -15,9 +15,10 @@ import { replicasOn, type Sizes } from './topic-sizes.ts'
 
 const Named = Type.Object({ topic: Type.String() })
 const LISTED_MAX = 1000
-/** In ListOffsets, this timestamp stands for the first record. Its time is returned with it. */
+/** ListOffsets with this timestamp returns the first record's offset together with its timestamp. */
 const FIRST_TIME = 0
-/** Topics with more partitions show no time of the oldest record, because each partition has to be asked. */
+/** The time of the oldest record is shown only for topics with at most this many partitions, because it takes a lookup
+ *  in each partition. */
 const ASKED_MAX = 1000
 
 const SORTS = ['name', 'records', 'bytes', 'partitions'] as const

@@ -127,7 +127,7 @@ function add(series: Series, point: Partial<Point> & Pick<Point, 'atMs'>): void 
 
 function growth(before: Measured, now: Measured) {
   const seconds = (now.atMs - before.atMs) / 1000
-  // The process has started again, so its counters began at 0.
+  // If the broker has restarted since the previous measurement, its counters have started again from 0.
   const isNew = now.measures.uptimeMs < before.measures.uptimeMs
   const old = isNew ? null : before.measures
   const oldTopics = new Map((old?.topics ?? []).map(each => [each.name, each]))
@@ -159,7 +159,7 @@ async function measuresOf(remote: Remote, broker: BrokerId): Promise<Measures | 
     const { measures } = await remote.to(broker, describeCluster, { includeMeasures: true }, { timeoutMs: TIMEOUT_MS })
     return measures[0] ?? null
   } catch (error) {
-    // A broker that does not respond is reported by its state.
+    // The failure is ignored here, because the overview already shows the state of an unresponsive broker.
     if (isFailure(error)) return null
     throw error
   }

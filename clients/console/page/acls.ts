@@ -75,7 +75,7 @@ interface DialogProps {
 
 const ADVICE = {
   ALLOW: 'A producer needs Write on its topics. A consumer needs Read on its topics and on its group.',
-  DENY: 'An ACL that denies wins over every ACL that allows. It does not apply to super users.'
+  DENY: 'A Deny ACL overrides every Allow ACL. It does not apply to super users.'
 }
 
 function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permission'>) {

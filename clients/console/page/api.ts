@@ -13,7 +13,7 @@ export class ApiError extends Error {
   }
 }
 
-/** An event of the window: a session has begun or ended. */
+/** The name of the event that is dispatched on `window` when a session begins or ends. */
 export const SESSION_CHANGED = 'session-changed'
 
 type Listener = (since: number | null) => void
@@ -45,7 +45,7 @@ export async function request<T>(method: string, path: string, body?: unknown, s
     response = await fetch(`api/${path}`, {
       method,
       ...(signal && { signal }),
-      // With X-Requested-With, the broker does not ask the browser to show its own dialog for a password.
+      // X-Requested-With tells the broker not to trigger the browser's own password dialog.
       headers: { 'x-requested-with': 'console', ...(body !== undefined && { 'content-type': 'application/json' }) },
       ...(body !== undefined && { body: JSON.stringify(body) })
     })

@@ -1,4 +1,4 @@
-// Lines over time. Charts are drawn by uPlot on a canvas; a sentence says the same to screen readers.
+// Line charts over time. uPlot draws them on a canvas, and each has a text summary for screen readers.
 
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
@@ -45,7 +45,7 @@ export function Chart(props: ChartProps) {
       plot.current?.destroy()
       plot.current = null
     }
-    // New data is set by the next effect, without drawing everything again.
+    // The data is not a dependency: the next effect updates it without recreating the plot.
   }, [lines.length])
   useEffect(() => plot.current?.setData(data), [atMs.at(-1), atMs.length])
   return html`<figure class="chart">
@@ -72,7 +72,7 @@ function spoken(title: string, lines: readonly Line[], format: (value: number) =
   return `${title}. ${parts.join('. ')}`
 }
 
-/** Axes of less than five minutes show seconds. */
+/** A time axis that spans less than five minutes shows seconds. */
 const SHORT_S = 300
 const STEPS = {
   bytes: Array.from({ length: 50 }, (_, power) => 2 ** power),

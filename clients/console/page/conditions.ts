@@ -2,7 +2,7 @@
 
 const CONDITION = /^(any|key|value|(key|value)\.[^=~\s]+|header:[^=~]+)[=~]/
 
-/** Returns filters as /api and `--filter` take them. */
+/** Converts the search text to filters in the syntax of /api and `--filter`. */
 export function filtersOf(typed: string): readonly string[] {
   const text = typed.trim()
   if (text === '') return []

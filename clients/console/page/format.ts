@@ -7,7 +7,7 @@ export function count(value: number | null | undefined): string {
   return value === null || value === undefined ? NONE : Math.round(value).toLocaleString('en-US')
 }
 
-/** 0.4, 12, 1,234, 56.7 k, 8.9 M */
+/** Formats a number compactly: 0.4, 12, 1,234, 56.7 k, 8.9 M. */
 export function short(value: number | null | undefined): string {
   if (value === null || value === undefined) return NONE
   if (value === 0) return '0'
@@ -30,7 +30,7 @@ export function perSecond(text: string): string {
   return text === NONE ? text : `${text}/s`
 }
 
-/** The two largest units: 45 s, 2 min 5 s, 3 h 12 min, 5 d 4 h. */
+/** Formats a duration with its two largest units: 45 s, 2 min 5 s, 3 h 12 min, 5 d 4 h. */
 export function duration(ms: number | null | undefined): string {
   if (ms === null || ms === undefined) return NONE
   if (ms > 0 && ms < 1000) return `${Math.round(ms)} ms`
@@ -79,7 +79,8 @@ export function plural(amount: number, one: string, many = `${one}s`): string {
   return `${count(amount)} ${amount === 1 ? one : many}`
 }
 
-/** Shortens the random end of member ids. Four digits remain, because members often have the same client id. */
+/** Shortens the UUID at the end of member ids. Four hex digits are kept to distinguish members with the same client
+ *  id. */
 export function shortIds(text: string): string {
   return text.replace(/(-[\da-f]{4})[\da-f]{4}(-[\da-f]{4}){3}-[\da-f]{12}/gi, '$1')
 }

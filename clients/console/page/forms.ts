@@ -9,14 +9,14 @@ interface ActionProps {
   readonly verb: string
   readonly isDangerous?: boolean
   readonly isIncomplete?: boolean
-  /** The command that does the same. */
+  /** The equivalent `moldau` command. */
   readonly command: string | readonly string[]
   readonly action: () => Promise<void>
   readonly onClose: () => void
   readonly children?: ComponentChildren
 }
 
-/** A dialog with a form whose button runs one action. */
+/** A dialog with a form whose submit button runs one action. */
 export function ActionDialog({
   title,
   verb,
@@ -70,7 +70,7 @@ export function Choice({
   <//>`
 }
 
-/** Shows why a list is missing or old. */
+/** Shows why a list is missing or stale. */
 export function ListStatus({ data, error }: { data: unknown; error: string | null }) {
   return error === null ? data === null && html`<${Loading} />` : html`<${Problem} text=${error} />`
 }

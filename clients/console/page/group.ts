@@ -72,7 +72,7 @@ function Details({ data }: { data: Group }) {
     ${queue !== null && html`<${QueueRecords} queue=${queue} members=${data.members} />`}
     <section>
       <h2>Members</h2>
-      ${data.members.length === 0 ? html`<${Empty} title="No consumer of this group runs." />` : html`<${Members} data=${data} />`}
+      ${data.members.length === 0 ? html`<${Empty} title="No consumer of this group is running." />` : html`<${Members} data=${data} />`}
     </section>
     <section>
       <h2>Rebalances</h2>
@@ -134,7 +134,7 @@ function Members({ data: { type, members } }: { data: Group }) {
 
 function Rebalances({ history }: Pick<Group, 'history'>) {
   if (history.length === 0) {
-    return html`<${Empty} title="No rebalance is known."><span>The list begins when the group's broker started.</span><//>`
+    return html`<${Empty} title="No rebalance is known."><span>The list covers only the time since the current coordinator took over.</span><//>`
   }
   return html`<ol class="timeline">
     ${history.map(

@@ -9,10 +9,11 @@ import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } 
 const REFRESH_MS = 5000
 const SHOWN = 200
 
-/** Whether a group catches up, in words. */
+/** Describes in words whether a group is catching up. */
 export function trendText({ trend, lag, behindMs }: Pick<GroupRow, 'trend' | 'lag' | 'behindMs'>): string {
   if (lag === 0) return 'up to date'
-  // The lag of a healthy group rises and falls between its commits, which are 5 seconds apart by default.
+  // Small changes are ignored, because the lag of a healthy group rises and falls between its commits, which are 5
+  // seconds apart by default.
   if (behindMs !== null && behindMs < 5000 && Math.abs(trend ?? 0) < 1) return 'keeping up'
   if (trend === null) return 'measuring…'
   if (Math.abs(trend) < 0.05) return 'constant'

@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks'
 const SHOWN = 100
 const OPEN_DEPTH = 2
 
-/** Undefined for a text that is no JSON object or list: other texts are easier to read as they are. */
+/** Parses a JSON object or array. Returns undefined for any other text, which is easier to read unparsed. */
 export function parsedJson(text: string): unknown {
   if (!/^\s*[[{]/.test(text)) return undefined
   try {

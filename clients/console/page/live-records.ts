@@ -1,5 +1,5 @@
-// New records as they arrive, the newest on top. A busy topic grows faster than anyone reads: the page then shows the
-// newest records and the number of those it left out.
+// Shows new records as they arrive, the newest on top. If the topic grows too fast to show all of them, the page shows
+// the newest records and the number of skipped ones.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { RecordPage, RecordView } from '../contract.ts'
@@ -10,9 +10,9 @@ import { RecordList } from './record-list.ts'
 import { Empty, Problem } from './ui.ts'
 
 const SHOWN_MAX = 200
-/** Requests follow each other at this interval at least. */
+/** The minimum interval between two requests. */
 const INTERVAL_MS = 1000
-/** After this time without records, the view asks less often, so that it costs an idle broker little. */
+/** After this long without new records, the view polls less often, to keep the load on an idle broker low. */
 const QUIET_MS = 10_000
 const QUIET_INTERVAL_MS = 3000
 
@@ -28,7 +28,7 @@ interface Live {
 const NOTHING: Live = { records: [], arrived: 0, skipped: 0, perSecond: 0, error: null, hasBegun: false }
 
 function after(before: Live, page: RecordPage, seconds: number): Live {
-  // The first page has records that were there before.
+  // The first response contains records from before the view was opened, so they do not count as arrivals.
   const arrived = before.hasBegun ? page.records.length + page.skipped : 0
   return {
     records: [...[...page.records].reverse(), ...before.records].slice(0, SHOWN_MAX),
@@ -59,8 +59,8 @@ export function LiveRecords(props: RecordsProps) {
           const nowMs = performance.now()
           const seconds = Math.max(0.001, (nowMs - lastMs) / 1000)
           lastMs = nowMs
-          // During a search, an empty page does not mean that the topic is idle. Slower polling would skip more
-          // records.
+          // With a search filter, an empty response does not mean that the topic is idle. Polling stays fast then,
+          // because slower polling would skip more records.
           if (page.records.length > 0 || question.search !== '') busyMs = nowMs
           cursor.current = page.cursor ?? undefined
           setLive(before => after(before, page, seconds))
@@ -94,7 +94,7 @@ export function LiveRecords(props: RecordsProps) {
   `
 }
 
-/** A hidden page needs no new records. */
+/** Resolves when the browser tab is visible, so that a hidden tab does not poll for records. */
 function whenVisible(): Promise<void> {
   return new Promise(resolve => {
     document.addEventListener('visibilitychange', () => resolve(), { once: true })

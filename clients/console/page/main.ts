@@ -1,4 +1,4 @@
-// The frame of the page, and the view for each address.
+// The layout shared by all views, and the choice of the view for each URL.
 import { html } from 'htm/preact'
 import { render } from 'preact'
 import type { Overview } from '../contract.ts'
@@ -16,7 +16,7 @@ import { TopicsPage } from './topics.ts'
 import { Empty, Loading } from './ui.ts'
 
 const OVERVIEW_MS = 5000
-/** The other pages need little from the overview, and load their own data. */
+/** The interval for reloading the overview data while another view is open. Other views use little of this data. */
 const ELSEWHERE_MS = 60_000
 
 const SECTIONS = [
@@ -32,7 +32,7 @@ function Page() {
   if (session === 'loading') return html`<${Loading} />`
   if (session === 'missing') return html`<${LoginPage} />`
   if (section === 'login' && session.caller !== null) return html`<${LoginPage} isOptional />`
-  // With the key, the data of one user is dropped when another one logs in.
+  // The `key` remounts the console when another user logs in, which drops the previous user's data.
   return html`<${CallerContext.Provider} value=${session.caller}><${Console} key=${session.caller?.principal} /><//>`
 }
 
@@ -67,7 +67,7 @@ function Console() {
   `
 }
 
-/** A link to #content would change the address of the view. */
+/** Moves the focus to the content. A plain link to #content would change the URL fragment, which selects the view. */
 function toContent(event: Event): void {
   event.preventDefault()
   document.getElementById('content')?.focus()

@@ -1,5 +1,5 @@
-// The records of a topic: the newest, from a time or an offset, or as they arrive. The address contains the whole
-// question, so a link shows the same records again.
+// The records of a topic: the newest, from a time or an offset, or as they arrive. The URL contains the whole query, so
+// a link shows the same records again.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { localInput, plural, utcOf } from './format.ts'
@@ -52,7 +52,7 @@ function QuestionForm({ topic, partitions, question }: RecordsProps) {
     const from = view === 'time' ? new Date(Date.now() - AN_HOUR_MS).toISOString() : ''
     const next = { ...draft, view, from, until: '' }
     setDraft(next)
-    // A time or an offset has to be entered first.
+    // The views 'time' and 'offset' load nothing until the user has entered a value.
     if (view !== 'time' && view !== 'offset') ask(next)
   }
   return html`<form class="filter question" role="search" onSubmit=${submit}>

@@ -1,4 +1,5 @@
-// Which records a view of a topic shows, as its address, the query of /api, and the command that prints the same.
+// The query that selects which records a view of a topic shows. It can be converted to the view's URL, to a query for
+// /api, and to the equivalent `moldau consume` command.
 import { filtersOf } from './conditions.ts'
 import type { Place } from './router.ts'
 import { commandLine, flag } from './terminal.ts'
@@ -13,7 +14,7 @@ export const VIEWS = [
 
 export interface Question {
   readonly view: (typeof VIEWS)[number][0]
-  /** UTC for a time, or an offset. */
+  /** A time in UTC, or an offset. */
   readonly from: string
   readonly until: string
   readonly search: string

@@ -52,7 +52,7 @@ export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }:
     onClose()
   }
   return html`<${ActionDialog} title=${`Retries of ${group}`} verb="Save" command=${command} action=${save} onClose=${onClose}>
-    <${TextField} label="Deliveries" hint="A record has failed after this many" type="number" required value=${deliveries} set=${setDeliveries} />
+    <${TextField} label="Deliveries" hint="Give up on a record after this many deliveries" type="number" required value=${deliveries} set=${setDeliveries} />
     <${TextField} label="Pause before a retry" hint="Milliseconds, or 5s, 2m. It doubles each time; 0 for none" required value=${pause} set=${setPause} />
     <${Choice} label="Failed records" hint="The dead-letter topic is created if needed" options=${FAILED_RECORDS} value=${failed} set=${setFailed} />
   <//>`

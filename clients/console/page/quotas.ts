@@ -93,7 +93,7 @@ function Change({ quota, bootstrap, onClose }: { quota?: Quota; bootstrap: strin
     action=${() => request('PATCH', 'quotas', { entity, limits }).then(onClose)}
     onClose=${onClose}
   >
-    ${quota === undefined ? html`<${EntityFields} entity=${entity} set=${setEntity} />` : html`<p>Empty a field to remove its limit.</p>`}
+    ${quota === undefined ? html`<${EntityFields} entity=${entity} set=${setEntity} />` : html`<p>Clear a field to remove its limit.</p>`}
     <div class="fields limits">
       ${offered.map(
         name => html`<${TextField}
@@ -115,7 +115,7 @@ function EntityFields({ entity, set }: { entity: Entity; set: (entity: Entity) =
     ${Object.entries(entity).map(
       ([type, name]) => html`<${TextField}
         label=${ENTITIES[type]}
-        hint="Empty: each one without a quota of its own"
+        hint="Leave empty to set the default quota"
         placeholder="the default"
         value=${name ?? ''}
         set=${(text: string) => set({ ...entity, [type]: text || null })}

@@ -26,7 +26,7 @@ export function RecordDetails({
   const [isCopying, setCopying] = useState(false)
   useEffect(() => {
     const stop = new AbortController()
-    // Lists contain only the beginning of large keys and values.
+    // The record list truncates large keys and values, so a truncated record is fetched again with a higher limit.
     if (isCut(record.key) || isCut(record.value)) {
       get<RecordView>(path, stop.signal).then(setWhole, failure => {
         if (!stop.signal.aborted) setError(messageOf(failure))

@@ -17,7 +17,7 @@ interface Search {
   readonly left: number
   readonly isRunning: boolean
   readonly error: string | null
-  /** Null if there is nothing more to search. */
+  /** Continues the search. Null if there is nothing more to search. */
   readonly more: (() => void) | null
   readonly stop: () => void
 }

@@ -96,7 +96,7 @@ function Fields({ form, set }: { form: Form; set: (changes: Partial<Form>) => vo
         <input type="datetime-local" value=${localInput(form.to)} onInput=${inputOf(text => set({ to: utcOf(text) }))} />
       <//>
     </div>
-    <${Field} label="Into topic" hint="The same topic, or another one. A missing topic is created like this one.">
+    <${Field} label="Into topic" hint="The same topic, or another one. A missing topic is created with the same settings.">
       <input required spellcheck=${false} value=${form.into} onInput=${inputOf(into => set({ into }))} />
     <//>
     <div class="fields">

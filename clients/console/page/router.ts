@@ -1,4 +1,4 @@
-// Addresses of the page's views, after the #: `#/topics/orders?from=2h`. A link opens the same view again.
+// Routing by URL fragment, such as `#/topics/orders?from=2h`, so that a link opens the same view again.
 import { useEffect, useState } from 'preact/hooks'
 
 export interface Place {

@@ -1,4 +1,4 @@
-// The user of the page. It is fetched at the start, and again when a session has begun or ended.
+// The logged-in user. The session is fetched when the page loads, and again after each login or logout.
 import { createContext } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { Session } from '../security-contract.ts'
@@ -18,7 +18,8 @@ export function useSession(): State {
     const load = async (): Promise<void> => {
       if (isPostponed) return
       try {
-        // A refusal removes the cookie of an ended session. Without it, the broker may admit the second request.
+        // Retries once. If the session has expired, the first response deletes its cookie, and the broker may accept
+        // the request without the cookie.
         setState(await get<Session>('session').catch(() => get<Session>('session')))
       } catch (error) {
         if (error instanceof ApiError && error.status === 401) setState('missing')
@@ -33,7 +34,7 @@ export function useSession(): State {
   return state
 }
 
-/** While the component is shown, the end of the session does not replace the page with the login form. */
+/** While the calling component is mounted, an expired session does not replace the page with the login form. */
 export function useLoginPostponed(): void {
   useEffect(() => {
     isPostponed = true

@@ -1,4 +1,4 @@
-// The commands that do the same as an action of the page.
+// Builds the `moldau` commands that are equivalent to the actions of the page.
 
 const DEFAULT_BOOTSTRAP = 'localhost:9092'
 

@@ -27,12 +27,13 @@ export function Problem({ text }: { text: string }) {
   return html`<p class="notice problem" role="alert">${text}</p>`
 }
 
-/** What stands in place of a list without entries. */
+/** The placeholder that is shown instead of an empty list. */
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
   return html`<div class="empty"><strong>${title}</strong>${children}</div>`
 }
 
-/** For an empty list of topics or groups. With security, some may exist that the user may not see. */
+/** The placeholder for an empty list of topics or groups. With security, the list may be empty only because the user
+ *  may not see its entries. */
 export function NoneYet({ things, children }: { things: string; children?: ComponentChildren }) {
   const end = useContext(CallerContext) === null ? 'yet' : 'that you may describe'
   return html`<${Empty} title=${`There are no ${things} ${end}.`}>${children}<//>`
@@ -44,7 +45,7 @@ export interface Column<T> {
   readonly isNumber?: boolean
   /** Left out on narrow screens. */
   readonly isMinor?: boolean
-  /** The name by which /api sorts; without it, the column cannot be sorted. */
+  /** The sort key for /api. Without it, the column cannot be sorted. */
   readonly sort?: string
 }
 
@@ -90,7 +91,7 @@ export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TablePro
   </div>`
 }
 
-/** Shows the command that does the same, with a button that copies it. */
+/** Shows the equivalent `moldau` command, with a button that copies it. */
 export function Terminal({ command }: { command: string }) {
   const whole = useContext(CallerContext) === null ? command : `${command} --config client.properties`
   return html`<div class="terminal">
@@ -110,7 +111,7 @@ export function CopyButton({ text, label = 'Copy' }: { text: string; label?: str
   return html`<button type="button" class="small" onClick=${copy}>${isCopied ? 'Copied' : label}</button>`
 }
 
-/** Browsers offer the clipboard only to pages from this machine or by https. */
+/** Browsers offer the Clipboard API only to pages that are served from localhost or over HTTPS. */
 async function copyText(text: string): Promise<void> {
   if (navigator.clipboard !== undefined) return await navigator.clipboard.writeText(text)
   const area = document.createElement('textarea')
@@ -155,7 +156,7 @@ interface ActionState {
   readonly run: (work: () => Promise<void>) => Promise<void>
 }
 
-/** Runs an action, and keeps its error for the page. */
+/** Runs an action, and stores its error so that the page can show it. */
 export function useAction(): ActionState {
   const [isBusy, setBusy] = useState(false)
   const [error, setError] = useState<string | null>(null)

@@ -60,7 +60,8 @@ function Password({ user, bootstrap, onClose }: DialogProps) {
   const [name, setName] = useState(user)
   const [chosen, setChosen] = useState('')
   const [result, setResult] = useState<NewPassword | null>(null)
-  // Replacing the own password ends the session, and the login form would hide the new password.
+  // A user who replaces their own password loses the session. The login form is postponed, because it would hide the
+  // new password.
   useLoginPostponed()
   if (result !== null) return html`<${Saved} name=${name} result=${result} onClose=${onClose} />`
   const isNew = user === ''

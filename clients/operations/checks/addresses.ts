@@ -39,7 +39,7 @@ export async function checkAddresses(remote: Remote): Promise<readonly Finding[]
         return [{ level: 'problem', text, advice: `correct advertised.listeners of broker ${nodeId}` }]
       }
       if (isLoopback(host) && !isLoopback(remote.address.host)) {
-        const text = `broker ${nodeId} advertises ${address}: clients on other machines connect to themselves`
+        const text = `broker ${nodeId} advertises ${address}: clients on other machines would connect to themselves`
         return [
           { level: 'problem', text, advice: `set advertised.listeners of broker ${nodeId} to its name in the network` }
         ]
@@ -53,8 +53,9 @@ export async function checkAddresses(remote: Remote): Promise<readonly Finding[]
     : [{ level: 'ok', text: 'this machine reaches every broker at the address that it advertises' }]
 }
 
-/** With TLS or a login, the client's own connection is tried first, because a broker logs each plain request to a TLS
- *  port. Returns the failure of that connection if a broker seems to listen there. */
+/** Finds out what listens at a broker's address. With TLS or SASL, it tries the client's own connection before a
+ *  plaintext probe, because a broker logs every plaintext request to a TLS port. If that connection fails although a
+ *  broker seems to listen there, the result is the connection's error. */
 async function listenerAt(remote: Remote, nodeId: BrokerId, address: Address): Promise<Listener | Error> {
   if (remote.network.loginAt === undefined) return await whatAnswers(address)
   try {
@@ -79,8 +80,8 @@ async function isMember(remote: Remote, nodeId: BrokerId, clusterId: string): Pr
   }
 }
 
-/** Compares the clock of the active controller with the clock of this machine. The controller's present time is in its
- *  response to DescribeQuorum, as the last caught-up time of its own log. */
+/** Compares the clock of the active controller with the clock of this machine. DescribeQuorum reveals the controller's
+ *  current time, as the last caught-up timestamp of the leader itself. */
 export async function checkClock(remote: Remote): Promise<readonly Finding[]> {
   const beforeMs = Date.now()
   const found = await metadataQuorum(remote, { from: 1 })

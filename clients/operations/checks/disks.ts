@@ -17,7 +17,7 @@ export interface LogGrowth {
   readonly bytes: number
   /** The age of the oldest record in the log, from its timestamp. */
   readonly ageMs: number
-  /** -1 means that there is no limit, here and in `retentionBytes`. */
+  /** -1 means no limit. The same holds for `retentionBytes`. */
   readonly retentionMs: number
   readonly retentionBytes: number
 }
@@ -25,8 +25,8 @@ export interface LogGrowth {
 const DAY_MS = 86_400_000
 const HORIZON_DAYS = 90
 const WARNED_DAYS = 30
-/** The growth rate of a log is its size divided by its age, but by at least this time. Otherwise the rate of a very
- *  young log would not be reliable. */
+/** The growth rate of a log is its size divided by its age. This is the minimum age in that division, because the rate
+ *  of a very young log would be unreliable. */
 const SHORTEST_AGE_MS = 3_600_000
 const NEARLY_FULL = 0.05
 /** The forecast uses only the growth of the largest partitions, at most this many. */
@@ -153,7 +153,7 @@ export function daysUntilFull(freeBytes: number, logs: readonly LogGrowth[]): nu
   return high
 }
 
-/** The age and the limits of each partition, by `keyOf`. */
+/** Returns the age and the retention limits of each partition, keyed by `keyOf`. */
 async function growthOf(
   remote: Remote,
   partitions: readonly TopicPartition[]

@@ -24,11 +24,11 @@ export interface GroupMember {
 
 const OFFSETS_TOPIC = '__consumer_offsets'
 const MINUTES = 10
-/** A group with at most this number of rebalances is not reported, because deploying a few consumers can cause as
- *  many. */
+/** A group with at most this number of rebalances is not reported, because a normal deployment of a few consumers can
+ *  cause that many. */
 const TOLERATED = 5
 const CLIENT_ADVICE =
-  'look at the log of that client: it restarts, closes its consumer, or processes records for longer than its time-outs allow'
+  'check the log of that client: it may be restarting, closing its consumer, or exceeding its poll timeout'
 
 export async function checkGroups(remote: Remote): Promise<readonly Finding[]> {
   const topics = await topicsOf(remote, null)
@@ -47,7 +47,7 @@ export async function checkGroups(remote: Remote): Promise<readonly Finding[]> {
   }))
   const generations: Generation[] = []
   const changes: MemberChange[] = []
-  // With read_committed, the read would wait for every transaction that has committed an offset.
+  // Uses read_uncommitted, because read_committed would wait for every open transaction that contains an offset commit.
   for await (const { records } of readSpans(remote, spans, { isolation: 'read_uncommitted' })) {
     for (const { key, value } of records) {
       const record = key === null ? null : decodeOffsetsRecord(key, value)

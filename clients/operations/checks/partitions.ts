@@ -13,7 +13,7 @@ interface Named extends PartitionInfo {
 }
 
 export async function checkPartitions(remote: Remote): Promise<readonly Finding[]> {
-  // A finding names only its first partitions, and those of the user's topics are of more interest.
+  // Internal topics are sorted last, because a finding names only the first few partitions.
   const topics = [...(await topicsOf(remote, null))].sort((a, b) => Number(a.isInternal) - Number(b.isInternal))
   const { brokers } = await remote.any(describeCluster, { includePlacement: true })
   const all = topics.flatMap(({ name, partitions }) =>
@@ -81,7 +81,7 @@ export function partitionFindings({ all, behind, topics, minimum, running, machi
     findings.push({
       level: 'warning',
       text: `${plural(others.length, 'partition')} with a replica out of sync: ${names}`,
-      advice: `${start}; a replica that was just started may need some minutes`
+      advice: `${start}; a replica that was just started may need a few minutes to catch up`
     })
   }
   if (findings.length === 0)
@@ -91,7 +91,7 @@ export function partitionFindings({ all, behind, topics, minimum, running, machi
     const factor = Math.min(3, machines)
     findings.push({
       level: 'warning',
-      text: `${plural(single.length, 'topic')} with a single replica, lost with the disk of its broker: ${listed(single.map(each => each.name))}`,
+      text: `${plural(single.length, 'topic')} with a single replica, so one failed disk loses data: ${listed(single.map(each => each.name))}`,
       advice: `run 'moldau cluster balance --replication-factor ${factor}', and set default.replication.factor=${factor}`
     })
   }

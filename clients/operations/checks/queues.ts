@@ -8,7 +8,8 @@ import { queueStatus } from '../queue-status.ts'
 import type { Finding } from './finding.ts'
 
 export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
-  // Listing the groups needs every broker, so a cluster that has never had a queue is not asked for them.
+  // Skips the check if the cluster has never had a share group, because listing groups needs a response from every
+  // broker.
   if (!(await topicsOf(remote, null)).some(each => each.name === '__share_group_state')) return []
   const findings: Finding[] = []
   for (const group of await groupNames(remote, 'share')) {

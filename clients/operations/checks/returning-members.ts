@@ -1,5 +1,5 @@
-// Finds clients that leave a consumer or streams group and join it again, many times. The number of rebalances says
-// little about these groups, because every single join or leave is one, and the other members go on reading.
+// Finds clients that repeatedly leave and rejoin a consumer or streams group. Counting rebalances says little about
+// these group types, because every join or leave counts as a rebalance while the other members keep reading.
 
 export interface MemberChange {
   readonly group: string

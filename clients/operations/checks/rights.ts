@@ -1,4 +1,5 @@
-// Warns if the other checks see only a part of the cluster, so that their silence is not taken for good health.
+// Warns if the user's rights let the other checks see only part of the cluster, so that a lack of findings is not
+// mistaken for a healthy cluster.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { Remote } from '../../remote/remote.ts'

@@ -5,7 +5,8 @@ import { ageText } from '../quantities.ts'
 import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../transactions.ts'
 import { type Finding, listed } from './finding.ts'
 
-/** A younger transaction is not reported. This is half of the default transaction.timeout.ms of producers. */
+/** Transactions that have been open for less than this are not reported. It is half of the producers' default
+ *  transaction.timeout.ms. */
 const TOLERATED_MS = 30_000
 const REPORTED_MAX = 5
 
@@ -33,12 +34,12 @@ function findingOf(transaction: OpenTransaction, nowMs: TimestampMs): Finding {
     return {
       level: 'problem',
       text: `${subject} is hanging; ${effect}`,
-      advice: `it does not end by itself: ${command}`
+      advice: `the transaction will not end by itself; abort it: ${command}`
     }
   }
   const text = `${subject} has been open for ${ageText(nowMs - sinceMs)}; ${effect}`
   if (state !== 'Ongoing')
-    return { level: 'warning', text, advice: 'it ends when its partitions have enough in-sync replicas' }
+    return { level: 'warning', text, advice: 'the transaction ends when its partitions have enough in-sync replicas' }
   const left = ageText(Math.max(0, sinceMs + (info?.timeoutMs ?? 0) - nowMs))
   return {
     level: 'warning',

@@ -4,7 +4,7 @@ import { metadataQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { Finding } from './finding.ts'
 
-/** A running voter fetches at least twice a second. */
+/** A voter that has not fetched for this long is reported. A running voter fetches at least twice a second. */
 const SILENT_MS = 5000
 
 export async function checkVoters(remote: Remote): Promise<readonly Finding[]> {

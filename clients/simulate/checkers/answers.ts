@@ -100,7 +100,7 @@ export class Position {
   atLeast: Offset = -1
   /** Every offset that a client tried to commit. */
   readonly tried: Set<Offset>
-  /** The offset to which a seek has moved the group, until a member has continued there. */
+  /** The offset to which a seek has moved the group. It is reset to null once a member has resumed from it. */
   movedTo: Offset | null = null
 
   constructor(tried: Iterable<Offset> = []) {
@@ -108,8 +108,8 @@ export class Position {
   }
 }
 
-/** Checks the offset at which a member continues. After a seek, the first member of a partition continues at the offset
- *  of the seek, because the commits of removed members are refused. */
+/** Checks the offset from which a member resumes. After a seek, the partition's first owner must resume from the seek's
+ *  offset, because the coordinator refuses commits from the members that the seek has removed. */
 export function checkContinued(name: string, position: Position, told: Offset): void {
   const { movedTo } = position
   demand(

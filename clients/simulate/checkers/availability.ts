@@ -7,11 +7,11 @@ import { type FaultKind, OF_A_MACHINE, OF_ONE_NODE } from '../faults.ts'
 import type { Struck } from '../statistics.ts'
 import { Violation } from './violation.ts'
 
-/** The time limit for clients and replicas. It includes a session time-out of 9 seconds, the time in which clients try
- *  the failed node before another one, and the time in which a coordinator loads its groups. */
+/** The time limit within which clients and replicas must make progress. It allows for a session timeout of 9 seconds,
+ *  for clients trying the failed node before another one, and for a coordinator loading its groups. */
 const LIMIT_MS = 25_000
-/** Faults of a disk. If such a fault begins again on the same node, the time limits do not start again, because the
- *  broker must have reported the disk within seconds after the first fault. */
+/** The disk faults. If such a fault recurs on the same node, the time limits are not reset, because the broker must
+ *  have reported the bad disk within seconds of the first fault. */
 const OF_A_DISK: ReadonlySet<FaultKind> = new Set(['disk-full', 'unreadable-disk'])
 /** The time limit for a restart. It includes moving the leaderships, the stop, and the next start. */
 const RESTART_LIMIT_MS = 8000
@@ -37,7 +37,7 @@ export interface Moment {
   readonly waitingSinceMs: ReadonlyMap<string, number>
   /** For each partition, the time of the newest acknowledgement. */
   readonly lastAckMs: ReadonlyMap<string, number>
-  /** For each partition, the time since which consumers get only errors. */
+  /** For each partition, the time since which consumers have got only errors. */
   readonly failingReadsSinceMs: ReadonlyMap<string, number>
 }
 
@@ -52,7 +52,7 @@ export class Availability {
   #wasWhole = false
   #seen = 0
   #trouble: Trouble | null = null
-  /** For each partition, the time since which it has enough healthy replicas. */
+  /** For each partition, the time since which it has had enough healthy replicas. */
   readonly #sufficientSinceMs = new Map<string, number>()
   /** For each partition and set of replicas, the time at which adding the new replicas began. */
   #addingSinceMs = new Map<string, number>()
@@ -66,7 +66,7 @@ export class Availability {
     this.#machineOf = machineOf
   }
 
-  /** Called instead of `look` while the failure of one node can leave the quorum without a majority. */
+  /** Suspends the check. Called instead of `look` while losing one node could cost the quorum its majority. */
   suspend(): void {
     this.#trouble = null
     this.#wasWhole = false

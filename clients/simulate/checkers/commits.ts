@@ -1,5 +1,6 @@
-// Checks every batch when a leader commits it, and adds the batch to the ledger. The batch must be synced on enough
-// disks, and a producer must have sent it. The sequence number of the batch must follow the producer's previous batch.
+// Checks every batch when a leader commits it, and adds the batch to the partition's ledger (ledger.ts). The batch must
+// be synced on enough disks, and a producer must have sent it. The sequence number of the batch must follow the
+// producer's previous batch.
 import { sequenceAfter } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { History, Send } from '../history.ts'

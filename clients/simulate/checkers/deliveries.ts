@@ -7,7 +7,7 @@ import { demand } from './violation.ts'
 export interface QueueRules {
   readonly lockMs: number
   readonly deliveryLimit: number
-  /** The pause after the first delivery. It doubles with each further one. */
+  /** The retry pause after a record's first delivery. It doubles with each further delivery. */
   readonly pauseMs: number
   readonly maxPauseMs: number
 }
@@ -22,9 +22,9 @@ export interface Delivery {
   readonly count: number
   /** When the fetch was sent. All times are those of the workers' wall clock. */
   readonly sentMs: number
-  /** Null unless the broker was the current leader from the request to the response. */
+  /** The leader epoch, if the broker was the current leader during the whole fetch. Otherwise null. */
   readonly leaderEpoch: LeaderEpoch | null
-  /** The time in the record's header, or 0. */
+  /** The not-before time in the record's header, or 0 if there is none. */
   readonly notBeforeMs: number
 }
 
@@ -32,7 +32,8 @@ export interface Lock extends Delivery {
   /** The earliest time at which the lock can expire. */
   untilMs: number
   isGivenUp: boolean
-  /** A delivery of the same record during this lock. It is correct only if the worker's session had ended. */
+  /** Another delivery of the same record while this lock was held. That is legal only if the share session of the
+   *  lock's holder had ended. */
   rival: Delivery | null
 }
 
@@ -44,7 +45,7 @@ export interface DeadLetter {
 
 interface RecordHistory {
   newest: Lock
-  /** The numbers of acknowledgements that may have had an effect. */
+  /** For each verdict, the number of acknowledgements that may have taken effect. */
   readonly possible: Record<Verdict, number>
   /** The first confirmed accept or reject. */
   finished: Confirmed | null
@@ -56,7 +57,8 @@ interface Confirmed {
   readonly lock: Lock
   readonly sentMs: number
   readonly atMs: number
-  /** A broker also confirms a late acknowledgement without any effect, if the record is finished. */
+  /** True if the worker certainly still held the lock. A confirmation does not prove this, because a broker also
+   *  confirms a late acknowledgement of a finished record. */
   readonly hadLock: boolean
 }
 
@@ -86,7 +88,8 @@ export class Deliveries {
       'queue-attempts',
       () => `${shown(delivery)}; the limit is ${deliveryLimit}`
     )
-    // A broker compares the header with its clock when it first reads the record, which may be long before the delivery.
+    // The check allows for clock skew since the start of the run, because a broker compares the header with its clock
+    // when it first reads the record, which may be long before the delivery.
     this.#checkTime(delivery, notBeforeMs, 0, 'the time in its header')
     const lock: Lock = { ...delivery, untilMs: sentMs + lockMs, isGivenUp: false, rival: null }
     const record = this.#records.get(key)
@@ -111,13 +114,15 @@ export class Deliveries {
     this.#historyOf(lock).possible[verdict]--
   }
 
-  /** Called when the broker has accepted a further request in the session in which it gave the lock. */
+  /** Called when the broker has accepted another request in the share session that acquired the lock. This proves that
+   *  the session was alive, so the record must not have been delivered again in the meantime. */
   sessionLasted(lock: Lock): void {
     const { rival } = lock
     demand(rival === null, 'queue-lock', () => `${shown(rival as Delivery)} during the lock of ${shown(lock)}`)
   }
 
-  /** `leaderEpoch` is null unless the broker is the current leader. */
+  /** Called when the broker has confirmed an acknowledgement. `leaderEpoch` is null unless that broker is the current
+   *  leader. */
   confirmed(lock: Lock, verdict: Verdict, sentMs: number, leaderEpoch: LeaderEpoch | null): void {
     const record = this.#historyOf(lock)
     const atMs = this.#clocks.nowMs()
@@ -199,7 +204,7 @@ export class Deliveries {
   }
 }
 
-/** True if the broker has certainly made the delivery after the acknowledgement. */
+/** True if it is certain that the broker delivered the record after it had handled the acknowledgement. */
 function isAfter(delivery: Delivery, { atMs, hadLock, lock }: Confirmed): boolean {
   return delivery.sentMs > atMs || (hadLock && delivery.count > lock.count)
 }

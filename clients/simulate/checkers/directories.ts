@@ -16,7 +16,7 @@ export function checkFailedAlone(nodeId: number, offline: readonly string[], fau
   }
 }
 
-/** `synced` are the batches that were synced in the previous directory. */
+/** Checks that a moved log contains all of `synced`, the batches that were synced in its previous directory. */
 export function checkMoved(mirror: Mirror, synced: readonly Row[]): void {
   const rows = new Set(mirror.rows)
   for (const row of synced) {

@@ -3,7 +3,7 @@
 import type { LogLine } from '../node.ts'
 import { Violation } from './violation.ts'
 
-/** Events that must not have an error, except an error that a failing disk causes. */
+/** Log events that indicate a bug if they contain an error, unless a failing disk has caused the error. */
 const UNFORESEEN = new Set([
   'request-failed',
   'metadata-change-failed',
@@ -20,8 +20,8 @@ export const OF_DISKS: ReadonlySet<string> = new Set([
   'ERR_LOG_OFFLINE'
 ])
 
-/** Returns null if the line shows no bug. A line with a stack always shows a bug, because brokers log no stack for
- *  other errors. */
+/** Returns a violation if the log line indicates a bug, and otherwise null. A stack trace always indicates a bug,
+ *  because brokers log none for expected errors. */
 export function wrongIn(line: LogLine): Violation | null {
   for (const error of [line.fields.err, line.fields.error]) {
     const { code = '', message, stack } = errorIn(error)

@@ -1,5 +1,5 @@
-// Checks the in-sync sets in committed metadata. A set with several members contains no fenced broker. Otherwise
-// records that the fenced broker lacks would count as replicated.
+// Checks the in-sync replica sets in committed metadata. An ISR with several members must contain no fenced broker.
+// Otherwise records that the fenced broker lacks would count as replicated.
 
 export interface PartitionRegistration {
   readonly isr: readonly number[]

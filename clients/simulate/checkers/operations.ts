@@ -38,7 +38,7 @@ export class Operations {
   /** The expected state of each topic, by name. Null if the state is unknown. */
   readonly #topics = new Map<string, OwnTopic | null>()
 
-  /** Called before a request. If the topic was not named before, it does not exist yet. */
+  /** Called before a request. A topic that no earlier request has named is recorded as not existing. */
   begin(name: string): void {
     if (!this.#topics.has(name)) this.#topics.set(name, { isThere: false })
   }

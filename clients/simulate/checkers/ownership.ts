@@ -1,10 +1,10 @@
-// Checks that a partition or task of a group never has two owners at once. A member that was removed may not know it
-// yet, so its own view counts only in two cases: while no time-out can have removed it, and up to an offset commit that
-// the coordinator has accepted from it.
+// Checks that a partition or task of a group never has two owners at once. A removed member may not know of its removal
+// yet, so the checker trusts a member's claim to a partition in only two cases: while no timeout can have removed the
+// member, and up to the member's last offset commit that the coordinator has accepted.
 import type { Offset } from '../../../protocol/types.ts'
 import { demand } from './violation.ts'
 
-/** A period in which a member owned a partition. The bounds are steps of `Ownership`. */
+/** A period in which a member owned a partition. `from` and `to` are values of the logical clock `Ownership.#step`. */
 interface Period {
   readonly owner: string
   readonly from: number
@@ -15,9 +15,10 @@ interface Period {
 /** One process of a member. */
 export class Owner {
   readonly name: string
-  /** The partitions, active tasks, and copies of tasks in a process. */
+  /** What this member owns, by key: partitions, active tasks, and the task copies that its Streams process hosts. */
   readonly owned = new Map<string, Period>()
-  /** Before this time, the coordinator must not take anything from the member without its consent. */
+  /** Before this time, the coordinator must not reassign any of the member's partitions unless the member has revoked
+   *  them. */
   safeUntilMs = 0
 
   constructor(name: string) {
@@ -26,7 +27,7 @@ export class Owner {
 }
 
 export interface Commit {
-  /** Every commit and seek of a group has a larger offset than all that were sent before it. */
+  /** The offset to commit. Within a group, each commit or seek uses a larger offset than all earlier ones. */
   readonly offset: Offset
   readonly isDuringSeek: boolean
 }
@@ -40,7 +41,7 @@ export class Ownership {
   readonly #periods = new Map<string, Period[]>()
   readonly #committed = new Map<string, Offset>()
   #step = 0
-  /** Infinity while a seek is under way. */
+  /** The time at which the last seek ended, or Infinity while a seek is in progress. */
   #seekEndMs = Number.NEGATIVE_INFINITY
 
   constructor(groupId: string, nowMs: () => number) {
@@ -48,7 +49,7 @@ export class Ownership {
     this.#nowMs = nowMs
   }
 
-  /** Called when a member begins or ceases to work on something. `keys` is all that it has now. */
+  /** Called when a member gains or loses partitions or tasks. `keys` is everything that it owns now. */
   owns(owner: Owner, keys: readonly string[]): void {
     demand(new Set(keys).size === keys.length, 'one-owner', () => `${owner.name} has something twice: ${keys}`)
     for (const key of owner.owned.keys()) if (!keys.includes(key)) owner.owned.delete(key)
@@ -62,8 +63,8 @@ export class Ownership {
     }
   }
 
-  /** Called when the current coordinator has answered a request of `sentMs`, and has left the member all that it owns.
-   *  `timeoutMs` is the shortest time-out that removes a member. */
+  /** Called when the current coordinator has answered a request that was sent at `sentMs`, without revoking anything
+   *  from the member. `timeoutMs` is the shortest timeout after which the coordinator may remove a member. */
   confirmed(owner: Owner, sentMs: number, timeoutMs: number): void {
     const nowMs = this.#nowMs()
     if (owner.owned.size === 0 || sentMs < this.#seekEndMs || sentMs + timeoutMs <= nowMs) return
@@ -92,7 +93,7 @@ export class Ownership {
     if (!isDuringSeek) this.#committed.set(key, Math.max(this.leastOffsetOf(key), offset))
   }
 
-  /** Called before a seek is sent, which removes all members. Returns the offset for the seek. */
+  /** Called before a seek is sent. A seek removes all members. Returns the offset to seek to. */
   seeking(): Offset {
     this.#seekEndMs = Number.POSITIVE_INFINITY
     for (const owner of this.#owners) owner.safeUntilMs = 0
@@ -102,7 +103,8 @@ export class Ownership {
   moved(keys: readonly string[], offset: Offset): void {
     this.#seekEndMs = this.#nowMs()
     for (const key of keys) {
-      // With its bounds reversed, this period overlaps only those that began before the seek and lasted beyond it.
+      // `from` is deliberately greater than `to`, so that this period overlaps only the periods that began before the
+      // seek and lasted beyond it.
       this.#addPeriod(key, { owner: 'a seek', from: ++this.#step, to: offset })
       this.#committed.set(key, offset)
     }

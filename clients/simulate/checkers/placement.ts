@@ -8,7 +8,7 @@ export interface Placed {
   readonly leader: BrokerId
 }
 
-/** `machines` has the machine of each broker. The numbers of leaderships of two brokers may differ by `spread`. */
+/** `machines` has the machine of each broker. The leader counts of two brokers may differ by at most `spread`. */
 export function checkPlacement(
   partitions: readonly Placed[],
   machines: ReadonlyMap<BrokerId, number>,

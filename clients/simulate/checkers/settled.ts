@@ -10,14 +10,14 @@ const LIMIT_MS = 90_000
 
 export interface MemberView {
   readonly name: string
-  /** The member epoch or generation. Null while the member joins or has to give something up. */
+  /** The member epoch or generation. Null while the member is joining or still has to revoke partitions or tasks. */
   readonly epoch: number | null
   /** The partitions or tasks that the member can get. */
   readonly wanted: readonly string[]
   readonly active: readonly string[]
 }
 
-/** Returns what is missing, or null if the group has settled. */
+/** Returns the reason why the group has not settled yet, or null if it has. */
 export function unsettledIn(members: readonly MemberView[]): string | null {
   for (const { name, epoch, wanted, active } of members) {
     if (epoch === null) return `${name} waits for its assignment`
@@ -33,12 +33,14 @@ export function unsettledIn(members: readonly MemberView[]): string | null {
   return null
 }
 
-/** The range assignor balances each topic separately, so partitions of different topics show no imbalance. */
+/** True if `keys` contains two partitions of the same topic. Only that indicates an imbalance, because the range
+ *  assignor balances each topic separately. */
 function hasTwoOfATopic(keys: readonly string[]): boolean {
   return byTopic(keys).length < keys.length
 }
 
-/** Waits until nothing is missing. Throws with what is missing after the time limit. */
+/** Polls until the callback returns null. After the time limit, throws a violation with the reason that the callback
+ *  returned. */
 export async function demandSoon(
   clock: Clock,
   invariant: Invariant,

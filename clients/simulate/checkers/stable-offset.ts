@@ -7,7 +7,7 @@ export class StableOffset {
   /** The first batch of each transaction without a committed marker, by producer id. */
   readonly open = new Map<number, Row>()
   readonly #name: string
-  /** In the order of the markers. */
+  /** The first offset and the marker offset of each ended transaction, in the order of the markers. */
   readonly #ended: { readonly first: Offset; readonly marker: Offset }[] = []
   readonly #epochs = new Map<number, number>()
 
@@ -33,7 +33,8 @@ export class StableOffset {
     }
   }
 
-  /** Checks the offsets of a leader. The high watermark of a new or a former leader may be below committed markers. */
+  /** Checks a leader's last stable offset. A transaction counts as ended only if its marker is below the leader's high
+   *  watermark, because the high watermark of a new or former leader may be stale. */
   check(leader: string, highWatermark: Offset, lastStableOffset: Offset): void {
     let least = highWatermark
     for (const first of this.open.values()) {

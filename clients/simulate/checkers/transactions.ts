@@ -1,5 +1,6 @@
-// What the transactional clients have sent, compared with responses, committed batches and markers. The first of these
-// that shows the result of a transaction determines it, and all later ones must agree. No state of a coordinator is used.
+// Compares what the transactional clients have sent with the responses, the committed batches and the markers. The
+// first observation of a transaction's result (commit or abort) fixes that result, and all later observations must
+// agree. The checker does not read any coordinator's state.
 import type { Offset } from '../../../protocol/types.ts'
 import { type Row, shown } from '../rows.ts'
 import { demand } from './violation.ts'
@@ -7,19 +8,20 @@ import { demand } from './violation.ts'
 export type Result = 'commit' | 'abort'
 
 export interface Attempt {
-  /** Counts all transactions of a run. It is in their records and in the metadata of their offsets. */
+  /** The transaction's number, unique within a run. The producer puts it in the transaction's records and in the
+   *  metadata of its offset commits. */
   readonly number: number
-  /** The partition of the input. Each one has its own transactional id. */
+  /** The input partition. Each input partition has its own transactional id. */
   readonly task: number
   /** The transaction processes the input from this offset up to `to`. */
   readonly from: Offset
   readonly to: Offset
-  /** True if the producer has sent EndTxn with a commit before it was fenced. */
+  /** True if the producer sent EndTxn(commit) before it was fenced. */
   mayCommit: boolean
   /** True if a later InitProducerId for the transactional id has been answered. */
   isFenced: boolean
   result: Result | null
-  /** What has shown the result. */
+  /** Describes the observation that first revealed `result`, for error messages. */
   witness: string
   /** The partitions with committed batches of this transaction, and whether a marker follows them. */
   readonly partitions: Map<string, 'open' | 'ended'>
@@ -31,7 +33,7 @@ export class Transactions {
   readonly onCommit = new Set<() => void>()
   /** Batches that were sent and are not committed yet, by fingerprint. */
   readonly #sent = new Map<number, Attempt>()
-  /** The keys consist of the partition and the producer id. */
+  /** The open transactions, keyed by partition and producer id. */
   readonly #open = new Map<string, Attempt>()
   readonly #unfenced = new Set<Attempt>()
   readonly #positions = new Map<number, Offset>()
@@ -67,7 +69,7 @@ export class Transactions {
         demand(
           state === 'ended',
           'transactions-end',
-          () => `${partition}: ${nameOf(attempt)} has no marker, although the next producer has got its epoch`
+          () => `${partition}: ${nameOf(attempt)} has no marker, although the next InitProducerId has succeeded`
         )
       }
     }
@@ -110,7 +112,7 @@ export class Transactions {
     attempt.partitions.set(partition, 'open')
   }
 
-  /** Called when `witness` shows the result of a transaction. */
+  /** Called when the result of a transaction is observed. `witness` describes the observation for error messages. */
   ended(attempt: Attempt, result: Result, witness: string): void {
     const told = (): string => `${witness} shows the ${result} of ${nameOf(attempt)}`
     demand(
@@ -153,10 +155,11 @@ export class Transactions {
   }
 }
 
-/** `inputs` has the input offset of each delivered record of a task. It must count from 0 to the end of the input. */
+/** Checks that each input record was processed exactly once and in order. `inputs` has the input offset of each output
+ *  record of a task, so it must be 0, 1, 2 and so on up to `end` - 1. */
 export function checkEffects(name: string, inputs: readonly Offset[], end: Offset): void {
   const wrong = inputs.findIndex((input, index) => input !== index)
-  demand(wrong < 0, 'exactly-once', () => `${name}: input ${inputs[wrong]} is in the place of input ${wrong}`)
+  demand(wrong < 0, 'exactly-once', () => `${name}: input ${inputs[wrong]} was found instead of input ${wrong}`)
   demand(inputs.length === end, 'exactly-once', () => `${name}: ${inputs.length} records for ${end} inputs`)
 }
 

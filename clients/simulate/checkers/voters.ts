@@ -10,11 +10,11 @@ import { demand } from './violation.ts'
 /** The state of the quorum, as one node reports it. */
 export interface QuorumView {
   readonly self: VoterKey
-  /** The same array as long as the voters are the same. */
+  /** The array keeps its identity until the voters change. */
   readonly voters: readonly VoterKey[]
   readonly epoch: LeaderEpoch
   readonly votedId: number
-  /** The nodes whose votes a leader has counted. */
+  /** If the node is the leader, the nodes whose votes it has counted. */
   readonly electedBy: readonly number[]
   readonly logEndOffset: Offset
 }
@@ -24,18 +24,18 @@ export class Voters {
   readonly #views = new Map<number, QuorumView>()
   /** The nodes that have voted for a candidate. The keys have the form `epoch/candidate`. */
   readonly #votes = new Map<string, VoterKey[]>()
-  /** The voters that the node of the current event had before this event. */
+  /** The voter set that the node being checked had before the current event. */
   #before: readonly VoterKey[] = []
   /** The newest committed voter set. */
   committed: readonly VoterKey[] = []
   changes = 0
 
-  /** `ledger` is that of the metadata log. */
+  /** `ledger` is the ledger of the metadata log. */
   constructor(ledger: Ledger) {
     this.#ledger = ledger
   }
 
-  /** The key of the node, with the directory that it had when it last ran. */
+  /** Returns the node's voter key, with the directory id that the node had when it last ran. */
   keyOf(nodeId: number): VoterKey | undefined {
     return this.#views.get(nodeId)?.self
   }
@@ -62,7 +62,8 @@ export class Voters {
     )
   }
 
-  /** A single event can commit a batch and then change the voters, so the set before the event counts too. */
+  /** Checks that a majority of the voters has a committed batch. A majority of the previous voter set is accepted too,
+   *  because a single event can commit a batch and then change the voters. */
   checkCommitted(leaderId: number, row: Row): void {
     const { voters } = this.#viewOf(leaderId)
     const holds = (key: VoterKey): boolean => {
@@ -79,7 +80,7 @@ export class Voters {
     this.committed = row.voters
   }
 
-  /** Compares the voters of a node with its log, if all of that log is written. */
+  /** Checks that a node uses the newest voter set in its log. Skips the check while the log has unwritten batches. */
   checkLog(nodeId: number, mirror: Mirror): void {
     const { voters, logEndOffset } = this.#viewOf(nodeId)
     if (logEndOffset !== mirror.end) return
@@ -98,7 +99,8 @@ export class Voters {
     )
   }
 
-  /** Records below a node's log start offset are in a snapshot, and therefore committed. */
+  /** Returns the newest voter set below `offset`. Below the node's log start offset it searches the ledger, because
+   *  those records are in a snapshot and therefore committed. */
   #votersBefore({ rows, end }: Mirror, offset: Offset): readonly VoterKey[] | undefined {
     const newest = (among: readonly Row[], upto: Offset): Row | undefined =>
       among.findLast(row => row.voters !== undefined && row.last < upto)

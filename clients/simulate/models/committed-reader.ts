@@ -1,5 +1,6 @@
 // A consumer with read_committed for an output of the processors. Like the Java consumer, it knows of aborts only from
-// the list in each response (CompletedFetch.java). The checker learns which batches it delivers and which it drops.
+// the list in each response (CompletedFetch.java). It reports to the checker which batches it delivers and which it
+// drops.
 import { readMarker } from '../../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
@@ -43,7 +44,7 @@ export interface ReadBatch {
   readonly records: Iterable<LogRecord>
 }
 
-/** The batches of a response for a partition that is written only in transactions. */
+/** Yields the batches of a fetch response. The partition must be one that is written only in transactions. */
 export function* committedBatchesOf(fetched: Fetched): Generator<ReadBatch> {
   const bytes = fetched.records ?? Buffer.alloc(0)
   const listed = (fetched.abortedTransactions ?? []).toSorted((one, other) => one.firstOffset - other.firstOffset)
@@ -80,7 +81,7 @@ export class CommittedReader {
     }
   }
 
-  /** Reads from the beginning up to the high watermark, and so waits for open transactions. */
+  /** Reads from the beginning up to the high watermark. This includes waiting for open transactions to end. */
   async readAll(): Promise<Delivered[]> {
     const delivered: Delivered[] = []
     for (let position = 0; ; ) {

@@ -8,7 +8,7 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { type Connection, connect } from '../../connection.ts'
 
-/** What a client gets from its simulated machine. */
+/** The environment that a model client gets from its simulated machine. */
 export interface Room {
   readonly clock: Clock
   readonly random: Random

@@ -1,5 +1,5 @@
 // An admin client that moves replicas of all topics between the log directories of a broker (KIP-113). A second request
-// for a replica that still moves cancels or redirects the move.
+// for a replica that is still moving cancels or redirects the move.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
@@ -45,7 +45,8 @@ export class DirectoryMover {
     }
   }
 
-  /** Without faults, all moves end, and a last move brings the replicas of one broker into one directory. */
+  /** Called after the faults have ended. Checks that all moves finish, and that one broker can then move all its
+   *  replicas into one directory. */
   async verify(): Promise<void> {
     const { clock, bootstrap } = this.#courier.room
     const [lastId, target] = [this.#courier.anyNode(), this.#anyDirectory()]

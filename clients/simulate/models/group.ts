@@ -1,5 +1,5 @@
-// What the members of one group know together: the assignments of each generation, and the committed offsets. The
-// checks are in checkers/answers.ts.
+// The state that the model members of one group share: the assignments of each generation, and the committed offsets.
+// The checks are in checkers/answers.ts.
 import type { Offset } from '../../../protocol/types.ts'
 import { checkContinued, checkPosition, Position } from '../checkers/answers.ts'
 import { demand } from '../checkers/violation.ts'
@@ -44,14 +44,14 @@ export class Group {
     this.newestGeneration = Math.max(this.newestGeneration, generationId)
   }
 
-  /** Called when a member sends a commit. Returns the position for `committed`. */
+  /** Called when a member sends a commit. Returns the position to pass to `committed`. */
   committing(partition: number, offset: Offset): Position {
     const position = this.positionOf(partition)
     position.tried.add(offset)
     return position
   }
 
-  /** If a seek has replaced the position in the meantime, this has no effect. */
+  /** Called when a commit was acknowledged. Has no effect if a seek has replaced the position in the meantime. */
   committed(position: Position, offset: Offset): void {
     position.atLeast = Math.max(position.atLeast, offset)
   }

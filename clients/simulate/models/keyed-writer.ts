@@ -88,7 +88,7 @@ export class KeyedWriter {
     if (offset !== null) this.#acked.set(key, value)
   }
 
-  /** Called when the cluster is whole and all producers have stopped. */
+  /** Called when the cluster has recovered from all faults and all producers have stopped. */
   async verify(): Promise<void> {
     this.#producer = null
     await this.#set(LAST_KEY, this.#count, () => false)

@@ -31,7 +31,7 @@ export interface ProcessorOptions {
   readonly dice: Dice
   readonly input: Ledger
   readonly transactions: Transactions
-  /** Each instance uses one of these. */
+  /** Each instance uses one of these transaction protocols. */
   readonly protocols: readonly Protocol[]
   /** The pauses between transactions are multiplied by this number. */
   readonly rest: number
@@ -61,7 +61,7 @@ export class Processor {
   async run(): Promise<void> {
     while (!this.#isDone) await this.#instance()
     await this.#zombies
-    // The last transaction has no successor, so only its time-out can end it.
+    // Leaves one last transaction open. No later producer aborts it, so only its timeout can end it.
     const producer = this.#newProducer()
     if (await this.#init(producer, TIMEOUTS_MS[0] as number)) {
       const attempt = this.#o.transactions.begin(this.#o.task, this.#position, this.#position + 1)
@@ -88,13 +88,14 @@ export class Processor {
     const producer = this.#newProducer()
     let isAlive = await this.#init(producer, dice.pick(TIMEOUTS_MS))
     while (isAlive && !this.#isDone) {
-      // Without a pause, a transaction begins while the markers of the previous one are written.
+      // Pauses only sometimes, so that most transactions begin while the markers of the previous one are being written.
       if (!this.#isFinishing && dice.isOneIn(4)) await this.#pause(1000 * rest)
       const to = await this.#read()
       if (to === this.#position) continue
       const next = await this.#transact(producer, transactions.begin(task, this.#position, to))
       if (next === 'replace') return
-      // In the old protocol, a broker cannot tell a delayed request from one of the next transaction in the same epoch.
+      // In the old protocol, a broker cannot distinguish a delayed request from a request of the next transaction in
+      // the same epoch. So the producer needs a new epoch after a request without a response.
       const needsEpoch = next === 'init' || (producer.protocol === 0 && producer.hasUnanswered)
       if (needsEpoch) isAlive = dice.isOneIn(2) && (await this.#init(producer, dice.pick(TIMEOUTS_MS)))
     }
@@ -119,7 +120,7 @@ export class Processor {
   /** Returns the offset up to which input was read. */
   async #read(): Promise<Offset> {
     const { courier, dice, input, task } = this.#o
-    // Small fetches leave input for a transaction that follows at once.
+    // Half of the fetches are small, so that input is left over and the next transaction can start at once.
     const maxBytes = this.#isFinishing || dice.isOneIn(2) ? 100_000 : 200
     const at = { topic: input.topic, partition: task, from: this.#position, maxBytes }
     const to = await fetchOnce(courier, courier.clientId, input, at)
@@ -137,7 +138,8 @@ export class Processor {
     const isWritten = await perform(steps)
     const conclude = async (): Promise<boolean> => {
       const commits = isWritten && (await perform(later))
-      // After a failed write, only a new epoch tells the producer its next sequence numbers.
+      // After a failed write, the producer's next sequence numbers are unknown, so it needs a new epoch. In protocol 2,
+      // EndTxn bumps the epoch.
       return (await this.#end(producer, attempt, commits)) && (commits || producer.protocol === 2)
     }
     if (mishap === 'zombie' || mishap === 'crash') {
@@ -187,9 +189,9 @@ export class Processor {
     parts.push(...parts.splice(0, dice.below(parts.length)))
     const atOnce: Step = async () => (await Promise.all(parts.map(perform))).every(Boolean)
     const steps = dice.isOneIn(3) ? [atOnce] : parts.flat()
-    // The group's offset is read while the new one is pending.
+    // Sometimes reads the group's offset while the transaction's offset commit is pending.
     if (dice.isOneIn(4)) steps.push(() => this.#committedOffset(dice.isOneIn(2)).then(() => true))
-    // The pause makes it likely that a fault meets an open transaction.
+    // A pause makes it likely that a fault hits while the transaction is open.
     if (dice.isOneIn(2)) steps.splice(dice.between(1, steps.length), 0, () => this.#pause(1000).then(() => true))
     return steps
   }
@@ -203,7 +205,7 @@ export class Processor {
     return batch
   }
 
-  /** Asks once. Returns null after an error. */
+  /** Sends one OffsetFetch without retries. Returns null after an error. */
   async #committedOffset(requireStable: boolean): Promise<Offset | null> {
     const { courier, input, task, transactions } = this.#o
     const nodeId = await coordinatorOf(courier, { kind: 'group', key: GROUP })

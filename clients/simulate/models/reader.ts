@@ -51,7 +51,8 @@ export async function fetchOnce(
   const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
   const found = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
   if (found === undefined || found.errorCode !== ErrorCode.NONE) {
-    // A former leader that does not know the new leader yet lacks the newer records, and so may a follower.
+    // OFFSET_OUT_OF_RANGE is a violation only if it comes from a leader whose epoch is at least that of the last record
+    // read. A stale leader or a follower may lack the newer records.
     const isOfItsTime = (ledger.at(fetchOffset - 1)?.epoch ?? -1) <= leader.leaderEpoch
     if (found?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && isOfItsTime && nodeId === leader.nodeId) {
       throw new Violation(

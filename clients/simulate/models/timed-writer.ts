@@ -66,7 +66,7 @@ export class TimedWriter {
     if (baseOffset !== null) this.#written.push({ offset: baseOffset + 1, timestamp })
   }
 
-  /** Called when the cluster is whole and all producers have stopped. */
+  /** Called when the cluster has recovered from all faults and all producers have stopped. */
   async verify(): Promise<void> {
     const [first] = this.#written
     if (first !== undefined) {

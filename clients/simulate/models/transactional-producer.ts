@@ -16,7 +16,7 @@ import type { ProducerId } from './producer-id.ts'
 
 export type Protocol = 0 | 2
 
-/** A coordinator, or the leader of the only partition of a topic. */
+/** The receiver of a request: a coordinator, or the leader of a topic's only partition. */
 interface Target {
   readonly kind: 'group' | 'transaction' | 'topic'
   readonly key: string
@@ -47,12 +47,12 @@ const REFUSALS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_PRODUCER_EPOCH,
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_TXN_STATE,
-  // These two come from a former leader or coordinator that lacks the newest records.
+  // The next two errors can come from a stale leader or coordinator that lacks the newest records.
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
   ErrorCode.INVALID_PRODUCER_ID_MAPPING
 ])
 
-/** Asks any broker once. Returns null if it names no coordinator. */
+/** Sends one FindCoordinator request to a random broker. Returns null if the response names no coordinator. */
 export async function coordinatorOf(courier: Courier, { kind, key }: Target): Promise<number | null> {
   const request = { key, keyType: kind === 'group' ? 0 : 1 }
   const answer = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, request, PATIENCE_MS)
@@ -62,7 +62,7 @@ export async function coordinatorOf(courier: Courier, { kind, key }: Target): Pr
 export class TransactionalProducer {
   readonly courier: Courier
   readonly protocol: Protocol
-  /** True if a request since the last `init` got no response, so that it may still arrive. */
+  /** True if a request since the last `init` got no response, and so may still reach the broker. */
   hasUnanswered = false
   readonly #coordinator: Target
   readonly #nodes = new Map<string, number>()

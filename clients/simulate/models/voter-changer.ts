@@ -16,7 +16,7 @@ import { askUntil } from './delivery.ts'
 
 const TIMEOUT_MS = 3000
 const PATIENCE_MS = 4000
-/** A request with an unknown outcome may still take effect until the cluster has been healthy for this long. */
+/** A request with an unknown outcome counts as pending until the cluster has been healthy for this long. */
 const DOUBT_MS = 5000
 const REFUSALS: readonly number[] = [ErrorCode.DUPLICATE_VOTER, ErrorCode.VOTER_NOT_FOUND, ErrorCode.INVALID_REQUEST]
 
@@ -72,7 +72,8 @@ export class VoterChanger {
     }
   }
 
-  /** Without faults, every lost voter can be removed, and every controller can be added. */
+  /** Called after the faults have ended. Checks that every voter that has lost its disk can be removed, and that every
+   *  controller can be added. */
   verify(): Promise<void> {
     const [courier] = this.#o.couriers
     return demandSoon(courier.room.clock, 'progress', async () => {
@@ -82,7 +83,8 @@ export class VoterChanger {
     })
   }
 
-  /** From kraft.version 1 on, the log names the voters, and the settings need not. */
+  /** Upgrades to kraft.version 1. The voters are then stored in the metadata log, so they are dropped from the
+   *  settings. */
   async #upgrade(): Promise<void> {
     const { couriers, candidates, voters } = this.#o
     const request = { timeoutMs: TIMEOUT_MS, featureUpdates: [{ feature: 'kraft.version', maxVersionLevel: 1 }] }
@@ -128,7 +130,7 @@ export class VoterChanger {
     return this.#await(key, courier.ask(courier.anyNode(), removeRaftVoter, 0, fieldsOf(key), PATIENCE_MS))
   }
 
-  /** Returns the error code. */
+  /** Tracks a request to add or remove a voter as pending, and returns the error code of its response. */
   async #await(key: VoterKey, asked: Promise<Answer<typeof addRaftVoter | typeof removeRaftVoter>>): Promise<number> {
     const request = { key, endedMs: Number.POSITIVE_INFINITY }
     this.#open.add(request)
@@ -140,13 +142,13 @@ export class VoterChanger {
     return errorCode
   }
 
-  /** Voters whose node has another disk now. */
+  /** Returns the voters whose node has lost its disk. */
   #lost(): VoterKey[] {
     const { voters } = this.#o
     return voters.committed.filter(key => voters.keyOf(idOfVoter(key)) !== key)
   }
 
-  /** Voters that no open request names. */
+  /** Returns the voters that no pending request could change. */
   #certain(): VoterKey[] {
     return this.#o.voters.committed.filter(key => ![...this.#open].some(request => request.key === key))
   }

@@ -20,11 +20,12 @@ export type GroupId = 'consumers' | 'migrating' | 'streams'
 const MEMBERS = 4
 const STATIC_MEMBERS = 2
 const PROCESSES = 3
-/** The members of the migrating group start with one protocol for this time, and then with the other one. */
+/** In the migrating group, the protocol of newly started members alternates between consumer and classic at this
+ *  interval. */
 const PROTOCOL_PERIOD_MS = 18_000
 
 export interface GroupCounts {
-  /** How often a member has got further partitions or active tasks. */
+  /** How often a member was assigned additional partitions or active tasks. */
   assignments: number
   /** Conversions of a group between the classic and the consumer protocol. */
   migrations: number
@@ -51,7 +52,7 @@ export class ChangingGroup {
   readonly #periodShiftMs: number
   #calmSinceMs: number | null = null
   #isStopping = false
-  /** The index of the member that has to restart although the group is calm. */
+  /** The index of the member that has to restart even after `calm` was called. */
   #restarting: number | null = null
   #isClassic: boolean | null = null
 
@@ -77,12 +78,13 @@ export class ChangingGroup {
     counts.seeks++
   }
 
-  /** From now on no member starts or ends, because that could repair a group that is stuck. */
+  /** From now on no member starts or stops, because a membership change could hide that the group is stuck. */
   calm(): void {
     this.#calmSinceMs = this.#nowMs()
   }
 
-  /** Restarts a static member of the calm group. Its successor must get its partitions without a new assignment. */
+  /** Restarts one static member while all other members keep running. The new process must get the member's partitions
+   *  back without a rebalance. */
   restartStaticMember(): void {
     this.calm()
     this.#restarting = 0
@@ -92,7 +94,7 @@ export class ChangingGroup {
     this.#isStopping = true
   }
 
-  /** Returns what is missing, or null if the group has settled since `calm`. */
+  /** Returns the reason why the group has not settled since `calm` was called, or null if it has settled. */
   lack(): string | null {
     const { feeds, groupId } = this.#o
     const views = Array.from(this.#members, ({ owner, protocol, owned, settledAtMs }) => ({

@@ -48,7 +48,8 @@ export class ClassicProtocol implements GroupProtocol {
     this.#link = link
     this.instanceId = instanceId
     this.#feeds = feeds
-    // A static member that restarts between the two rounds of a cooperative rebalance would not begin the second one.
+    // Static members are never cooperative: one that restarts between the two rounds of a cooperative rebalance would
+    // not trigger the second round.
     this.#isCooperative = instanceId === null && dice.isOneIn(2)
     this.#subscriptionVersion = dice.between(this.#isCooperative ? 1 : 0, 3)
   }
@@ -74,7 +75,8 @@ export class ClassicProtocol implements GroupProtocol {
 
   async #join(owned: Assignment): Promise<Beat> {
     this.#claimed = owned.active
-    // The first join of a static member causes no rebalance, so it does not distribute new partitions.
+    // Marks the topic changes as handled, except on the first join. A static member's first join causes no rebalance,
+    // so it does not assign new partitions.
     if (this.memberId !== '') this.#feedsVersion = this.#feeds.version
     const subscription = { topics: this.topics, ownedPartitions: byTopic(owned.active), generationId: this.epoch }
     const metadata = encodeSubscription(this.#subscriptionVersion, subscription)
@@ -102,7 +104,7 @@ export class ClassicProtocol implements GroupProtocol {
     const request = { ...this.#identity, ...PROTOCOL, assignments }
     const response = await this.#link.ask(syncGroup, VERSIONS.syncGroup, request, REBALANCE_MS)
     if (response?.errorCode !== ErrorCode.NONE) return this.#failed(syncGroup, response)
-    // The Java client also joins again if its assignment has no bytes.
+    // An empty assignment makes the member rejoin, as in the Java client.
     if (response.assignment.length === 0) return 'retry'
     this.#next = 'heartbeat'
     const { assignedPartitions } = decodeAssignment(response.assignment).assignment

@@ -8,7 +8,7 @@ import { type Assignment, HeartbeatProtocol, type HeartbeatResult, REBALANCE_MS 
 
 interface Subscription {
   readonly topics: readonly string[]
-  /** If it is not empty, it is sent instead of the names. */
+  /** If this regular expression is not empty, the member subscribes with it instead of the topic names. */
   readonly regex: string
 }
 

@@ -20,7 +20,8 @@ export class CoordinatorLink {
   nodeId = -1
   readonly #dropsResponse: () => boolean
 
-  /** Faults seldom lose exactly the response that changes an assignment, so members drop some responses themselves. */
+  /** Members drop some responses on purpose, because faults seldom lose exactly the response that changes an
+   *  assignment. */
   constructor(courier: Courier, groupId: string, dropsResponse = (): boolean => false) {
     this.#dropsResponse = dropsResponse
     this.courier = courier
@@ -48,7 +49,7 @@ export class CoordinatorLink {
   }
 
   /** Returns true if there is no error. Throws for an error that is neither `expected` nor caused by a change of the
-   *  coordinator, because real clients end with such an error. */
+   *  coordinator, because such an error is fatal for real clients. */
   isSuccess(api: Api, errorCode: ErrorCode, expected: readonly ErrorCode[]): boolean {
     if (errorCode === ErrorCode.NONE) return true
     if (UNAVAILABLE.includes(errorCode)) this.nodeId = -1

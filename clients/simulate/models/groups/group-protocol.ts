@@ -6,7 +6,7 @@ import type { CoordinatorLink } from './coordinator-link.ts'
 
 export const HEARTBEAT_MS = 700
 export const SESSION_MS = 7000
-/** Shorter than the session time-out. */
+/** The rebalance timeout. It is shorter than the session timeout. */
 export const REBALANCE_MS = 5000
 
 /** Lists of keys (partition-keys.ts). Only members of streams groups have standby and warm-up tasks. */
@@ -18,7 +18,8 @@ export interface Assignment {
 
 export const NOTHING: Assignment = { active: [], standby: [], warmup: [] }
 
-/** The result of a heartbeat. 'retry': nothing is known. 'lost': the member must give up everything at once. */
+/** The result of a heartbeat. 'retry': the request failed and must be repeated. 'lost': the member must give up its
+ *  whole assignment at once. */
 export type Beat = Assignment | 'retry' | 'lost'
 
 /** The protocol state of one process of a member. */
@@ -47,7 +48,7 @@ const LEAVE_FOR_A_WHILE = -2
 export interface HeartbeatResult {
   readonly errorCode: ErrorCode
   readonly memberEpoch: number
-  /** Null if it is unchanged. */
+  /** Null if the assignment is unchanged. */
   readonly assignment: Assignment | null
 }
 
@@ -60,7 +61,7 @@ export abstract class HeartbeatProtocol implements GroupProtocol {
   protected abstract readonly api: Api
   protected readonly link: CoordinatorLink
   #assignment = NOTHING
-  /** The fields that the coordinator has got, as JSON. */
+  /** The last value of each field that was sent to the coordinator, as JSON. */
   readonly #sent = new Map<string, string>()
 
   constructor(link: CoordinatorLink, instanceId: string | null) {
@@ -94,7 +95,7 @@ export abstract class HeartbeatProtocol implements GroupProtocol {
   /** Returns null if no response came. */
   protected abstract send(owned: Assignment): Promise<HeartbeatResult | null>
 
-  /** Like the Java client, a member sends fields only when they have changed, and after an error. */
+  /** Like the Java client, a member sends a field only if its value has changed or the previous request has failed. */
   protected ifChanged<T extends object>(fields: T): Partial<T> {
     const names = Object.keys(fields).join()
     const text = JSON.stringify(fields)

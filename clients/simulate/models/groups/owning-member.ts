@@ -38,7 +38,7 @@ export interface OwningMemberOptions {
   readonly dice: Dice
   readonly nowMs: () => number
   readonly isCoordinator: (nodeId: number) => boolean
-  /** True when members must no longer disturb the group. */
+  /** True in the final phase, in which members no longer stall, resubscribe or delay revocations. */
   readonly isCalm: () => boolean
   readonly onAssigned: () => void
 }
@@ -47,7 +47,8 @@ export class OwningMember {
   readonly protocol: GroupProtocol
   readonly owner: Owner
   owned = NOTHING
-  /** When the last request was sent, if the member owns exactly what its response has assigned. */
+  /** The send time of the last request, if the member now owns exactly the assignment in its response. Otherwise
+   *  -Infinity. */
   settledAtMs = Number.NEGATIVE_INFINITY
   readonly #o: OwningMemberOptions
   /** When the member will give up what is no longer assigned to it. */
@@ -95,7 +96,8 @@ export class OwningMember {
     }
     const added = assigned.active.filter(key => !this.owned.active.includes(key))
     this.#own(assigned)
-    // The rebalance time-out runs until the coordinator learns of the revocation.
+    // A member that had to revoke partitions is not confirmed yet, because its rebalance timeout runs until the next
+    // heartbeat reports the revocation.
     if (!mustRevoke) {
       this.settledAtMs = sentMs
       if (isCoordinator(link.nodeId)) ownership.confirmed(this.owner, sentMs, REBALANCE_MS)
@@ -107,7 +109,7 @@ export class OwningMember {
 
   #lose(): void {
     const { link, protocol, ownership, isCoordinator } = this.#o
-    // The generation of a classic member also becomes invalid when its group is converted.
+    // Classic members are not checked, because converting the group also invalidates their generation.
     if (!(protocol instanceof ClassicProtocol) && isCoordinator(link.nodeId)) ownership.fenced(this.owner)
     this.#own(NOTHING)
   }
@@ -115,7 +117,8 @@ export class OwningMember {
   #revocationMs(): number {
     const { dice, isCalm, protocol } = this.#o
     if (isCalm() || !dice.isOneIn(3)) return 0
-    // A classic group has no time-out for a cooperative member that keeps its partitions.
+    // Only members that are not classic may refuse to revoke forever. A classic group has no timeout that would remove
+    // such a member.
     const isEndless = !(protocol instanceof ClassicProtocol) && dice.isOneIn(5)
     return isEndless ? Number.POSITIVE_INFINITY : dice.below(REBALANCE_MS / 2)
   }

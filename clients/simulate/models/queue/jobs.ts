@@ -1,4 +1,4 @@
-// The topics, settings and records of a queue under test, and the requests with which its end is checked.
+// The topics, settings and records of the queue under test, and the requests for the checks at the end of a run.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
@@ -21,7 +21,8 @@ const GROUP_RESOURCE = 32
 const FETCH_VERSION = 12
 const PATIENCE_MS = 4000
 
-/** Snapshots and deletions in the state topic are frequent, so that short runs have them. */
+/** These settings make snapshots and pruning of the share state topic frequent, so that even short runs exercise
+ *  them. */
 export const QUEUE_SETTINGS = {
   'group.share.min.record.lock.duration.ms': 1000,
   'share.coordinator.state.topic.num.partitions': 2,
@@ -34,7 +35,7 @@ export function jobKeyOf(partition: number, offset: Offset): string {
   return `${JOBS_TOPIC}-${partition}@${offset}`
 }
 
-/** Workers release such a job at every delivery, so that it reaches the delivery limit. */
+/** True for a job that workers release at every delivery, so that it reaches the delivery limit. */
 export function alwaysFails(value: string): boolean {
   return value.startsWith('failing')
 }

@@ -1,5 +1,6 @@
 // The share session of a worker with one broker. It fetches records, and accepts, releases, rejects, renews or ignores
-// each of them. Acknowledgements go with the next fetch or in a request of their own, sometimes after the lock's end.
+// each of them. Acknowledgements go with the next fetch or in a request of their own, sometimes after the lock has
+// expired.
 import { ErrorCode, errorName, isRetriable } from '../../../../protocol/errors.ts'
 import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
@@ -27,7 +28,8 @@ const PATIENCE_MS = 5000
 const CLOSE = -1
 const TYPES: Readonly<Record<Verdict, number>> = { accept: 1, release: 2, reject: 3, renew: 4 }
 const OTHER_VERDICTS: readonly Verdict[] = ['release', 'release', 'reject', 'renew']
-/** The errors for records that the member has not locked. The second one comes from a leader that has not read them. */
+/** The errors for acknowledging a record that the member has not locked. INVALID_REQUEST comes from a leader that has
+ *  not read the record yet. */
 const NOT_LOCKED: readonly ErrorCode[] = [ErrorCode.INVALID_RECORD_STATE, ErrorCode.INVALID_REQUEST]
 
 type Fetched = ResponseOf<typeof shareFetch>['responses'][number]['partitions'][number]
@@ -63,7 +65,7 @@ export interface WorkerParts {
   readonly lockMs: number
   /** Returns the leader epoch if the node is the current leader of the partition, and otherwise null. */
   readonly leaderEpochOf: (partition: number, nodeId: number) => LeaderEpoch | null
-  /** True when workers must no longer delay the queue. */
+  /** True in the final phase, in which workers must stop delaying the queue. */
   readonly isCalm: () => boolean
 }
 
@@ -186,7 +188,8 @@ export class ShareSession {
         'member-errors',
         () => `a response has no result for the ${verdict} of ${lock.key}`
       )
-      // After a renewal, the session may have ended while the response was under way.
+      // The response to a renewal does not prove that the session is alive: it may have ended while the response was in
+      // flight.
       if (verdict !== 'renew') deliveries.sessionLasted(lock)
       if (NOT_LOCKED.includes(errorCode)) deliveries.refused(lock, verdict)
       else if (this.#isSuccess(errorCode)) {
@@ -205,7 +208,8 @@ export class ShareSession {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const key = jobKeyOf(partition, offset)
         const record = records.get(offset)
-        // Real clients report such an offset as a gap, and the broker then drops the record.
+        // An acquired offset without its record would lose data: real clients acknowledge it as a gap, and the broker
+        // then drops the record.
         demand(record !== undefined, 'queue-delivers', () => `${key} is acquired, but not in the response`)
         const content = { key, value: String(record.value), notBeforeMs: notBeforeMsOf(headerOf(record, NOT_BEFORE)) }
         const lock = deliveries.delivered({ ...content, worker: courier.clientId, count, sentMs, leaderEpoch })
