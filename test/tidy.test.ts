@@ -209,7 +209,8 @@ const readmes: Rule = tree => {
 }
 
 /** If a page of the documentation names a source file, the path must exist. The path is relative to the root of the
- *  project or to the folder of the page. A marked example may name files of the user. */
+ *  project or to the folder of the page. Examples between `<!-- name -->` markers are skipped, because they may name
+ *  the user's own files. */
 const namedFiles: Rule = tree =>
   [...tree]
     .filter(([path]) => /(^|\/)(README|ARCHITECTURE|CONTRIBUTING)\.md$/.test(path))
@@ -276,7 +277,7 @@ function readTree(): Tree {
 
 const tree = readTree()
 for (const [name, rule] of Object.entries(RULES)) {
-  test(`all files keep the rule ${name}, and a planted violation is reported`, async t => {
+  test(`all files follow the rule ${name}, and a planted violation is reported`, async t => {
     t.same(rule(tree), [], 'the tree keeps the rule')
     const [path, text] = OFFENCES[name] as [string, string]
     t.not(rule(new Map([[path, text]])).length, 0, 'a planted offence is seen')

@@ -38,7 +38,7 @@ export class World {
   readonly directory: string
   /** Blocks all syncs until the returned function is called. */
   readonly holdSyncs: () => () => void
-  /** If true, the test does not fail when the broker ends because of a failure. */
+  /** If true, the test does not fail when the broker exits with a fatal error. */
   mayFail = false
   readonly #opened: Connection[] = []
   #client: Connection | null = null
@@ -180,8 +180,8 @@ class Brake {
   }
 }
 
-/** Starts a broker with these settings (`key=value`) and those that every test needs. The broker is stopped when the
- *  test ends. */
+/** Starts a broker with these settings (`key=value`), in addition to the settings that every test needs. The broker is
+ *  stopped when the test ends. */
 export async function worldOf(t: Test, ...set: string[]): Promise<World> {
   // t.testdir() cannot be used: tap removes that directory before the teardown, when the broker may still be writing.
   const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))

@@ -243,7 +243,7 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
   let [, pid, copies] = await status()
   while (copies !== '0 with a replica out of sync, 0 without a leader') [, pid, copies] = await status()
 
-  // Broker 1 is paused by SIGSTOP, so it cannot stop yet. The other commands must not wait for that. Commands for
+  // Broker 1 is paused by SIGSTOP, so it cannot stop yet. The other commands must not wait for that. Only commands for
   // broker 1 itself have to wait.
   process.kill(Number(pid), 'SIGSTOP')
   const again = typed(dev, 'stop 1', 'stop 1', 'start 1', 'kill 1', 'status')
@@ -256,7 +256,7 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
   t.notMatch(dev.out(), /moldau stopping[\s\S]*node 1 starts/)
 })
 
-test('moldau dev refuses a directory in which a cluster runs, and its brokers end with their parent process', async t => {
+test('moldau dev refuses the directory of a running cluster, and its brokers exit with their parent', async t => {
   const directory = t.testdir()
   const first = await startDev(t, directory, '--brokers', '1')
   await first.printed(/moldau is ready/)

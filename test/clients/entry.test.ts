@@ -1,4 +1,4 @@
-// The entry of the package offers the functions of clients/index.ts, with and without compiled code.
+// The package's entry point exports the functions of clients/index.ts, with and without the V8 code cache.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { test } from 'tap'
@@ -12,7 +12,7 @@ const PROGRAM = `
   await broker.stop()
   console.log(JSON.stringify({ names: Object.keys(moldau), records, code, isCompiled: stack.includes('whole.cjs') }))`
 
-test('the package uses compiled code, and its modules if V8 rejects that code', async t => {
+test('the package loads from the V8 code cache, and falls back to its modules if V8 rejects the cache', async t => {
   for (const flags of [[], ['--no-opt']]) {
     const { stdout } = await promisify(execFile)(process.execPath, [...flags, '--input-type=module', '-e', PROGRAM], {
       env: {}

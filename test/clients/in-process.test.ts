@@ -96,7 +96,7 @@ test('a link that is cut in one direction delays the bytes, and delivers them in
   await world.until(world.seen, 'y')
 })
 
-test('a new network partition replaces the earlier one, and single cut links stay cut until all are healed', async t => {
+test('a new network partition replaces the earlier one, but links cut individually stay cut until healed', async t => {
   const links = new Links()
   const open = () =>
     [1, 2, 3, 4].flatMap(from =>

@@ -1,4 +1,4 @@
-// Several brokers under one parent process (moldau.brokers): their settings, their joined metrics, and real processes.
+// Several brokers under one parent process (moldau.brokers): their settings, their merged metrics, and real processes.
 import { existsSync, mkdirSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { loadConfig } from '../../broker/config/config.ts'
@@ -17,7 +17,7 @@ function configsOf(count: number, ...set: string[]) {
   )
 }
 
-test('the first broker keeps its id, port and directory, and is the only controller of its machine', async t => {
+test('the first broker of a machine keeps its id, port and directory, and is its only controller', async t => {
   t.match(configsOf(3, 'log.dirs=/a,/b'), [
     { nodeId: 1, isController: true, logDirectories: ['/a', '/b'], listeners: [{ port: 9092 }, { host: '127.0.0.1' }] },
     {
@@ -31,7 +31,7 @@ test('the first broker keeps its id, port and directory, and is the only control
   ])
 })
 
-test('32 brokers have distinct ports and one rack and machine; adding brokers changes no existing one', async t => {
+test('32 brokers on a machine get distinct ports and the same rack; adding brokers changes no earlier one', async t => {
   const set = [
     'node.id=2',
     'broker.rack=east',
@@ -54,13 +54,13 @@ test('32 brokers have distinct ports and one rack and machine; adding brokers ch
   t.same(configsOf(3, ...set)[2]?.listeners, configs[2]?.listeners)
 })
 
-test('settings that do not allow several brokers are refused', async t => {
+test('settings that cannot work with several brokers on one machine are refused', async t => {
   t.throws(() => configsOf(2, 'node.id=1000'), /below 1000/)
   t.throws(() => configsOf(2, 'listeners=SSL://:9092', 'security.inter.broker.protocol=SSL'), /secured listener/)
   for (const text of ['0', '33', 'all']) t.throws(() => configsOf(2, `moldau.brokers=${text}`), /from 1 to 32/)
 })
 
-test('the directory of a further broker is on the file system of the first', {
+test("an additional broker's directory is on the same file system as the first broker's", {
   skip: !existsSync('/dev/shm') && 'no mount point is known'
 }, async t => {
   const first = `${t.testdir({ data: {} })}/data`
@@ -87,7 +87,7 @@ function spawnMachine(t: Test, directory: string, set: Record<string, string | n
 const pidsOf = ({ stderr }: BrokerProcess, node: number): number[] =>
   [...stderr.matchAll(new RegExp(`"node":${node},"pid":(\\d+)`, 'g'))].map(match => Number(match[1]))
 
-test('a single broker becomes the first of two, and each is started again after kill -9', async t => {
+test('a single broker can be restarted as the first of two, and each is restarted after kill -9', async t => {
   const directory = `${t.testdir()}/data`
   const single = spawnMachine(t, directory, { 'moldau.topics': 'old:1' })
   await single.ready()

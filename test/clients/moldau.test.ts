@@ -1,5 +1,5 @@
-// The command uses its file with compiled code only if the same version of Node has written it on the same kind of
-// machine. Otherwise it starts without this file.
+// The `moldau` command uses its V8 code cache only if the same version of Node has written it on the same kind of
+// machine. Otherwise it starts without the cache.
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -18,7 +18,7 @@ function together(code: Uint8Array, script: string): Buffer {
   return Buffer.concat([length, code, Buffer.from(script)])
 }
 
-test('the moldau command uses its compiled code if Node accepts it, and otherwise loads the modules', async t => {
+test('the moldau command uses its V8 code cache if Node accepts it, and otherwise loads the modules', async t => {
   const bin = t.testdir({ 'cli.js': "process.stdout.write('modules')", 'package.json': '{"type":"module"}' })
   copyFileSync(command, join(bin, 'moldau.cjs'))
   const said = (...flags: string[]) => execFileSync(process.execPath, [...flags, join(bin, 'moldau.cjs')]).toString()

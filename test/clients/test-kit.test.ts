@@ -56,7 +56,7 @@ test("caughtUp waits until a group has committed all records, and its error name
   await t.rejects(broker.caughtUp('billing', { timeoutMs: 30 }), { message: /orders-1 is at \d+ of \d+/ })
 })
 
-test("advance moves the broker's time, so that retention deletes records and sessions of members expire", async t => {
+test("advance() moves the broker's clock, so that retention deletes records and member sessions expire", async t => {
   const { broker, kafka } = await brokerFor(t, { topics: ['orders:1:retention.ms=86400000'] })
   const producer = await producerFor(t, kafka)
   await producer.send({ topic: 'orders', messages: [{ value: 'old' }] })

@@ -132,7 +132,7 @@ test('kafkajs loses no acknowledged record while the processes of three nodes fa
     await restart(cluster, controller)
   })
 
-  await t.test('producing continues while a node is paused for longer than its session', LONG, async t => {
+  await t.test('producing continues while a node is paused beyond its session timeout', LONG, async t => {
     const controller = await cluster.controller()
     const victim = [1, 2, 3].find(each => each !== controller) as number
     cluster.process(victim).pause()

@@ -107,7 +107,7 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
   t.notOk(existsSync(directory))
 })
 
-test('when kill() of the controller resolves, the other nodes do not send clients to it', async t => {
+test('once kill() of the controller node has resolved, the other nodes no longer advertise that node', async t => {
   const cluster = await startCluster()
   t.teardown(() => cluster.stop())
   const named = () => cluster.nodes.flatMap(({ broker }) => broker?.services.controller.activeControllerId ?? [])

@@ -1,4 +1,4 @@
-// Real processes with roles of their own, which a test configures and starts one by one.
+// Real node processes, each with its own process.roles. A test configures and starts them one by one.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

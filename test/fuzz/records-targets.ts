@@ -60,8 +60,8 @@ function walk(bytes: Buffer): unknown {
   return undefined
 }
 
-/** Checks that decompression stays within its limit. A batch must not contain more records than MAX_BYTES, and a record
- *  must not contain more headers. */
+/** Checks that decompression stays within its limit. Neither the number of records in a batch nor the number of headers
+ *  in a record may exceed MAX_BYTES. */
 function count(bytes: Buffer, at: number): void {
   let records = 0
   for (const record of decodeRecords(bytes, at, { maxBytes: MAX_BYTES })) {

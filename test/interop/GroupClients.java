@@ -75,7 +75,8 @@ public final class GroupClients extends Thread implements ConsumerRebalanceListe
         try {
           if (!records.isEmpty()) consumer.commitSync();
         } catch (RebalanceInProgressException | CommitFailedException e) {
-          // Only the classic protocol may refuse the commit of a partition's owner.
+          // With the classic protocol, a commit may fail during a rebalance. With the consumer protocol, a commit by
+          // the partition's owner must succeed.
           if ("consumer".equals(settings.get("group.protocol"))) throw e;
         }
       }

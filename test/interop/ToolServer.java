@@ -1,4 +1,4 @@
-// Runs Kafka's command-line tools one after another in one virtual machine. A tool then takes a tenth of a second
+// Runs Kafka's command-line tools one after another in one JVM. A tool then takes a tenth of a second
 // instead of two seconds. Each tool gets its own stdin, stdout and stderr, and its exit is caught through Kafka's Exit
 // class. A line on stdin is `ID CLASS STDIN ARGUMENT...`, and the answer is a line `RESPONSE ID STATUS STDOUT STDERR`.
 // STDIN, ARGUMENTs, STDOUT and STDERR are base64 with a leading `.`, so that none is empty.
@@ -27,7 +27,7 @@ public final class ToolServer {
   private static final List<Runnable> HOOKS = new ArrayList<>();
   private static Integer status;
 
-  /** The class is on the boot class path, so Kafka's classes are reached by reflection alone. */
+  /** This class is on the boot class path, so it can access Kafka's classes only through reflection. */
   private static void catchExits(ClassLoader loader) throws Exception {
     Class<?> exit = loader.loadClass("org.apache.kafka.common.utils.internals.Exit");
     Class<?> procedure = loader.loadClass("org.apache.kafka.common.utils.internals.Exit$Procedure");

@@ -1,5 +1,6 @@
-// Transactional producers and a read_committed consumer of the Java client. Each line on stdin is a command. Its answer
-// is a line `RESPONSE ok WORD...` or `REPLY failed EXCEPTION`. The only argument is the address of the broker.
+// Transactional producers and a read_committed consumer of the Java client. Each line on stdin is a command. The
+// response is a line `RESPONSE ok WORD...` or `RESPONSE failed EXCEPTION`. The only argument is the address of the
+// broker.
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
@@ -52,7 +53,7 @@ public final class TransactionClient {
     return "";
   }
 
-  /** Returns the number by which other commands name the new producer. */
+  /** Creates a producer, and returns the number by which later commands refer to it. */
   private static String init(String transactionalId) {
     Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "transactional.id", transactionalId);
     var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
@@ -61,7 +62,7 @@ public final class TransactionClient {
     return String.valueOf(PRODUCERS.size() - 1);
   }
 
-  /** Returns the values before the value `last`. */
+  /** Reads up to the record with the value `last`, and returns the values before that record. */
   private static String read(TopicPartition partition, long offset, String last) {
     try (var consumer = consumer(null)) {
       consumer.assign(List.of(partition));

@@ -1,4 +1,4 @@
-// Runs several of Kafka's verifiable consumers in one virtual machine, each in its own thread, because a virtual machine
+// Runs several of Kafka's verifiable consumers in one JVM, each in its own thread, because a JVM
 // for each consumer costs seconds of processor time. A line on stdin is `NAME ARGUMENT...` and starts a consumer. Each
 // line that it prints is printed here as `NAME LINE`.
 package org.apache.kafka.interop;
@@ -50,7 +50,7 @@ public final class VerifiableConsumers {
   }
 
   public static void main(String[] ignored) throws Exception {
-    // This class is on the boot class path, so Kafka's classes are reached by reflection alone.
+    // This class is on the boot class path, so it can access Kafka's classes only through reflection.
     ClassLoader loader = ClassLoader.getSystemClassLoader();
     Method main = loader.loadClass("org.apache.kafka.tools.VerifiableConsumer").getMethod("main", String[].class);
     PrintStream out = System.out;
@@ -60,7 +60,8 @@ public final class VerifiableConsumers {
       Lines lines = new Lines(words[0], out);
       System.setOut(new PrintStream(lines, true));
       new Thread(() -> run(main, Arrays.copyOfRange(words, 1, words.length)), words[0]).start();
-      // A consumer takes System.out before it prints its first line.
+      // A consumer keeps a reference to System.out. Once it has printed its first line, System.out can be replaced for
+      // the next consumer.
       lines.begun.await();
     }
     Runtime.getRuntime().halt(0);

@@ -20,7 +20,7 @@ public final class WordCount {
     settings.put("default.value.serde", Serdes.StringSerde.class);
     // With a cache, the output would depend on the times of the commits.
     settings.put("statestore.cache.max.bytes", 0);
-    // Long transactions, so that a kill hits one that has written records.
+    // Transactions are long, so that a kill is likely to interrupt one that has already written records.
     settings.put("commit.interval.ms", 1000);
     settings.put("producer.linger.ms", 5);
     for (int i = 3; i < arguments.length; i++) settings.put(arguments[i].split("=")[0], arguments[i].split("=")[1]);

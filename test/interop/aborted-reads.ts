@@ -1,5 +1,6 @@
-// Clients drop aborted records themselves, by a list that the broker sends with the records. Each client does this in
-// its own way, so each one reads interleaved transactions from every offset, before and after compaction.
+// Clients drop aborted records themselves, using the list of aborted transactions that the broker sends with the
+// records. Each client does this in its own way, so each one reads interleaved transactions from every offset, before
+// and after compaction.
 import assert from 'node:assert/strict'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
@@ -14,8 +15,9 @@ import {
   type TransactionClient
 } from './transaction-clients.ts'
 
-/** The first letter of a step is a producer. It writes the key that follows, commits (+) or aborts (-). Transactions end
- *  in another order than they begin, and a producer commits directly after it has aborted. */
+/** The first letter of a step names a producer. The second character is the key to write, `+` to commit, or `-` to
+ *  abort. Transactions end in a different order than they begin, and a producer commits directly after it has
+ *  aborted. */
 const STEPS = 'a1 b2 c3 a4 c- b- c1 b5 a- a2 c+ c1 b- a+ a3 b2 c- b+ a-'.split(' ')
 const SEGMENT_MS = 1_200_000
 const LIMIT = { limitMs: 180_000 }
@@ -53,7 +55,8 @@ export async function checkAbortedReads(
   }
   const first = await play(producers, topic, 'first')
   await readAll('interleaved transactions', first, 'middle')
-  // This timestamp begins a new segment. The cleaner compacts the old one, and leaves the second round as it is.
+  // The timestamp of this record rolls the segment. The cleaner then compacts the old segment, but not the transactions
+  // that are written afterwards.
   await sendPlain('roll', Date.now() + 2 * SEGMENT_MS)
   const kept = [...new Map(first.map(value => [value.at(-1), value])).values(), 'middle', 'roll']
   await storedWhen(bootstrap, topic, values => values.every(each => kept.includes(each)))
@@ -88,13 +91,14 @@ async function play(producers: Map<string, TransactionalProducer>, topic: string
   return committed
 }
 
-/** Waits until no transaction is open and the leader's values meet a condition. Returns aborted records too. */
+/** Waits until no transaction is open and the leader's values meet a condition. Returns all stored records, including
+ *  aborted ones. */
 function storedWhen(bootstrap: string, topic: string, isReady: (values: string[]) => boolean): Promise<Stored[]> {
   return until(`the expected records of ${topic}`, 120_000, async () => {
     const stored: Stored[] = []
     for (let fetchOffset = 0; ; ) {
       const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000_000 }] }]
-      // Only the leader answers this version with records.
+      // With this version of Fetch, only the leader returns records.
       const responses = await sendToEach(bootstrap, fetch, 10, { topics })
       const found = responses.map(each => each.responses[0]?.partitions[0]).find(each => each?.errorCode === 0)
       if (found === undefined || found.lastStableOffset < found.highWatermark) return undefined

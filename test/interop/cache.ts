@@ -19,7 +19,7 @@ const releasedFolder = join(cache, `moldau-${RELEASED}`)
 export const releasedProgram = join(releasedFolder, 'build/bin/moldau.cjs')
 const repository = resolve(import.meta.dirname, '../../..')
 
-/** What Kafka Streams needs beside the libraries of Kafka's tools. */
+/** The libraries that Kafka Streams needs in addition to those of Kafka's tools. */
 const STREAMS_ARTIFACTS = ['org.apache.kafka:kafka-streams:4.4.0', 'org.rocksdb:rocksdbjni:10.1.3']
 const streamsFolder = join(cache, 'streams')
 const jarOf = (artifact: string): string => join(streamsFolder, `${artifact.split(':').slice(1).join('-')}.jar`)
@@ -46,7 +46,8 @@ const steps: Step[] = [
   {
     done: join(librdkafkaTests, 'test-runner'),
     folder: join(cache, 'rdk'),
-    // The tests need the library, but not the module for Node. They mostly wait, so optimization would only cost time.
+    // The tests need librdkafka itself, but not its Node binding. They spend most of their time waiting, so an
+    // optimized build would only take longer.
     command:
       'npm init -y >/dev/null && npm i @confluentinc/kafka-javascript@1.10.0 --ignore-scripts --no-audit' +
       ` && cd '${librdkafkaTests}/..' && ./configure --disable-optimization --disable-debug-symbols` +

@@ -37,7 +37,7 @@ export function sendToEach<A extends Api>(
   return Promise.all(bootstrap.split(',').map(address => sendToFirst(address, api, version, request)))
 }
 
-/** Every broker gets a replica. */
+/** Creates topics with a replica on every broker. */
 export async function createTopics(
   bootstrap: string,
   names: string[],

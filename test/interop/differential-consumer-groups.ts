@@ -17,7 +17,7 @@ type Heartbeat = RequestDraft<typeof consumerGroupHeartbeat>
 async function groupOn(stage: Stage, version: number) {
   const groupId = await coordinated(stage)
   const topicId = await stage.createTopic(stage.tag, 2)
-  /** Resolves with the member epoch. */
+  /** Sends a heartbeat, and resolves with the member epoch. */
   const beat = async (what: string, memberId: string, memberEpoch: number, more: Heartbeat = {}): Promise<number> => {
     const response = await stage.call(what, consumerGroupHeartbeat, version, {
       groupId,
@@ -42,7 +42,8 @@ async function groupOn(stage: Stage, version: number) {
   }
 }
 
-/** Keeps what the APIs for all kinds of groups say about a group that has members. */
+/** Calls the APIs that are common to all group types for a group with members, and keeps the responses for the
+ *  comparison. */
 export async function seenByCommonApis(stage: Stage, groupId: string, type: string): Promise<void> {
   for (const version of [5, 6]) await stage.call('as a classic group', describeGroups, version, { groups: [groupId] })
   const { groups } = await stage.send(listGroups, 5, { typesFilter: [type] })

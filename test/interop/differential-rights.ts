@@ -28,8 +28,8 @@ import { startBroker } from './target.ts'
 
 type Addresses = Pick<Target, 'bootstrap' | 'controllers'>
 
-/** `isExact` is false if the requests change the brokers. Then only the errors about rights are compared, in the
- *  newest version. */
+/** The users to test, each with its rights. `isExact` is false if the user's requests change the state of the brokers.
+ *  For such a user, only authorization errors are compared, and only in the newest request version. */
 const USERS: readonly { readonly title: string; readonly needs: Need[]; readonly isExact: boolean }[] = [
   { title: 'no rights', needs: [], isExact: true },
   {

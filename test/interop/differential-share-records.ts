@@ -55,7 +55,8 @@ const sessions: Scenario = {
       maxWaitMs: 500,
       topics: [{ topicId: id, partitions: [{ partitionIndex }] }]
     })
-    // With all records acquired, the fetch of the next session waits until they are released.
+    // Acquires the remaining records. The first fetch of the next session then has to wait until closing this session
+    // has released them.
     await fetch('last batch')
     await acknowledge('closes', [], { shareSessionEpoch: -1, topics: [] })
     await fetch('released by closing', [], { shareSessionEpoch: 0 })

@@ -104,7 +104,8 @@ export class Stage {
     await this.settle()
   }
 
-  /** Apache Kafka acknowledges a change before its own metadata contains the change. This function waits for that. */
+  /** Apache Kafka acknowledges a change before its own metadata contains the change. This function waits until the
+   *  metadata has caught up. */
   settle(): Promise<void> {
     return new Promise(resolve => setTimeout(resolve, 250))
   }
@@ -120,8 +121,8 @@ export class Stage {
   }
 }
 
-/** Fields whose values differ between any two brokers. Each value is replaced by the name of its field, unless the list
- *  of the field contains the value. */
+/** Fields whose values differ between any two brokers. Each value is replaced by the name of its field, unless the
+ *  value is listed here for that field. */
 const OWN: Record<string, unknown[]> = {
   throttleTimeMs: [],
   host: [''],

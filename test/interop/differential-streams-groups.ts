@@ -15,7 +15,7 @@ const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] }
 /** Returns functions for the requests of one group, whose source topic is `stage.tag`. */
 async function groupOn(stage: Stage, version: number) {
   const groupId = await coordinated(stage)
-  /** Resolves with the member epoch. */
+  /** Sends a heartbeat, and resolves with the member epoch. */
   const beat = async (what: string, memberId: string, memberEpoch: number, more: Heartbeat = {}): Promise<number> => {
     const response = await stage.call(what, streamsGroupHeartbeat, version, { groupId, memberId, memberEpoch, ...more })
     return response?.memberEpoch ?? 0

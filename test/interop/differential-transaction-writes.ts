@@ -15,7 +15,8 @@ import type { Scenario, Stage } from './differential-stage.ts'
 import { RECORD_TIME, startedProducer, type WireProducer } from './wire-producer.ts'
 
 const READ_COMMITTED = 1
-/** A marker is years newer than the records. It must not begin a segment, because Kafka reads only one for a fetch. */
+/** A marker's timestamp is years later than those of the records, which would normally roll the segment. This setting
+ *  prevents that, because Kafka reads only one segment for a fetch. */
 const ONE_SEGMENT = { 'segment.ms': String(Number.MAX_SAFE_INTEGER) }
 
 /** Compares the batches and the producers of partition 0 of the topic `stage.tag`. */
@@ -24,7 +25,8 @@ async function comparePartition(stage: Stage, what: string): Promise<void> {
   await stage.call(what, fetch, 12, { isolationLevel: READ_COMMITTED, topics })
   const described = await stage.send(describeProducers, 0, { topics: [{ name: stage.tag, partitionIndexes: [0] }] })
   const producers = described.topics[0]?.partitions[0]?.activeProducers ?? []
-  // A marker has the time of the broker.
+  // The timestamp of a marker comes from the broker's clock. So the comparison only checks whether the last timestamp
+  // is that of a record.
   stage.keep(
     `${what}: producers`,
     producers.map(each => ({ ...each, lastTimestamp: each.lastTimestamp === RECORD_TIME }))
@@ -51,7 +53,7 @@ const producing: Scenario = {
         topicData
       })
     }
-    // Kafka remembers the epoch and the sequence of a refused batch, so each one gets its own partition.
+    // Kafka remembers the epoch and the sequence of a refused batch, so each invalid batch gets its own partition.
     for (const [i, [what, wrong]] of producer.wrongIdentities().entries()) await write(what, 0, wrong, 3 + i)
     await write('no transactional id', 0, { transactionalId: null })
     await write('unknown partition', 0, {}, 99)

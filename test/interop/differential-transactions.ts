@@ -55,7 +55,8 @@ const initializing: Scenario = {
     for (const protocol of [1, 2] as const) {
       for (const [state, producer] of await inEachState(stage, `own-${protocol}`, protocol)) {
         for (const [what, identity] of producer.wrongIdentities()) {
-          // Kafka aborts the ongoing transaction before it looks at the epoch. moldau leaves it to its owner.
+          // A wrong epoch is not compared in the state Ongoing. Kafka aborts the transaction before it checks the
+          // epoch, but moldau leaves the transaction open.
           if (state !== 'Ongoing' || !what.endsWith('epoch')) await init(`${state}, ${what}`, identity)
         }
         for (const what of ['own epoch', 'repeated']) {

@@ -27,7 +27,7 @@ const settings = {
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
   'share.coordinator.state.topic.num.partitions': '1',
-  // With these delays, assignments would depend on the speed of the broker.
+  // These delays are disabled, because they would make assignments depend on the speed of the broker.
   'group.consumer.assignment.interval.ms': '0',
   'group.share.assignment.interval.ms': '0',
   'group.streams.assignment.interval.ms': '0',

@@ -33,7 +33,7 @@ export interface Reader {
 
 export class Member implements Reader {
   readonly values: string[] = []
-  /** The lines of GroupClients.java about this member, from WHAT on. */
+  /** The event lines that GroupClients.java has printed for this member, without the prefix `EVENT NAME`. */
   readonly events: string[] = []
   readonly owned = new Set<string>()
   readonly name: string
@@ -42,13 +42,13 @@ export class Member implements Reader {
     this.name = name
   }
 
-  /** Returns the rest of each event of this kind. */
+  /** Returns the events that begin with `what`, without that prefix. */
   reported(what: string): string[] {
     return this.events.filter(each => each.startsWith(what)).map(each => each.slice(what.length + 1))
   }
 }
 
-/** The surroundings of one check. Its topic and its group are both called `name`. */
+/** The environment of one check. Its topic and its group are both called `name`. */
 export class Scene {
   readonly target: Target
   readonly tools: Tools
@@ -81,7 +81,7 @@ export class Scene {
     await this.until('the members have stopped', () => members.every(each => each.events.includes('stopped')))
   }
 
-  /** Fails as soon as there is a fault. */
+  /** Waits until the condition holds. Fails as soon as `faults` has an entry. */
   async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
     await until(what, LIMIT_MS, async () => {
       assert.deepEqual(this.faults, [])
@@ -122,7 +122,7 @@ export class Scene {
     return sent
   }
 
-  /** Waits until the readers have got all values. Returns how many they have got again. */
+  /** Waits until the readers have received all values. Returns the number of duplicates. */
   async duplicatesOf(sent: readonly string[], readers: readonly Reader[]): Promise<number> {
     const read = (): string[] => readers.flatMap(each => each.values)
     await this.until(`all ${sent.length} records`, () => new Set(read()).size === sent.length)
@@ -144,10 +144,10 @@ export class Scene {
   }
 }
 
-/** The key is the title of a check. */
+/** Checks by their titles. */
 export type Plays = Record<string, (scene: Scene) => Promise<void>>
 
-/** Runs the checks one after the other, with all members in one virtual machine. */
+/** Runs the checks one after the other, with all members in one JVM. */
 export async function playAll(target: Target, checks: Checks, plays: Plays): Promise<void> {
   const { tools, bootstrap, tag } = target
   if (tools === undefined) return checks.skip('all', noTools)

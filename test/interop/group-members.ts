@@ -1,4 +1,4 @@
-// Members for the suite `running-groups`: kafkajs in this process, Java consumers in one virtual machine,
+// Members for the suite `running-groups`: kafkajs in this process, Java consumers in one JVM,
 // and librdkafka in one Python process. All members commit after each read, and report the offsets that they read.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +10,8 @@ import type { Target } from './suite.ts'
 export interface Group {
   readonly name: string
   readonly client: 'kafkajs' | 'java' | 'librdkafka'
-  /** The assignment strategies, separated by commas; kafkajs uses its default. Without one, Java uses group.protocol=consumer. */
+  /** The assignment strategies, separated by commas; kafkajs uses its default. If this is not set, Java uses
+   *  group.protocol=consumer. */
   readonly strategy?: string
   readonly isStatic?: boolean
   /** The group reads a topic to which no records are added. */

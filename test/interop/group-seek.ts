@@ -1,5 +1,5 @@
-// `moldau group seek` on groups that run: after each of many seeks, every member continues from the new place within
-// 5 seconds, and no commit of a member undoes the seek. The members read and commit all the time, because records are
+// `moldau group seek` on running groups: after each of many seeks, every member continues from the new offset within 5
+// seconds, and no commit of a member undoes the seek. The members read and commit all the time, because records are
 // produced all the time. Only the members of the idle group have read everything when the next seek comes.
 import assert from 'node:assert/strict'
 import { partitionFor } from '../../broker/coordination/placement.ts'
@@ -28,7 +28,8 @@ const groups: readonly Group[] = [
   { name: 'librdkafka-cooperative', client: 'librdkafka', strategy: 'cooperative-sticky' }
 ]
 
-/** Only the whole run checks this time. The fast run prints it, because it must also pass on a busy machine. */
+/** The time limit for a seek. Only the full run enforces it. The fast run just prints the measured time, because it
+ *  must also pass on a busy machine. */
 const LIMIT_MS = 5_000
 const GIVE_UP_MS = 60_000
 /** The records in each partition before the first seek. */
@@ -48,7 +49,7 @@ export async function checkSeeks(target: Target, checks: Checks): Promise<void> 
   const remote = await Remote.connect({ addresses: parseAddresses(target.bootstrap, 'bootstrap') })
   const members = target.fast ? 2 : 3
   const load = await Load.start(target, remote, members)
-  // A group mostly waits, so the short run moves all groups at the same time.
+  // The groups spend most of their time waiting, so the fast run seeks all groups concurrently.
   const rounds = target.fast ? [wanted] : wanted.map(group => [group])
   try {
     for (const round of rounds) await checkGroups({ target, remote, load, checks, members }, round)
@@ -148,9 +149,10 @@ async function moveOften(scene: Scene, group: Group, progress: Progress, seeks: 
   })
   const times: number[] = []
   for (let i = 0; i < seeks; i++) {
-    // A member that is still on its way to the next place would look as if the seek had moved it there.
+    // Waits until all members have read past every seek target. Otherwise a member could reach the next target by
+    // ordinary reading, and it would look as if the seek had moved it there.
     await until(`${group.name} beyond all places`, GIVE_UP_MS, () => progress.hasReached(RECORDS) || undefined)
-    // Each place is far from the previous one.
+    // Each target offset is far from the previous one.
     const offset = 1 + ((i * 300) % (RECORDS - 200))
     const info = await groupInfo(remote, groupId)
     const moves = await planSeek(remote, info, { to: { kind: 'offset', offset } })

@@ -101,7 +101,8 @@ async function copyOnce(scene: Scene): Promise<void> {
   assert.equal(await scene.duplicatesOf(sent, [reader]), 0)
 }
 
-/** Classic members need a protocol name in common, and kafkajs has another name than Java for this assignor. */
+/** Classic members of a group need a common protocol name, but kafkajs and Java use different names for this
+ *  assignor. */
 const roundRobin: PartitionAssigner = parts => ({ ...kafkajs.PartitionAssigners.roundRobin(parts), name: 'roundrobin' })
 
 async function migrateWithKafkajs(scene: Scene): Promise<void> {

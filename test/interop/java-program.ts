@@ -6,7 +6,8 @@ import type { Tools } from './tools.ts'
 
 let jars: Promise<string[]> | undefined
 
-/** Only the program that starts Kafka's tools knows where the libraries are, so its virtual machine is asked. */
+/** Returns the paths of Kafka's libraries. Only the launcher of Kafka's tools knows them, so this asks a JVM that the
+ *  launcher starts. */
 export function kafkaJars({ program }: Pick<Tools, 'program'>): Promise<string[]> {
   const env = { KAFKA_OPTS: '-XshowSettings:properties --dry-run' }
   jars ??= run(program, ['kafka.Kafka'], { env, limitMs: 600_000 }).then(({ stderr }) => {

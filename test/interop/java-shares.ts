@@ -13,7 +13,7 @@ export const sharePlays: Plays = {
   'shares: kafka-share-groups describes, resets and deletes the group': administer
 }
 
-/** These need moldau's own settings and its data directory. */
+/** These checks run only on moldau, because they need its own settings and its data directory. */
 export const delayPlays: Plays = { "shares: Kafka's tools read a state with a delay": dumpDelay }
 
 export const longSharePlays: Plays = { 'shares: no record is lost while each broker is killed': surviveKills }
@@ -111,7 +111,8 @@ async function dumpDelay(scene: Scene): Promise<void> {
   await enqueue(scene, 'release')
   await scene.allRead(scene.start('work'))
   const file = join(target.dataDirectory ?? '', '__share_group_state-0', `${'0'.repeat(20)}.log`)
-  // Available, delivered once, and one tagged field: number 1000 with 8 bytes.
+  // The bytes encode the delivery state Available, the delivery count 1, and one tagged field (tag 1000, 8 bytes),
+  // which holds the delay.
   await scene.until('the delay is stored', () => readFileSync(file).includes('00000101e80708', 0, 'hex'))
   const batch = new RegExp(`"groupId":"${name}".*"firstOffset":0,"lastOffset":0,"deliveryState":0,"deliveryCount":1`)
   const dump = await tools.ok('kafka-dump-log', ['--share-group-state-decoder', '--files', file])

@@ -214,7 +214,8 @@ async function checkConfigs(target: Target, tools: Tools, checks: Checks): Promi
     assert.match(await call('kafka-configs', `--describe --all ${broker}`), /num\.partitions=1 /)
     await call('kafka-configs', `--alter ${broker} --add-config log.retention.ms=7777777`)
     assert.match(await call('kafka-configs', `--describe ${broker}`), /log\.retention\.ms=7777777/)
-    // The value of this setting comes from the broker that responds. With several brokers, another one may respond.
+    // The topic inherits this value from the broker that responds. In a cluster, that may not be the broker whose
+    // setting was changed.
     if (target.nodes.length < 2) {
       assert.match(await call('kafka-configs', `--describe --all ${entity}`), /retention\.ms=7777777 /)
     }

@@ -76,7 +76,8 @@ export const librdkafkaConsumerAcls: Suite = {
   run: (target, checks) => runAll(target, checks, 'consumer-acls')
 }
 
-/** The environment of each pass through the list. A pass other than `classic` runs the tests with its name as a flag. */
+/** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
+ *  tests that are flagged with the name of that pass. */
 const PASSES = {
   classic: {},
   noautocreate: {},

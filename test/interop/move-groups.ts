@@ -49,7 +49,8 @@ export class MovedGroups {
     }
   }
 
-  /** Each broker stores one further released offset. Apache Kafka skips its delay. */
+  /** Checks the share state that earlier brokers have stored, and adds one released offset with a delay. Apache Kafka
+   *  ignores the delay. */
   async #continueQueue(): Promise<void> {
     const groupId = 'queue'
     if (this.#writes === 0) {

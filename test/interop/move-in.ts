@@ -1,5 +1,6 @@
-// Apache Kafka formats and fills the directories of a cluster, and then moldau and Apache Kafka run it in turns. Each
-// finds the records, groups, settings, users, ACLs and quotas of the others, and moves a replica between directories.
+// Apache Kafka formats and fills the directories of a cluster, and then moldau and Apache Kafka run it in turns. In
+// each turn, the broker must find the records, groups, settings, users, ACLs and quotas of the earlier turns, and moves
+// a replica between directories.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -12,13 +12,13 @@ import { finalResponse, WireProducer } from './wire-producer.ts'
 interface Writer {
   readonly producer: WireProducer
   readonly how: 'commit' | 'abort'
-  /** The name of its group and of its own topic. */
+  /** The name of this writer's group and of its topic. */
   readonly name: string
 }
 
 export class MovedTransactions {
   readonly #writers: Writer[] = []
-  /** The number of brokers that have ended their transactions. */
+  /** How many brokers have so far ended the transactions that their predecessor left open. */
   #ended = 0
 
   async continueOn(bootstrap: string): Promise<void> {

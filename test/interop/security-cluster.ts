@@ -145,7 +145,8 @@ export async function withCluster(
       const text = readFileSync(output, 'utf8')
       assert.equal(node.exitCode, null, text)
       if (!isKafka) return text.includes('ready') || undefined
-      // Kafka may be set to log only warnings, so its TLS handshake is awaited.
+      // Kafka may be configured to log only warnings, so its output does not show when it is ready. A successful TLS
+      // handshake does.
       const { stdout } = await run('openssl', ['s_client', '-connect', `${addresses('LOGIN')[index]}`])
       return stdout.includes('BEGIN CERTIFICATE') || undefined
     })

@@ -1,4 +1,4 @@
-// Four real clients log in with every mechanism, and Kafka's tools manage the secured cluster. The whole run does this
+// Four real clients log in with every mechanism, and Kafka's tools manage the secured cluster. The full run does this
 // on one node and on three. The fast run uses one node, tests refusals with one mechanism, and leaves out `toolChecks`.
 import assert from 'node:assert/strict'
 import { connect } from 'node:tls'
@@ -65,7 +65,7 @@ async function checkCluster(cluster: Cluster, token: string, checks: Checks): Pr
       waitForLeaders: false
     })
     .finally(() => admin.disconnect())
-  // The clients mostly wait for their own timers.
+  // The checks run concurrently, because the clients spend most of their time waiting for their own timers.
   await Promise.all([
     ...clients.map(client => checkClient(cluster, client, logins, checks)),
     checks.check(titleOf(cluster, 'kafkajs logs in again on an open connection'), () => kafkajsLogsInAgain(cluster)),
@@ -119,7 +119,7 @@ async function kafkajsLogsInAgain(cluster: Cluster): Promise<void> {
   }
   const producer = kafkajsOf(cluster, SHORT_LOGIN, {
     socketFactory,
-    // Kafka allows one login in a second on a connection.
+    // Kafka allows at most one re-authentication per second on a connection, so the client must wait longer than that.
     reauthenticationThreshold: SESSION_MS - 1100
   }).producer()
   producer.on(producer.events.REQUEST, ({ payload }) => {
@@ -127,7 +127,7 @@ async function kafkajsLogsInAgain(cluster: Cluster): Promise<void> {
   })
   await producer.connect()
   try {
-    // Two further logins take longer than the first login lasts.
+    // After two re-authentications, the session of the first login has certainly expired.
     await until('two more logins than connections', 30_000, async () => {
       await producer.send({ topic: 'alice-short', messages: [{ value: VALUE }] })
       return counts.logins >= counts.opened + 2 || undefined

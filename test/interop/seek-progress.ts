@@ -1,17 +1,17 @@
-// Compares what the members of a group read and commit with the place to which a seek has moved the group. Pure, apart
-// from the times that the caller passes in.
+// Compares what the members of a group read and commit with the target offset of a seek. Performs no I/O; the caller
+// passes in the current time.
 import { type GroupRecord, isSeekGeneration } from '../../broker/groups/records.ts'
 import type { ReadRange } from './group-members.ts'
 
-/** The reading of one group, in which each member has one partition. */
+/** Tracks what the members of one group read. Each member has one partition. */
 export class Progress {
   readonly #members: number
-  /** The next offset of each partition if its member goes on reading. */
+  /** For each partition, the offset that its member will read next unless a seek moves it. */
   readonly #next = new Map<number, number>()
   #place = 0
   #previousPlace = 0
   #beganMs = 0
-  /** How long after the seek each partition was read from the place on. */
+  /** For each partition, the time from the seek until the record at the target offset was read. */
   #continued = new Map<number, number>()
   /** For each member, the time from the seek until it read its first record at the new position. */
   #returned = new Map<string, number>()
@@ -42,13 +42,14 @@ export class Progress {
     if (first === this.#place && !this.#continued.has(partition)) this.#continued.set(partition, afterMs)
     const hasContinued = this.#continued.has(partition)
     if (hasContinued && !this.#returned.has(member)) this.#returned.set(member, afterMs)
-    // After a rebalance, a member reads again what the previous one has read and not committed.
+    // After a rebalance, a member reads again what the previous owner of the partition has read and not committed.
     const from = hasContinued ? this.#place : this.#previousPlace
     if (first === this.#place || (first >= from && first <= next)) return
     this.faults.push(`${member} read partition ${partition} from ${first} on, expected ${this.#place} or ${next}`)
   }
 
-  /** The time after which every member and every partition had continued; undefined while one is missing. */
+  /** The time from the seek until all members and partitions had resumed at the target offset. Undefined until all have
+   *  resumed. */
   get slowestMs(): number | undefined {
     if (this.#continued.size < this.#members || this.#returned.size < this.#members) return undefined
     return Math.max(...this.#continued.values(), ...this.#returned.values())

@@ -105,7 +105,7 @@ class Scene {
     return child
   }
 
-  /** Waits until the group has one member for each number, with that many partitions. */
+  /** Waits until the members of the group have these numbers of partitions, one number per member. */
   async isShared(...counts: number[]): Promise<void> {
     await until(`members with ${counts.join(', ')} partitions`, 30_000, async () => {
       const { state, members } = await groupInfo(this.#remote, this.#groupId)

@@ -88,7 +88,8 @@ async function countWords(target: Target, tools: Tools, protocol: Protocol): Pro
   const store = join(scratch, protocol)
   const launch = (folder: string, setting: string): ChildProcess =>
     launchJava('WordCount', classPath, [bootstrap, tag, folder, setting], { output: `${folder}.out` })
-  // A static member of the classic protocol does not have to wait for the session of a killed process.
+  // With the classic protocol the application is a static member, so after a kill it can rejoin without waiting for the
+  // old session to expire.
   const start = (): ChildProcess =>
     launch(store, protocol === 'classic' ? 'group.instance.id=counter' : 'group.protocol=streams')
   const second = protocol === 'streams' ? launch(`${store}-second`, 'group.protocol=streams') : null
@@ -103,7 +104,7 @@ async function countWords(target: Target, tools: Tools, protocol: Protocol): Pro
         `${tag}-lines`,
         part.map(value => ({ value }))
       )
-      // More offsets than markers can take, so the application is writing.
+      // Markers alone cannot advance the end offsets by 100, so this shows that the application is writing records.
       await until('new output', LIMIT_MS, async () => (await endOf(bootstrap, topic)) > before + 100 || undefined)
       const fault = FAULTS[i]
       if (fault === 'kill all brokers') {
@@ -123,7 +124,8 @@ async function countWords(target: Target, tools: Tools, protocol: Protocol): Pro
       await stop(second, 'SIGTERM')
       await deleteWithTools(target, tools)
     }
-    // A reader that has these records has read everything that the application has written.
+    // Appends an end record to each partition. Once the reader has got these, it has read all output of the
+    // application.
     const ends = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, key: 'end', value: '0' }))
     await send(patientKafka(bootstrap), topic, ends)
     await until('the end of the output', LIMIT_MS, () => reader.output.end?.length === PARTITIONS || undefined)

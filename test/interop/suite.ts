@@ -26,8 +26,8 @@ export interface Target {
   tools: Tools | undefined
   /** True for the fast run. Each suite then runs once, and long suites run only in part. */
   fast: boolean
-  /** A part of all names of topics and groups. It is new in each run, so that a suite can run again on the same
-   *  broker. */
+  /** A tag that is part of every topic name and group name. It is new in each run, so that a suite can run again on the
+   *  same broker. */
   tag: string
 }
 

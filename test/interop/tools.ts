@@ -1,6 +1,6 @@
 // Calls Kafka's command-line tools by the names of their scripts. They are started by a program that can run any class
-// of Kafka: `PROGRAM CLASS ARGUMENT...`. KAFKA_OPTS contains further flags for the Java virtual machine. All calls
-// share one virtual machine (ToolServer.java). If a tool exceeds its time limit, this virtual machine is ended, and the
+// of Kafka: `PROGRAM CLASS ARGUMENT...`. KAFKA_OPTS contains further flags for the JVM. All calls
+// share one JVM (ToolServer.java). If a tool exceeds its time limit, this JVM is ended, and the
 // next call starts another one.
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
@@ -68,19 +68,20 @@ export class Tools {
     this.program = program
   }
 
-  /** The program may download Kafka at its first call. This call keeps that out of the time limit of a check. */
+  /** The launcher may download Kafka when it is first called. Calling it here keeps the download from counting towards
+   *  the timeout of a check. */
   async install(): Promise<void> {
     await run(this.program, [mainClasses['kafka-topics'], '--version'], { limitMs: 600_000 })
   }
 
-  /** Calls a tool in the shared virtual machine. The calls run one after the other. */
+  /** Calls a tool in the shared JVM. The calls run one after the other. */
   call(tool: ToolName, args: string[], options: { input?: string; limitMs?: number } = {}): Promise<Outcome> {
     const answer = this.#tail.then(() => this.#request(mainClasses[tool], args, options))
     this.#tail = answer.catch(() => undefined)
     return answer
   }
 
-  /** Sets a system property of the shared virtual machine. */
+  /** Sets a system property of the shared JVM. */
   async setProperty(name: string, value: string): Promise<void> {
     await this.#tail
     await this.#request('property', [name, value], {})
@@ -94,7 +95,7 @@ export class Tools {
     throw new Error(`${tool} ${args.join(' ')} ${how}\n${outcome.stdout}\n${outcome.stderr}`)
   }
 
-  /** Like `ok`, but in a process of its own. Needed for tools that finish their work only when their virtual machine
+  /** Like `ok`, but in a process of its own. Needed for tools that finish their work only when their JVM
    *  ends. */
   async alone(tool: ToolName, args: string[], limitMs = 60_000): Promise<string> {
     const outcome = await run(this.program, [mainClasses[tool], ...args], { limitMs })

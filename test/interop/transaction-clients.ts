@@ -16,7 +16,8 @@ export interface TransactionalProducer {
 
 export interface CommittedReader {
   readonly name: string
-  /** Reads until the value `last`, and returns the values before it. So no time limit decides what is missing. */
+  /** Reads until the value `last`, and returns the values before it. This way, missing values are detected without
+   *  relying on a timeout. */
   read(topic: string, offset: number, last: string): Promise<string[]>
 }
 
@@ -25,7 +26,8 @@ export interface TransactionClient extends CommittedReader {
   close(): Promise<unknown>
 }
 
-/** The default limits of kafkajs are too short for a busy machine. */
+/** Returns a kafkajs client with a longer timeout and more retries, because the defaults are too low for a busy
+ *  machine. */
 export function patientKafka(bootstrap: string): Kafka {
   const retry = { initialRetryTime: 50, maxRetryTime: 1000, retries: 60 }
   return new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING, connectionTimeout: 30_000, retry })
@@ -82,7 +84,7 @@ async function readWithKafkajs(kafka: Kafka, topic: string, offset: number, last
   }
 }
 
-/** A call must have ended before the next one begins. */
+/** Calls to this client must not overlap. */
 export async function javaClient(bootstrap: string, tools: Tools): Promise<TransactionClient> {
   const child = launchJava('TransactionClient', await kafkaJars(tools), [bootstrap])
   const { stdin, stdout, stderr } = child

@@ -1,5 +1,5 @@
-// Transactions in the suite `upgrade`. The released version accepts no markers, so they are refused until the last
-// broker is upgraded.
+// Transactions in the suite `upgrade`. The released version does not accept transaction markers, so transactions are
+// refused until the last broker is upgraded.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'

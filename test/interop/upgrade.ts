@@ -22,8 +22,8 @@ import { checkTransactionsAfterUpgrade, expectNoTransactions } from './upgrade-t
 const PARTITIONS = 6
 const NODE_IDS = [1, 2, 3]
 /** A leader that stops cleanly moves its leaderships first. If it did not, its partitions would have no leader until
- *  its session of 6 seconds has ended. Only the whole run checks this time. The fast run prints it, because it must
- *  also pass on a busy machine. */
+ *  its session of 6 seconds has ended. Only the full run enforces this limit. The fast run just prints the measured
+ *  time, because it must also pass on a busy machine. */
 const LONGEST_SILENCE_MS = 1000
 const HEAL_LIMIT_MS = 60_000
 /** After each upgraded node, both versions run together for this time. */
@@ -113,7 +113,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
     if (!isUpgraded) return
   }
 
-  // A Java program starts slowly beside the load, so the fast run uses only kafkajs.
+  // A Java program starts slowly while the cluster is under load, so the fast run uses only kafkajs.
   const java = fast ? undefined : tools
   await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
   await checks.check('metadata.version is raised under load, and kept after a restart of each node', async () => {

@@ -66,7 +66,8 @@ async function checkTools(nodes: RoleNodes, tools: Tools, checks: Checks): Promi
   })
 }
 
-/** The controllers 1 and 2 are the first voters, so each record needs both. Node 3 is a broker. */
+/** The controllers 1 and 2 are the initial voters, so a metadata record is committed only if both have it. Node 3 is a
+ *  broker. */
 async function checkDirectories(nodes: RoleNodes, tools: Tools, checks: Checks): Promise<void> {
   const ids = [1, 2, 3]
   for (const id of ids) nodes.configure(id, id === 3 ? 'broker' : 'controller', [1, 2], SNAPSHOTS)

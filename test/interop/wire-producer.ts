@@ -26,7 +26,7 @@ export type Protocol = 1 | 2
 export const TIMEOUT_MS = 900_000
 export const RECORD_TIME = 1_700_000_000_000
 const LIMIT_MS = 60_000
-/** After these errors, every client repeats its request. */
+/** The errors that every client retries. */
 const RETRIABLE: readonly number[] = [
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -34,7 +34,7 @@ const RETRIABLE: readonly number[] = [
   ErrorCode.CONCURRENT_TRANSACTIONS
 ]
 
-/** Returns the first response that a client would not follow with the same request. */
+/** Retries the request while it gets a retriable error, and returns the first other response. */
 export function finalResponse<T extends { errorCode: number }>(send: () => Promise<T>): Promise<T> {
   return until('a final response', LIMIT_MS, async () => {
     const response = await send()
@@ -145,7 +145,7 @@ export class WireProducer {
     })
   }
 
-  /** Keeps the coordinator's description of this id for the comparison. */
+  /** Records the coordinator's description of this transactional id for the comparison. */
   async compareState(what: string): Promise<void> {
     await this.settledState()
     await this.stage.call(what, describeTransactions, 0, { transactionalIds: [this.identity.transactionalId] })

@@ -112,7 +112,7 @@ async function faultyBroker(directory: string, set: Record<string, string | numb
 }
 
 for (const operation of ['write', 'fdatasync'] as const) {
-  test(`after a failed ${operation} the broker ends, and after a restart it has every acknowledged record`, async t => {
+  test(`after a failed ${operation} the broker exits, and restarts with every acknowledged record`, async t => {
     const directory = t.testdir()
     const { broker, connection, options, fail, heal } = await faultyBroker(directory)
     await createTopic(connection, 'orders', 2)

@@ -1,5 +1,5 @@
 // Whatever clients do, the memory of a broker with default settings stays below 512 MB. Group members keep their
-// sessions, and every client gets its answer in the end. If the broker grows far beyond the limit, the test ends it.
+// sessions, and every client eventually gets its response. If the broker grows far beyond the limit, the test kills it.
 import { existsSync, readFileSync } from 'node:fs'
 import net from 'node:net'
 import { join } from 'node:path'

@@ -103,7 +103,7 @@ test('a decoded message has all fields at every version', async t => {
   t.same(wrong, [])
 })
 
-test('a message that is encoded from an empty object has the default values of Kafka', async t => {
+test("encoding an empty object produces a message with Kafka's default values", async t => {
   const wrong: string[] = []
   for (const vector of vectors.filter(each => each.case === 'default')) {
     const of = messageOf(vector)
@@ -190,7 +190,7 @@ test('extra bytes after a request body are ignored, and missing bytes are an err
   t.throws(() => decodeRequest(heartbeat, 4, frame.subarray(4, -1), position), { code: 'ERR_MALFORMED' })
 })
 
-test('the encoding of a response copies only small records, and keeps the order of all records', async t => {
+test('the response encoder copies only small record batches, and keeps all records in order', async t => {
   const large = [Buffer.alloc(20_000, 'l'), Buffer.from('second')]
   const small = [Buffer.from('third'), Buffer.from('fourth')]
   const send = (...given: (Buffer[] | null)[]) => {

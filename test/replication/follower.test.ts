@@ -147,7 +147,7 @@ test('a follower truncates committed records if an unclean election has removed 
   t.equal(follower.highWatermark, 5)
 })
 
-test("if the leader's log lacks the fetch offset, a follower continues at the start or end of that log", async t => {
+test("if its fetch offset is out of range, a follower continues at the start or end of the leader's log", async t => {
   const out = (follower: Follower) => {
     t.strictSame(step(follower, answer(follower, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })), [{ kind: 'locate' }])
     t.equal(askOf(follower), null)

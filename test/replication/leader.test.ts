@@ -25,7 +25,7 @@ test('a leader without followers commits the records that it has synced', async 
   t.equal(effectiveMinIsr(leader), 1)
 })
 
-test('min.insync.replicas has no effect above the number of replicas', async t => {
+test('min.insync.replicas is capped at the replication factor', async t => {
   const leader = leaderOf([1], { min: 3 })
   t.equal(effectiveMinIsr(leader), 1)
   t.notOk(isUnderMinIsr(leader))
@@ -130,7 +130,7 @@ test('after a reassignment the leader counts only the fetches of the new replica
   t.strictSame(step(leader, fetched(2, 5)), [], 'fetches of a broker without a replica have no effect')
 })
 
-test('the response to an older AlterPartition request does not end a newer request', async t => {
+test('the response to an older AlterPartition request does not complete a newer request in flight', async t => {
   const leader = leaderOf([1, 2, 3], { isr: [1], end: 5, highWatermark: 5 })
   t.strictSame(step(leader, fetched(2, 5)), [propose([1, 2])])
   // The metadata shows that the controller has accepted the first proposal. The leader then sends a second proposal.
@@ -151,7 +151,8 @@ test('the response to an older AlterPartition request does not end a newer reque
   t.notOk(leader.proposal)
   t.strictSame(step(leader, fetched(3, 5, 50)), [], 'no new proposal right after a refusal')
   t.strictSame(step(leader, fetched(3, 5, 200)), [propose([1, 2, 3], 8)])
-  // If nothing had to change, the response contains the old partition epoch, and the proposal is closed.
+  // If the controller had nothing to change, its response contains the old partition epoch. The leader still treats the
+  // proposal as completed.
   step(leader, {
     kind: 'isr-answered',
     proposedAt: 8,
@@ -163,7 +164,7 @@ test('the response to an older AlterPartition request does not end a newer reque
   t.notOk(leader.proposal)
 })
 
-test("the leader ignores fetches of a follower's earlier registration (KIP-903)", async t => {
+test("the leader ignores a follower's fetches that have a stale broker epoch (KIP-903)", async t => {
   const leader = leaderOf([1, 2], { isr: [1] })
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
   t.ok(isOfEarlierLife(leader, 2, 11), 'the registered epoch is 12')
@@ -192,7 +193,7 @@ test('a leader chosen by an unclean election reports at once that it has recover
   t.strictSame(step(leader, fetched(2, 3, 4)), [propose([1, 2], 8)])
 })
 
-test('a smaller in-sync set takes effect only when it arrives with the metadata', async t => {
+test('the leader shrinks its in-sync set only when the change arrives in the metadata', async t => {
   const leader = leaderOf([1, 2], { end: 3 })
   step(leader, { kind: 'synced', syncedEndOffset: 3 })
   t.strictSame(step(leader, { kind: 'ticked', nowMs: 100_000 }), [propose([1])])
@@ -259,7 +260,7 @@ test('the high watermark waits for a caught-up follower, but not after the follo
   }
 })
 
-test('log start offsets of followers limit the low watermark', async t => {
+test('the low watermark does not advance beyond the log start offset of a follower', async t => {
   const leader = leaderOf([1, 2])
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
   step(leader, fetched(2, 5))

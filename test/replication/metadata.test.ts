@@ -48,7 +48,7 @@ function logRecords(upto = Number.POSITIVE_INFINITY): MetadataRecord[] {
   return [...metadataBatches(logBytes)].flatMap(batch => (batch.endOffset <= upto ? batch.records : []))
 }
 
-test("an image from Kafka's snapshot produces the same records again, byte for byte", async t => {
+test("a metadata image loaded from Kafka's snapshot is written back as the same records, byte for byte", async t => {
   const records = snapshotRecords(snapshotBytes, SNAPSHOT)
   const image = imageOf(records)
   t.strictSame(said(image), records.map(record => encodeMetadataRecord(inOrder(record)).toString('hex')).sort())

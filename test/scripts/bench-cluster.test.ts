@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { gapsOver, markdownOf, tableOf } from '../../scripts/bench-cluster-report.ts'
 import { FencingCount } from '../../scripts/bench-cluster-subject.ts'
 
-test('the cluster benchmark reports a broker that is fenced although no fault has hit it', t => {
+test('the cluster benchmark reports a broker that is fenced although no fault was injected into it', t => {
   const count = new FencingCount()
   const fenced = (brokerId: number) =>
     count.onLine(1, JSON.stringify({ level: 'warn', brokerId, why: 'silent', msg: 'broker-session-expired' }))

@@ -1,17 +1,18 @@
-// Gives the checker of the soak's exactly-once chain each kind of error that it has to find.
+// The soak test copies records from topic to topic in transactions (the exactly-once chain). These tests give its
+// checker each kind of error that it has to find.
 import { test } from 'tap'
 import { checkChain, type Output } from '../../scripts/soak-chain-check.ts'
 
 const SOUND: Output = { topic: 'out', partition: 2, inputs: 4, values: [0, 1, 2, 3], position: 9, highWatermark: 9 }
 
-test('a chain that has copied each input once passes', async t => {
+test('the exactly-once checker accepts an output that has each input record once', async t => {
   t.strictSame(checkChain([SOUND, SOUND], []), {
     line: '8 records in the outputs: 0 lost, 0 doubled, 0 stuck, 0 reordered, 0 aborted but delivered',
     wrong: []
   })
 })
 
-test('each kind of error in a chain is counted, and its first place is named', async t => {
+test('the exactly-once checker counts each kind of error, and reports where it first occurred', async t => {
   const cases: [Partial<Output>, string, string][] = [
     [{ values: [0, 2] }, '2 lost', 'lost: out-2, first at input 1 of 4'],
     [{ values: [] }, '4 lost', 'lost: out-2, first at input 0 of 4'],

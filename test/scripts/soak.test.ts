@@ -18,7 +18,7 @@ function run(seed: number, changes: Partial<SavedRun> = {}, statistics: Partial<
   return JSON.stringify({ seed, build: 'a', settings: SETTINGS, violation: null, statistics: counted, ...changes })
 }
 
-test('the soak summary counts a run once, and only if it is complete, under load, and has the same options', t => {
+test('the soak summary counts each run once, and only complete runs under load with matching options', t => {
   const sum = sumOf(
     [
       run(1),
@@ -60,7 +60,7 @@ test('the soak summary counts a run once, and only if it is complete, under load
   t.end()
 })
 
-test('the soak summary compares each requirement, and names those that are not met', t => {
+test('the soak summary checks each requirement, and names those that are not met', t => {
   const faults = Object.fromEntries(GENERAL_KINDS.map(kind => [kind, 6000])) as Statistics['faults']
   const overlaps = Object.fromEntries(
     GENERAL_KINDS.flatMap((one, index) => GENERAL_KINDS.slice(index + 1).map(other => [`${one} ${other}`, 100]))

@@ -1,5 +1,5 @@
-// Tests the checks that apply while one node of a cluster has failed. The states of the cluster are made by hand. The
-// checks must report some of them as violations, and accept the others.
+// Tests the checks that apply while one node of a cluster has failed. The states of the cluster are constructed by the
+// tests. The checks must report some of them as violations, and accept the others.
 import { test } from 'tap'
 import { Availability, type Moment, type PartitionState } from '../../clients/simulate/checkers/availability.ts'
 import { type Fault, type FaultKind, OF_ONE_NODE } from '../../clients/simulate/faults.ts'
@@ -64,7 +64,7 @@ test('the availability check reports a partition that consumers cannot read whil
   t.end()
 })
 
-test('the availability check counts a disk that fails again as one failed node', t => {
+test('the availability check treats repeated failures of the same disk as one continuing fault', t => {
   const again = (kind: FaultKind, second: Struck): (() => void) => {
     const availability = new Availability(2)
     const quiet = { partitions: [EVENTS], lastAckMs: new Map(), failingReadsSinceMs: new Map() }
@@ -83,7 +83,7 @@ test('the availability check counts a disk that fails again as one failed node',
   t.end()
 })
 
-test('the simulated administrator adds a replica while another one is down, and removes the new one afterwards', t => {
+test('the simulated admin adds a replica while another one is down, and later removes the added replica', t => {
   const brokers = [1, 2, 3]
   const whole = { replicas: [1, 2], isr: [1, 2], live: brokers, brokers }
   t.equal(replicasFor(whole), null)
@@ -112,7 +112,7 @@ test('the availability check reports a controlled shutdown that takes too long',
   t.end()
 })
 
-test("the simulator's history shows since when each partition has waited for an acknowledgement", t => {
+test("the simulator's history records how long each partition has been waiting for an acknowledgement", t => {
   const history = new History()
   const draft = { writer: 'w', partition: 'events-0', fingerprint: 1, count: 1, producerEpoch: 0, sequence: 0 }
   const first = history.begin({ ...draft, producerId: 7, sentMs: 10 })

@@ -11,7 +11,8 @@ import { plant, search, verdictOf } from './plants.ts'
 
 const EVERY_MS = 4000
 
-/** A fault at an even time waits for a node that changes the voters or moves a log (at-commit.ts). */
+/** If `atMs` is even, the simulator delays the fault until a node changes the voters or moves a log, and applies it to
+ *  that node (at-commit.ts). */
 function faultsOf(kinds: readonly FaultKind[], firstMs: number): Fault[] {
   return kinds.map((kind, index) => ({ atMs: firstMs + EVERY_MS * index, kind, node: 2, other: 0, ms: 3000, dice: 0 }))
 }
@@ -34,7 +35,8 @@ test('32 brokers on 4 machines spread their replicas and leaders, and recover fr
   t.ok(statistics.elections >= 32 + 8, 'the eight brokers of the machine have lost their leaderships')
 })
 
-/** With these seeds, the bugs are found soon. If a change of the program changes the events, later seeds find them. */
+/** With these seeds, the simulator finds the bugs quickly. If a code change alters the simulated events, the search
+ *  continues with the following seeds. */
 const FIRST_SEEDS = { 'two majorities': 1, 'still votes': 1, 'survives its truncation': 1, 'came in meanwhile': 2 }
 
 for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {

@@ -1,5 +1,5 @@
-// Each checker gets batches, histories and responses that are made by hand. They contain one error, which the checker
-// must report. Without the error, it must report nothing.
+// Each checker gets batches, histories and responses that the test constructs. They contain one error, which the
+// checker must report. Without the error, it must report nothing.
 import { test } from 'tap'
 import {
   checkAck,
@@ -136,7 +136,7 @@ test('the checker reports a committed batch that is not synced on enough replica
   t.end()
 })
 
-test('for the checker, a batch on a removed disk counts as synced only if it was synced on that disk', t => {
+test('the checker counts a batch on a removed disk as synced only if it was synced on that disk', t => {
   const history = new History()
   const rows = [0, 1, 2].map(base => row({ base }))
   for (const each of rows) sent(history, each)

@@ -7,8 +7,8 @@ import { World } from '../../clients/simulate/world.ts'
 import { tellOfCluster } from './cluster-story.ts'
 import { tellOfStop } from './gap-story.ts'
 
-/** These faults end or refuse connections, so they are noticed at once. The other faults are only noticed after a
- *  session of 6 seconds or a time-out of 2 seconds. */
+/** These faults end or refuse connections, so they are noticed at once. The other faults are only noticed after the
+ *  session timeout of 6 seconds or another timeout of 2 seconds. */
 const NOTICED = ['kill', 'crash', 'stop', 'reset'] as const
 const SILENT = ['power-off', 'pause', 'isolate', 'one-way'] as const
 
@@ -39,7 +39,7 @@ test('a controlled shutdown makes partitions and the controller unavailable for 
     t.ok(stoppedMs < 100, `stopped after ${stoppedMs} ms`)
   }
   // The slow node is the last one that learns about the new leader. Some producers wait for a response of this node.
-  // They must get an error, and not a time-out.
+  // They must get an error, and not a timeout.
   for (const seed of [1, 6]) {
     const { gapsMs, stoppedMs } = await tellOfStop({ seed, isController: false, slowness: 20 })
     t.ok(Math.max(...gapsMs) < 30, `with a slow disk: gaps of ${gapsMs} ms`)
@@ -47,7 +47,7 @@ test('a controlled shutdown makes partitions and the controller unavailable for 
   }
 })
 
-test('a node with a failing disk moves its leaderships before it ends, even if it is the controller', async t => {
+test('a node with a failing disk hands over its leaderships before it exits, even as the controller', async t => {
   for (const isController of [true, false]) {
     const world = new World({ seed: 3, brokers: 3 })
     await world.start()

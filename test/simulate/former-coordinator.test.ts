@@ -49,15 +49,16 @@ async function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void
   }
 }
 
-test('a former group coordinator returns no stable offsets', t =>
+test('a group coordinator that was replaced while isolated refuses to return stable offsets', t =>
   afterReplacement('group', async ({ courier }, formerId) => {
     const request = { groupId: KEYS.group, requireStable: true, topics: [{ name: TOPIC, partitionIndexes: [0] }] }
     const answer = await courier.ask(formerId, offsetFetch, 7, request, LIMIT_MS)
     t.equal(answer.kind === 'answered' && answer.response.errorCode, ErrorCode.NOT_COORDINATOR)
   }))
 
-// In the old protocol, the commit of a later transaction is the same request as the repetition of this one.
-test('a former transaction coordinator confirms no commit', t =>
+// In the old transaction protocol, EndTxn for a later transaction looks the same as a retry of EndTxn for this one. So
+// the former coordinator must not confirm the request as a retry.
+test('a transaction coordinator that was replaced while isolated does not confirm a commit', t =>
   afterReplacement('transaction', async ({ courier, identity }, formerId) => {
     const answer = await courier.ask(formerId, endTxn, 3, { ...identity, committed: true }, LIMIT_MS)
     t.equal(answer.kind === 'answered' && answer.response.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)

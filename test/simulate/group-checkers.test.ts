@@ -23,7 +23,7 @@ class GroupStory {
   }
 }
 
-test('a partition may get a second owner only after a revocation or a time-out', async t => {
+test('the checker reports a second owner of a partition, unless the first has revoked it or timed out', async t => {
   const story = new GroupStory()
   story.ownership.owns(story.assign('first'), [])
   story.assign('second')
@@ -33,7 +33,7 @@ test('a partition may get a second owner only after a revocation or a time-out',
   t.throws(() => story.assign('fourth'), /one-owner: group: fourth and third both have topic-0/)
 })
 
-test('a member may be fenced only after its time-out', async t => {
+test('the checker reports a member that is fenced before its timeout', async t => {
   const story = new GroupStory()
   const owner = story.assign('first')
   t.throws(() => story.ownership.fenced(owner), /member-kept/)
@@ -41,7 +41,7 @@ test('a member may be fenced only after its time-out', async t => {
   t.doesNotThrow(() => story.ownership.fenced(owner))
 })
 
-test('an accepted commit of a replaced owner is a violation', async t => {
+test("the checker reports an accepted offset commit from a partition's previous owner", async t => {
   const story = new GroupStory()
   const first = story.assign('first')
   const early = story.ownership.committing()
@@ -51,7 +51,7 @@ test('an accepted commit of a replaced owner is a violation', async t => {
   t.throws(() => story.commit(first), /one-owner: group: first and second/)
 })
 
-test('a seek frees all partitions, and an accepted commit of an earlier owner is a violation', async t => {
+test('the checker treats a seek as freeing all partitions, and reports commits from earlier owners', async t => {
   const story = new GroupStory()
   const first = story.assign('first')
   const offset = story.ownership.seeking()
@@ -61,7 +61,7 @@ test('a seek frees all partitions, and an accepted commit of an earlier owner is
   t.throws(() => story.commit(first), /first and a seek/)
 })
 
-test('a group has settled when all members have the same epoch and share all partitions', async t => {
+test('the checker considers a group settled when its members have one epoch and share all partitions', async t => {
   const one: MemberView = { name: 'one', epoch: 3, wanted: ['t-0', 't-1'], active: ['t-0'] }
   const two = { ...one, name: 'two', active: ['t-1'] }
   const idle = { ...two, active: [] }
@@ -93,7 +93,7 @@ class QueueStory {
     return this
   }
 
-  /** Each argument is the delivery count in one dead letter. */
+  /** Runs the final check with one dead letter per argument. The argument is that letter's delivery count. */
   end(...counts: number[]): void {
     const letters = counts.map(count => ({ ...JOB, count }))
     this.deliveries.checkEnd(new Map([[JOB.key, JOB.value]]), letters)
@@ -105,14 +105,14 @@ function after(verdict: Verdict, count = 1): QueueStory {
   return story.acknowledge(story.deliver(count), verdict)
 }
 
-test('only a replaced leader may deliver a record that was accepted or rejected', async t => {
+test('the checker reports redelivery of an accepted or rejected record, unless a stale leader sent it', async t => {
   for (const verdict of ['accept', 'reject'] as const) {
     t.doesNotThrow(() => after(verdict).deliver(1, { leaderEpoch: null }))
     t.throws(() => after(verdict).deliver(1, { leaderEpoch: 2 }), /queue-finished/)
   }
 })
 
-test('a locked record may be delivered again only after its renewed lock, or by another leader', async t => {
+test('the checker reports redelivery before a renewed lock expires, unless the leader has changed', async t => {
   const deliverTwice = (atMs: number, leaderEpoch: number): void => {
     const story = new QueueStory()
     const lock = story.deliver(1)
@@ -127,7 +127,7 @@ test('a locked record may be delivered again only after its renewed lock, or by 
   t.doesNotThrow(() => deliverTwice(600, 2))
 })
 
-test('a delivery is checked against the pause, the not-before time and the delivery count', async t => {
+test('the checker reports deliveries in a retry pause, before the not-before time, or with a wrong count', async t => {
   t.throws(() => after('release').deliver(2), /queue-delay: .* 99 ms before the end of its pause of 100 ms/)
   t.throws(() => after('release', 2).deliver(3), /pause of 150 ms/)
   t.throws(() => new QueueStory().deliver(1, { notBeforeMs: 1 }), /queue-delay/)
@@ -135,7 +135,7 @@ test('a delivery is checked against the pause, the not-before time and the deliv
   t.throws(() => new QueueStory().deliver(4), /queue-attempts/)
 })
 
-test('at the end each record is accepted, or has a dead letter with a reason', async t => {
+test('the final check requires that each record was accepted or has a justified dead letter', async t => {
   t.doesNotThrow(() => after('accept').end())
   t.doesNotThrow(() => after('reject').end(1, 1), 'a dead letter may be written twice')
   t.doesNotThrow(() => after('release', 3).end(3))

@@ -1,5 +1,5 @@
-// Tests which faults the injector counts, with a cluster that only pretends to have them. A fault without effect does
-// not count. When a fault ends, other faults continue. A broker may only end by itself if there is a fault of its disk.
+// Tests which faults the injector counts, using a fake cluster. A fault without effect does not count. When a fault
+// ends, other faults continue. A broker may exit by itself only if its disk has a fault.
 import { test } from 'tap'
 import type { Arena } from '../../clients/simulate/arena.ts'
 import type { Fault, FaultKind } from '../../clients/simulate/faults.ts'
@@ -94,7 +94,7 @@ test('the end of a fault cancels only that fault, not another one on the same no
   t.same(notes, ['fill 1', 'slow 1', 'fill 1', 'empty 1', 'fast 1'])
 })
 
-test('the fault injector reports a broker that ends by itself without a fault of its disk', async t => {
+test('the fault injector reports a broker that exits by itself although its disk has no fault', async t => {
   const { injector, strike, run } = story()
   const full = new MoldauError('ERR_NO_SPACE', 'full')
   t.throws(() => injector.ended(1, full), /^healthy-broker: node 2 ended: full/)

@@ -1,5 +1,5 @@
-// A mirror contains the same records as the files of its log. This must be so after truncations, new segments, restarts
-// and replaced disks.
+// A mirror is the checkers' copy of a replica's log. It must contain the same records as the log's files after
+// truncations, new segments, restarts and replaced disks.
 import { test } from 'tap'
 import { checkComplete } from '../../clients/simulate/checkers/leaders.ts'
 import { Ledger } from '../../clients/simulate/ledger.ts'

@@ -2,7 +2,8 @@
 import { one, type Plant } from './planted.ts'
 
 const WINDOW = 'broker/shares/window'
-/** If a lock ends early in the last delivery, a record that is accepted in time gets a dead letter. */
+/** The invariants that an early end of a lock violates. `dead-letters` is one of them: if this happens in the last
+ *  delivery attempt, the record gets a dead letter although the worker accepts it in time. */
 const LOCK_LOST = ['queue-lock', 'dead-letters'] as const
 const CRASHES = ['kill', 'power-loss-all'] as const
 

@@ -6,7 +6,8 @@ const RESUME = 'for (const [id, transaction] of open)\n            this.#continu
 const BUGS: readonly Plant[] = [
   {
     name: 'transactions: a new coordinator does not send the missing markers',
-    // Records without a marker get the result of the producer's next transaction.
+    // Records whose marker is missing are committed or aborted with the producer's next transaction, so this bug can
+    // violate several invariants.
     expected: ['transactions-end', 'exactly-once', 'isolation'],
     kinds: ['kill', 'power-loss-all'],
     changes: one(

@@ -7,8 +7,8 @@ import type { ClientKind } from '../../clients/simulate/run-settings.ts'
 
 export interface Plant {
   readonly name: string
-  /** The invariants that the bug violates. If another invariant is violated, this does not count, because the reason
-   *  may be that a broker could not start. */
+  /** The invariants that the bug violates. A violation of another invariant does not count as finding the bug, because
+   *  it may only mean that a broker could not start. */
   readonly expected: readonly Invariant[]
   readonly changes: readonly { readonly file: string; readonly find: string; readonly replace: string }[]
   /** The kinds of faults that are needed to find the bug. By default, all kinds are used. */

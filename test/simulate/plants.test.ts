@@ -13,8 +13,8 @@ const QUICK = [
   'serve above the high watermark'
 ]
 
-/** The faults are given, so that a short run finds the bugs. Slow links leave records uncommitted when leaders
- *  change. */
+/** The faults are fixed instead of random, so that a short run finds the bugs. Slow links leave records uncommitted
+ *  when leaders change. */
 const FAULTS = [0, 1, 2].flatMap((node): Fault[] => [
   { atMs: 1000 + 4000 * node, kind: 'slow-link', node, other: (node + 1) % 3, ms: 2500, dice: 0 },
   { atMs: 3000 + 4000 * node, kind: 'kill', node, other: 3, ms: 500, dice: 0 }

@@ -19,7 +19,7 @@ export interface Story {
 
 const TOPIC = 'story'
 const PAUSE_MS = 2000
-/** A paused broker gets some more records after its pause. */
+/** Producing lasts longer than the pause, so that a paused broker gets more records after it has resumed. */
 const PRODUCING_MS = PAUSE_MS + 300
 const DEATHS = ['kill', 'crash', 'power-off', 'stop', 'pause'] as const
 

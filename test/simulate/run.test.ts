@@ -28,21 +28,21 @@ async function runTwice(t: Test, clients: readonly ClientKind[]): Promise<Statis
   return statistics
 }
 
-test('producers, consumers and transactions violate no invariant under faults, and their run can be repeated', async t => {
+test('producers, consumers and transactions violate no invariant under faults; the run is reproducible', async t => {
   const statistics = await runTwice(t, ['basic', 'transactions'])
   t.ok(statistics.ackedRecords > 150, `${statistics.ackedRecords} records acknowledged`)
   t.ok(statistics.committedTransactions > 10 && statistics.timedOutTransactions > 0, 'transactions have ended')
   t.ok(statistics.elections > 2 && statistics.generations > 2, 'leaders and group generations have changed')
 })
 
-test('consumer, streams and share groups violate no invariant under faults, and their run can be repeated', async t => {
+test('consumer, streams and share groups violate no invariant under faults; the run is reproducible', async t => {
   const statistics = await runTwice(t, ['consumer', 'streams', 'share'])
   t.ok(statistics.assignments > 20, 'partitions and tasks have changed their owners')
   t.ok(statistics.deliveries > 50 && statistics.deadLetters > 0, 'the queue has delivered records')
 })
 
 test('no acknowledged record is lost if a node is down for long, a disk fails, and then all nodes lose power', async t => {
-  // Longer than connections.max.idle.ms and the longest segment.ms of a run.
+  // The node is down for longer than connections.max.idle.ms, and longer than the largest segment.ms of a run.
   const downMs = 11 * MINUTE_MS
   const faults: Fault[] = [
     { atMs: 5_000, kind: 'kill', node: 0, other: 1, ms: downMs, dice: 7 },
@@ -143,7 +143,7 @@ test('the simulator parses its options and the names of faults, and refuses inva
   t.end()
 })
 
-test('the simulator shortens the list of faults that causes a failure', async t => {
+test('the simulator shrinks the list of faults that reproduces a failure', async t => {
   const faults = Array.from({ length: 40 }, (_, at): Fault => {
     return { atMs: at, kind: 'kill', node: 0, other: 1, ms: 0, dice: at }
   })
@@ -191,7 +191,7 @@ test('the report of a failure names each fault with its broker, and the command 
   )
 })
 
-test('the statistics of several runs are added', t => {
+test('the simulator sums up the statistics of several runs', t => {
   const one = noStatistics()
   countFaults(one, [
     { kind: 'kill', node: 0, fromMs: 0, toMs: 10 },

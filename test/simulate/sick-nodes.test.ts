@@ -111,7 +111,7 @@ class Sick {
   }
 }
 
-test('if a disk is full, produce requests succeed within 2 s, and its node returns when there is space', async t => {
+test('if a disk fills up, produce requests succeed within 2 s, and the node rejoins once it has space', async t => {
   const sick = new Sick(4, { 'min.insync.replicas': 2, 'moldau.disk.reserve.bytes': 10_000_000 })
   const { world } = sick
   await sick.start()

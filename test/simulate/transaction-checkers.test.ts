@@ -32,18 +32,19 @@ const showOffset: Event = all => all.offsetRead(0, 0, 3)
 const COMMIT = [ask, mark('a', 'commit'), mark('b', 'commit')]
 const ABORT = [mark('a', 'abort'), mark('b', 'abort')]
 
-/** Runs a transaction for three inputs that has written to the partitions a and b. */
+/** Simulates a transaction that has processed three inputs and written to the partitions a and b, and then applies
+ *  `events`. */
 function play(events: readonly Event[], all = new Transactions()): void {
   const attempt = all.begin(0, 0, 3)
   for (const event of [write('a', 0), write('b', 1), ...events]) event(all, attempt)
 }
 
-test('a correct commit and a correct abort violate nothing', async t => {
+test('the transaction checkers accept a correct commit and a correct abort', async t => {
   t.doesNotThrow(() => play([...COMMIT, answer, deliver, showOffset, init, all => all.continued(0, 3)]))
   t.doesNotThrow(() => play([...ABORT, all => all.read(0, false, 'a'), init, all => play(COMMIT, all)]))
 })
 
-test('each wrong history of a transaction violates its invariant', async t => {
+test('the transaction checkers report the expected invariant for each incorrect history', async t => {
   const cases: [string, Invariant, Event[]][] = [
     ['different markers', 'atomic', [ask, mark('a', 'commit'), mark('b', 'abort')]],
     ['an abort after an acknowledged commit', 'atomic', [ask, answer, ...ABORT]],
@@ -64,7 +65,7 @@ test('each wrong history of a transaction violates its invariant', async t => {
   for (const [name, invariant, events] of cases) t.throws(() => play(events), new RegExp(`^${invariant}:`), name)
 })
 
-test('the last stable offset stays at an open transaction until the high watermark passes its marker', async t => {
+test('the checker requires the last stable offset to stay at a transaction until its marker is committed', async t => {
   const stable = new StableOffset('a-0')
   stable.add(row(2))
   stable.add(row(3))
@@ -76,7 +77,7 @@ test('the last stable offset stays at an open transaction until the high waterma
   t.throws(() => stable.add(row(5)), /^fencing:/)
 })
 
-test('an output must have each input once and in order', async t => {
+test('the exactly-once checker reports an output with a missing, duplicate or reordered input', async t => {
   t.doesNotThrow(() => checkEffects('a', [0, 1, 2], 3))
   for (const inputs of ['01', '0112', '021']) {
     t.throws(() => checkEffects('a', Array.from(inputs, Number), 3), /^exactly-once:/)

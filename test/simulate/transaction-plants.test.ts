@@ -1,5 +1,5 @@
-// Tests that the simulator finds bugs of planted-transactions.ts. The faults are given, so that short runs find the bugs
-// even after a change of the program has changed the events of each seed.
+// Tests that the simulator finds bugs of planted-transactions.ts. The faults are fixed instead of random, so that short
+// runs find the bugs even after a change of the program has changed the events of each seed.
 import './short-runs.ts'
 import { test } from 'tap'
 import type { Fault } from '../../clients/simulate/faults.ts'
@@ -8,7 +8,7 @@ import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
 const QUICK = ['missing markers', 'aborts a prepared commit']
-/** A crash at an odd time waits for a commit (at-commit.ts). */
+/** If `atMs` is odd, the simulator delays the crash until a client gets the response to a commit (at-commit.ts). */
 const FAULTS = [2001, 9001].map(
   (atMs): Fault => ({ atMs, kind: 'power-loss-all', node: 0, other: 1, ms: 500, dice: 2 })
 )

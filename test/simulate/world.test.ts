@@ -27,7 +27,7 @@ test('a seed gives the same simulated run in this process and in another', async
   t.equal(text.trim(), first.hash)
 })
 
-test('a single broker loses no acknowledged record, however it ends', async t => {
+test('a single simulated broker loses no acknowledged record, however its process ends', async t => {
   const seen = new Set<string>()
   for (let seed = 1; seed <= 12; seed++) {
     const { acked, lost, deaths } = await tell(seed)
@@ -38,7 +38,7 @@ test('a single broker loses no acknowledged record, however it ends', async t =>
   t.same([...seen].sort(), ['crash', 'kill', 'pause', 'power-off', 'stop'])
 })
 
-test('the simulator runs events by time and then by insertion, and runs all promises between two events', async t => {
+test('the simulator orders events by time, then by insertion, and drains promises between two events', async t => {
   const agenda = new Agenda()
   const seen: string[] = []
   const say = (what: string) => () => void seen.push(what)
@@ -83,7 +83,7 @@ function processOf(agenda: Agenda): SimProcess {
   return new SimProcess({ agenda, trace: new Trace(), dice: new Dice('process'), skewMs: () => 0, id: 1 })
 }
 
-test('a simulated process does nothing after its end; after a pause its timers run before other events', async t => {
+test('a simulated process does nothing after it exits; after a pause, its timers run before other events', async t => {
   const agenda = new Agenda()
   const process = processOf(agenda)
   const seen: string[] = []

@@ -77,7 +77,7 @@ test('flags override the environment, which overrides the file', async t => {
   t.same(warnings, [])
 })
 
-test('an unknown key in a file or in the environment causes one warning, unless a container image sets it', async t => {
+test('an unknown setting causes one warning, but variables such as KAFKA_HEAP_OPTS cause none', async t => {
   const { warnings, config } = loadConfig({
     file: {
       path: 's',
@@ -140,7 +140,7 @@ test('the broker refuses to start with an unsupported setting, and the error nam
   t.equal(loadConfig({ set: ['broker.id=3'] }).config.nodeId, 3)
 })
 
-test("a broker without a settings file has defaults for a laptop; with a file it has Kafka's defaults", async t => {
+test("without a settings file a broker has development defaults; with a file it has Kafka's defaults", async t => {
   const laptop = loadConfig().config
   t.match(laptop.listeners, [{ name: 'PLAINTEXT', host: 'localhost', port: 9092, controller: false }])
   t.equal(laptop.dataDirectory, './moldau-data')
@@ -242,7 +242,7 @@ test('listeners and advertised.listeners are parsed into names, hosts and ports'
     t.throws(() => loadConfig({ set }), { code: 'ERR_CONFIG', message }, set.join(' '))
 })
 
-test("a controller advertises its configured address, else the one in the voters' list, else its own host", async t => {
+test('a controller advertises its configured address, or else its voter address, or else its host name', async t => {
   const bound = [
     { name: 'PLAINTEXT', host: '', port: 9092, isController: false },
     { name: 'C', host: '', port: 9093, isController: true },
@@ -283,7 +283,7 @@ test("a controller advertises its configured address, else the one in the voters
   t.throws(() => told('advertised.listeners=C://one:1'), { code: 'ERR_CONFIG', message: /at least one is needed/ })
 })
 
-test('a valid dynamic setting overrides the static one, applies to topics, and calls the change callbacks', async t => {
+test('a valid dynamic setting overrides the static value, applies to topics, and calls change callbacks', async t => {
   const { config } = loadConfig({ set: ['log.retention.ms=1'] })
   const heard: string[][] = []
   const end = config.onChange(changed => heard.push([...changed].sort()))

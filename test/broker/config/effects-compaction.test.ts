@@ -48,7 +48,8 @@ test('log.cleaner.backoff.ms is the pause between two runs of the cleaner', asyn
   const soon = await worldOf(t, 'log.cleaner.backoff.ms=15000')
   await soon.create('a', ALWAYS)
   await fill(soon, 'a')
-  // The setting is 15 seconds. The limit is higher, because the clock may advance while files are being written.
+  // The backoff is 15 seconds, but the test allows 30 minutes, because the clock may advance while files are being
+  // written.
   t.ok((await cleanedTo(soon, 'a', [2, 3])) < 30)
   const late = await worldOf(t, `log.cleaner.backoff.ms=${60 * MINUTE_MS}`)
   await late.create('a', ALWAYS)
@@ -121,7 +122,7 @@ test('delete.retention.ms is the time for which a tombstone is retained', async 
   await cleanedTo(world, 'a', [5, 6])
 })
 
-test('a fetch waits if compaction has removed all later records, and then gets a batch without records', async t => {
+test('a fetch after the last record that compaction has kept waits, and then gets an empty batch', async t => {
   const world = await worldOf(t)
   await world.create('a')
   for (const value of ['1', '2', '3']) await world.produce('a', [{ value }])

@@ -1,5 +1,5 @@
-// How the settings for listeners, connections and requests affect a running broker. The tests see this as a client
-// does.
+// How the settings for listeners, connections and requests affect a running broker. The tests observe the effects
+// through a client.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'

@@ -1,5 +1,5 @@
-// How the settings for groups, offsets and idempotent producers affect a running broker. The tests see this as a client
-// does.
+// How the settings for groups, offsets and idempotent producers affect a running broker. The tests observe the effects
+// through a client.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeProducers } from '../../../protocol/messages/describe-producers.ts'
@@ -57,7 +57,7 @@ async function committed(world: World): Promise<number | null> {
   return response.errorCode === 0 ? (response.topics[0]?.partitions[0]?.committedOffset ?? null) : null
 }
 
-test('group.min.session.timeout.ms and group.max.session.timeout.ms: other session time-outs are refused', async t => {
+test('a session timeout outside group.min.session.timeout.ms to group.max.session.timeout.ms is refused', async t => {
   const world = await coordinating(t, AT_ONCE, 'group.min.session.timeout.ms=7000', 'group.max.session.timeout.ms=8000')
   t.equal((await join(world, 6999)).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
   t.equal((await join(world, 8001)).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
@@ -73,8 +73,8 @@ test('group.initial.rebalance.delay.ms: the first rebalance of an empty group wa
       return response
     })
   )
-  // The broker must not answer the JoinGroup requests before the delay has passed. These calls give it enough time for
-  // a premature answer.
+  // The broker must not answer the JoinGroup requests before the delay has passed. These calls give it enough time to
+  // answer too early, if it has that bug.
   for (let n = 0; n < 20; n++) await committed(world)
   world.clock.advance(2900)
   for (let n = 0; n < 20; n++) await committed(world)
@@ -87,7 +87,7 @@ test('group.initial.rebalance.delay.ms: the first rebalance of an empty group wa
   )
 })
 
-test('group.max.size: a member above the limit is refused', async t => {
+test('group.max.size: a member cannot join a group that has reached the limit', async t => {
   const world = await coordinating(t, 'group.initial.rebalance.delay.ms=1000', 'group.max.size=1')
   const responses = [join(world), join(world)]
   const refused = await Promise.race(responses)
@@ -139,7 +139,7 @@ test('waiting group members and offset commits get an error at once when the dis
   world.mayFail = true
   world.files.fault = operation => (operation === 'fdatasync' ? 'EIO' : null)
   release()
-  // The clock does not advance, so the answers cannot come from a time-out.
+  // The clock does not advance, so the answers cannot come from a timeout.
   t.match(await joining, { errorCode: ErrorCode.NOT_COORDINATOR })
   t.equal(await committing, ErrorCode.NOT_COORDINATOR)
   t.equal(await fetching, null)

@@ -32,7 +32,7 @@ test('segment.bytes and log.segment.bytes limit the size of a segment, even afte
   t.equal(world.logFiles('b').length, 2)
 })
 
-test('segment.ms and segment.jitter.ms: a new segment begins when the records of the current one are old', async t => {
+test('segment.ms and segment.jitter.ms: a segment is rolled when its records are old enough', async t => {
   const world = await worldOf(t, 'log.roll.hours=1')
   await world.create('a')
   await world.create('b', { 'segment.ms': String(10 * MINUTE_MS) })
@@ -49,7 +49,7 @@ test('segment.ms and segment.jitter.ms: a new segment begins when the records of
     for (const topic of topics) await world.produce(topic, [{ value: '1' }])
     return topics.filter(topic => world.logFiles(topic).length > 2).length
   }
-  // The jitter does not apply to the first segment of a log. This call creates the second segments.
+  // The jitter does not apply to the first segment of a log. This call makes each log roll to its second segment.
   await counts()
   world.clock.advance(61 * MINUTE_MS)
   t.equal(await counts(), 0)
@@ -199,7 +199,7 @@ test('retention.ms, log.retention.hours, .minutes, .ms delete old segments; file
   await until(() => !world.filesOf('a').some(each => each.endsWith('.deleted')), 'the file is deleted after the delay')
 })
 
-test('cleanup.policy: compacted topics refuse records without a key; without a policy records are retained forever (KIP-1161)', async t => {
+test('cleanup.policy: compact refuses records without a key; an empty policy retains records forever', async t => {
   const world = await worldOf(t, 'log.retention.ms=1000', 'log.roll.ms=1000')
   await world.create('compacted', { 'cleanup.policy': 'compact' })
   await world.create('kept', { 'cleanup.policy': '' })
@@ -250,7 +250,7 @@ test('moldau.log.flush.policy, flush.messages, flush.ms determine when a log is 
   await until(() => syncsOf(cached, 'c') > 0, 'after flush.ms')
 })
 
-test('min.insync.replicas has no effect above the number of replicas', async t => {
+test('min.insync.replicas is capped at the replication factor', async t => {
   const world = await worldOf(t, 'min.insync.replicas=2')
   await world.create('a')
   t.equal((await world.produce('a', [{ value: 'v' }])).errorCode, 0)
@@ -284,7 +284,7 @@ test('log.flush.start.offset.checkpoint.interval.ms: log start offsets are store
   const world = await worldOf(t, 'log.flush.start.offset.checkpoint.interval.ms=5000')
   await world.create('a')
   for (let n = 0; n < 3; n++) await world.produce('a', [{ value: 'v' }])
-  // Retention advances the log start offset in the same way. A DeleteRecords request cannot be used here, because it
+  // Advances the log start offset directly, as retention does. A DeleteRecords request cannot be used here, because it
   // stores the new offset at once.
   advanceLogStartOffset(world.broker.services.partitions.locate('a', null, 0).partition!.log.state, 2)
   t.equal(await world.offset('a', EARLIEST), 2)
@@ -322,7 +322,7 @@ test('metadata.log.max.record.bytes.between.snapshots, metadata.log.max.snapshot
   t.ok(byTime.clock.nowMs() - 1_700_000_000_000 >= 60_000)
 })
 
-test('moldau.disk.reserve.bytes: with less free space, only produce requests are refused', async t => {
+test('moldau.disk.reserve.bytes: if free space is below the reserve, only produce requests are refused', async t => {
   const world = await worldOf(t, `moldau.disk.reserve.bytes=${2 ** 52}`)
   await world.create('a')
   t.equal((await world.produce('a', [{ value: 'v' }])).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)

@@ -195,7 +195,7 @@ const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.thread
   group.coordinator.threads group.coordinator.append.linger.ms
   transaction.two.phase.commit.enable`.split(/\s+/)
 
-test('every setting with an effect has a test that mentions it', async t => {
+test('every setting that has an effect is mentioned in the test file that is listed for it', async t => {
   const texts = new Map<string, string>()
   const textOf = (path: string): string => {
     const known = texts.get(path) ?? readFileSync(path, 'utf8')
@@ -217,7 +217,7 @@ test('every setting with an effect has a test that mentions it', async t => {
   t.same(wrong, [])
 })
 
-test('every setting without an effect has a reason in the table', async t => {
+test('for every setting that has no effect, the settings table gives the reason', async t => {
   const silent = (scope: 'topic' | 'broker', keys: readonly string[]) =>
     keys.filter(key => !settingOf(scope, key)?.ignored)
   t.same(silent('topic', IGNORED_OF_TOPICS), [])

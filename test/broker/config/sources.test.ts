@@ -43,7 +43,7 @@ test('content that is not a settings file is refused with the reason', async t =
     t.throws(() => readSettingsFile('f.properties', bytes), { code: 'ERR_CONFIG', message })
 })
 
-test('a settings file without known settings is refused, and quotation marks in values cause a warning', async t => {
+test('a file without any known setting is refused, and quotation marks in a value cause a warning', async t => {
   const load = (text: string, set: string[] = []) => loadConfig({ file: { path: 'f', text }, set })
   const message = /^f:2: this file contains no known setting; the first is '\{'/
   t.throws(() => load('\n{ "node.id": 1 }\n"num.partitions": 3'), { code: 'ERR_CONFIG', message })
@@ -59,7 +59,7 @@ test('a settings file without known settings is refused, and quotation marks in 
   t.same(load('log.dirs="/data"').warnings, ['f:1: log.dirs: the quotation marks are part of the value'])
 })
 
-test('a settings value that another file format would read differently causes a warning', async t => {
+test('a settings value with a trailing comment, quotation marks or single backslashes causes a warning', async t => {
   const warningsFor = (text: string) => loadConfig({ file: { path: 'f', text } }).warnings
   t.match(warningsFor('log.dirs=/data # on the large disk'), [/^f:1: log.dirs: the # and what follows are part/])
   t.match(warningsFor('log.dirs=\u201c/data\u201d'), [/quotation marks are part of the value/])
@@ -99,7 +99,7 @@ test('environment variables of container images set the corresponding settings',
   t.match(other.warnings, [/^CLUSTER_ID: ignored as the id of the cluster; /])
 })
 
-test('environment variables in which Kubernetes describes Services are not read as settings', async t => {
+test('the environment variables that Kubernetes sets for Services are not read as settings', async t => {
   const address = 'tcp://10.3.0.12:9092'
   const services = ['KAFKA', 'MOLDAU', 'KAFKA_HEADLESS'].flatMap(name => [
     [`${name}_PORT`, address],
@@ -113,7 +113,7 @@ test('environment variables in which Kubernetes describes Services are not read 
   t.match(loadConfig({ env: { KAFKA_PORT: '9092' } }).warnings, [/^KAFKA_PORT: unknown setting port/])
 })
 
-test('CLUSTER_ID sets the id of a new cluster, and has no effect on a directory that has an id', async t => {
+test('CLUSTER_ID sets the id of a new cluster, and is ignored if the directory already has a cluster id', async t => {
   const directory = t.testdir()
   const load = (set: string[] = []) =>
     loadStartSettings({ env: { CLUSTER_ID: 'wanted' }, set: [`log.dirs=${directory}`, ...set] })

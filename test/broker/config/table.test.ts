@@ -156,7 +156,7 @@ test('every setting has documentation and a default that can be parsed', async t
   t.same(wrong, [])
 })
 
-test("an unset topic setting gets the broker's value in its own unit, or the default if both are unset", async t => {
+test("an unset topic setting takes the broker's value, converted to its unit, or else the default", async t => {
   const topic = (overrides: Record<string, string>, ...set: string[]) =>
     loadConfig({ set }).config.logConfig(new Map(Object.entries(overrides)))
   t.equal(topic({}).retentionMs, 604800000)

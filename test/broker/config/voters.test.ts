@@ -41,7 +41,7 @@ test('the settings files of three Kafka nodes work for three moldau nodes', asyn
   t.equal(loadConfig().config.get('broker.session.timeout.ms'), 6000)
 })
 
-test('controller.quorum.voters is parsed, and refused if this node does not listen at its address in the list', async t => {
+test('controller.quorum.voters is parsed, and refused if this node does not listen at its listed address', async t => {
   const load = (voters: string, ...more: string[]) => {
     const controller = [
       'listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093',
@@ -92,7 +92,7 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,
 log.dirs=/tmp/kraft-combined-logs
 offsets.topic.replication.factor=1`
 
-test('a node joins other nodes if a bootstrap server is not its own controller listener', async t => {
+test("a node joins an existing quorum if its bootstrap servers include another node's controller", async t => {
   const own = loadConfig({ file: { path: 's', text: KAFKAS_OWN } })
   t.same(
     [own.config.voters, own.warnings],
@@ -133,7 +133,7 @@ test('a node joins other nodes if a bootstrap server is not its own controller l
   t.throws(() => load('localhost'), { code: 'ERR_CONFIG', message: /'localhost' must be host:port/ })
 })
 
-test('a node that is only a broker needs an id and the name of the controller listener, and cannot be a voter', async t => {
+test('a broker-only node needs a node id and a controller listener name, and cannot be a voter', async t => {
   const broker = ['process.roles=broker', 'controller.quorum.bootstrap.servers=a:9093']
   const named = ['node.id=2', 'controller.listener.names=C']
   const { config } = loadConfig({ set: [...broker, ...named] })

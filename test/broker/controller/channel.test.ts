@@ -20,7 +20,7 @@ interface Asked {
   readonly socket: Socket
 }
 
-/** Listens on a real port in place of the controller. The test sends the responses. */
+/** A fake controller on a real port. The test sends its responses. */
 async function controllerPeer() {
   const asked: Asked[] = []
   const waiting: { count: number; resolve: () => void }[] = []
@@ -51,7 +51,7 @@ async function controllerPeer() {
   return { address: { host: '127.0.0.1', port }, asked, hasAsked, stop }
 }
 
-test('a slow creation of a topic does not close the connection that other forwarded requests use', async t => {
+test('a slow CreateTopics request does not close the connection that other forwarded requests use', async t => {
   const peer = await controllerPeer()
   t.teardown(peer.stop)
   const timers = new Map<() => void, number>()

@@ -1,5 +1,6 @@
-// The whole controller on a disk in memory. An acknowledged change survives any crash, and no change is acknowledged or
-// visible before it is synced. Each process leads in a new epoch. Records that a snapshot contains are deleted.
+// Tests the whole controller on an in-memory disk. An acknowledged change survives any crash, and no change is
+// acknowledged or visible before it is synced. After each restart the controller leads in a new epoch. Records are
+// deleted from the log once a snapshot contains them.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { ProducerIds } from '../../../broker/controller/producer-ids.ts'
@@ -96,7 +97,7 @@ test('a controller whose sync failed makes no further changes, and its pending r
 /** Creates and deletes topics, with power failures at random moments. */
 async function lives(seed: number): Promise<void> {
   const node = new Node({ seed })
-  /** For each topic, whether it must exist. Topics for which this is unknown are missing. */
+  /** For each topic, whether it must exist. A topic has no entry if this is unknown. */
   const known = new Map<string, boolean>()
   /** For each topic, the last leader epoch of its partition. */
   const led = new Map<string, number>()
@@ -146,7 +147,7 @@ test('every change that the controller acknowledged survives a crash at any time
   for (let seed = 1; seed <= 50; seed++) await t.resolves(lives(seed), `seed ${seed}`)
 })
 
-test('a silent broker is fenced, and a second broker with the same id is refused', async t => {
+test('a broker without heartbeats is fenced, and a second broker with the same id is refused', async t => {
   const node = new Node()
   const life = await node.start()
   const brokerEpoch = await otherBroker(t, life, 2)
@@ -174,7 +175,7 @@ test('a silent broker is fenced, and a second broker with the same id is refused
   await life.stop()
 })
 
-test('a new controller first fences dead brokers, then the earlier broker registration of its own node', async t => {
+test("a restarted controller fences dead brokers first, and then its own node's stale registration", async t => {
   const node = new Node()
   const before = await node.start()
   for (const brokerId of [2, 3]) {
@@ -230,7 +231,7 @@ test('a new controller first fences dead brokers, then the earlier broker regist
   second.crash()
 })
 
-test("a restarted node's earlier broker registration is fenced, unless its connection is still open", async t => {
+test('after a node restarts, its stale broker registration is fenced unless its connection is still open', async t => {
   const life = await new Node().start()
   const caller = connection()
   await signOfLife(life, { brokerId: 2, brokerEpoch: await otherBroker(t, life, 2) }, caller)
@@ -264,7 +265,7 @@ test('a broker that has restarted but cannot register is fenced when its old ses
   await life.stop()
 })
 
-test('a broker may stop when all others know of its shutdown, even if the controller changes meanwhile', async t => {
+test('a controlled shutdown waits until all other brokers know of it, even across a controller failover', async t => {
   for (const takesOver of [false, true]) {
     const node = new Node()
     let life = await node.start()
@@ -290,7 +291,7 @@ test('a broker may stop when all others know of its shutdown, even if the contro
   }
 })
 
-test('leadership returns to preferred replicas at the interval if auto.leader.rebalance.enable is true', async t => {
+test('auto.leader.rebalance.enable: leadership is periodically moved back to the preferred replicas', async t => {
   for (const isOn of [true, false]) {
     const set = [`auto.leader.rebalance.enable=${isOn}`, 'leader.imbalance.check.interval.seconds=20']
     const node = new Node({ set })
@@ -321,7 +322,7 @@ test('leadership returns to preferred replicas at the interval if auto.leader.re
   }
 })
 
-test('if one round elects the maximum of 1000 preferred leaders, the next round follows at once', async t => {
+test('if a leader rebalance reaches its limit of 1000 elections, the next rebalance starts at once', async t => {
   const node = new Node({ set: ['leader.imbalance.check.interval.seconds=20'] })
   const life = await node.start()
   const brokerEpoch = await otherBroker(t, life, 2)
@@ -363,8 +364,7 @@ test('the controller never allocates a producer id twice', async t => {
     now.crash()
   }
   t.equal(seen.size, 4500)
-  // A producer cannot correct the outdated epoch of its broker. So the producer gets an error after which it tries
-  // again.
+  // A stale broker epoch is the broker's problem and not the producer's, so the producer gets a retriable error.
   const stale = { errorCode: ErrorCode.STALE_BROKER_EPOCH, producerIdStart: -1, producerIdLen: 0 }
   const late = new MoldauError('ERR_TIMEOUT', 'no controller answered')
   for (const refuse of [() => Promise.resolve(stale), () => Promise.reject(late)]) {

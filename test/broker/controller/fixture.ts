@@ -226,7 +226,7 @@ export function signOfLife(
   return controller.heartbeat({ ...nothing, currentMetadataOffset, ...wish }, caller)
 }
 
-/** A network in which a process responds on each of these hosts. Connections to any other host are refused. */
+/** A network in which only these hosts accept connections. */
 export function listening(hosts: readonly string[]): Network {
   const connect = (host: string) => {
     const answer = Buffer.concat(encodeResponse(apiVersions, 0, 0, {}))

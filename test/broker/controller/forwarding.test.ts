@@ -109,7 +109,7 @@ test('each broker forwards requests to the controller', async t => {
     t.equal(new Set(all.map(each => each.topics[0]?.topicId)).size, 1)
   })
 
-  await t.test('a broker changes its own settings; the controller changes the settings of topics', async t => {
+  await t.test('a broker changes its own settings itself, and forwards topic settings to the controller', async t => {
     for (const [nodeId, broker] of brokers) {
       const change = (name: string, value: string) => [{ name, configOperation: 0, value }]
       const resources = [
@@ -195,7 +195,7 @@ test('each broker forwards requests to the controller', async t => {
   })
 })
 
-test('forwarded requests that wait during a change of the controller are answered by the new controller', async t => {
+test('forwarded requests that are pending during a failover are answered by the new controller', async t => {
   for (const how of ['stop', 'kill'] as const) {
     const { cluster, brokers, controllerId } = await three(t)
     const others = [...brokers].filter(([nodeId]) => nodeId !== controllerId).map(([, broker]) => broker)

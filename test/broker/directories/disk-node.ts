@@ -37,7 +37,7 @@ const SETTINGS = [
 
 export class DiskNode {
   files = new MemoryFiles({ later: complete => void setImmediate(complete) })
-  /** The log events of the current process. */
+  /** The events that the current broker process has logged. */
   events: string[] = []
   fatal: Error | null = null
   readonly #settings: readonly string[]

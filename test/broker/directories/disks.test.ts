@@ -27,7 +27,7 @@ test('new replicas go to the directory with the fewest replicas, but not to a co
   await t.rejects(node.create('six'), /cordoned/)
 })
 
-test('a failed directory takes only its own partitions offline, also at startup, until it works again', async t => {
+test('a failed log directory takes only its own partitions offline, at runtime or startup, until repaired', async t => {
   const node = await nodeWithTopics(t)
   node.breakDisk('/b')
   t.equal(await node.write('two', 'refused'), STORAGE)
@@ -52,7 +52,7 @@ test('a failed directory takes only its own partitions offline, also at startup,
   t.equal(node.fatal, null)
 })
 
-test('the loss of the last directory, or of the metadata directory, stops the broker', async t => {
+test('the broker stops if its last log directory or its metadata directory fails', async t => {
   for (const broken of [['/a', '/b'], ['/m']]) {
     const node = await nodeWithTopics(t)
     for (const directory of broken) node.breakDisk(directory)
@@ -63,7 +63,7 @@ test('the loss of the last directory, or of the metadata directory, stops the br
   }
 })
 
-test('a lost only replica does not lead until its disk is restored or an unclean election is held', async t => {
+test('losing the only replica takes a partition offline until the disk is back or an unclean election', async t => {
   for (const without of ['log.dirs=/a,/empty', 'log.dirs=/a']) {
     const node = await nodeWithTopics(t)
     await node.stop()
@@ -93,7 +93,7 @@ test('a partition that was moved by hand while the broker was stopped is found',
   t.same(await node.read('two'), ['old'])
 })
 
-test('directories that do not belong together are refused', async t => {
+test('the broker refuses to start with duplicate log directories or with the wrong metadata.log.dir', async t => {
   const node = await nodeWithTopics(t)
   await node.stop()
   await t.rejects(node.start('log.dirs=/a,/a/'), /named twice/)
@@ -103,7 +103,8 @@ test('directories that do not belong together are refused', async t => {
   await t.rejects(node.start(), /same directory.id/)
 })
 
-/** Node 2 leads the topics `one` in /a and `two` in /b. Node 1 is the controller and follows both. */
+/** Starts two nodes. Node 2 leads the topic `one` in /a and the topic `two` in /b. Node 1 is the controller, and a
+ *  follower of both topics. */
 async function pair(t: Test, ...settings: string[]): Promise<[DiskNode, DiskNode]> {
   const [port] = await freePorts(1)
   const quorum = [`controller.quorum.voters=1@127.0.0.1:${port}`, 'controller.listener.names=CONTROLLER', ...settings]
@@ -118,7 +119,7 @@ async function pair(t: Test, ...settings: string[]): Promise<[DiskNode, DiskNode
   return [first, second]
 }
 
-test('leaderships leave a failed directory, and the broker refetches the replicas to a new disk', async t => {
+test('if a log directory fails, other brokers take over its partitions, and a new disk refetches them', async t => {
   const [first, second] = await pair(t)
   second.breakDisk('/b')
   await second.write('two', 'refused')
@@ -132,7 +133,7 @@ test('leaderships leave a failed directory, and the broker refetches the replica
   t.same(await second.read('two'), ['old', 'new'])
 })
 
-test('a full directory refuses only its own appends, and only its leaders move', async t => {
+test('a full log directory refuses appends and loses its leaderships; other directories are unaffected', async t => {
   const [first, second] = await pair(t)
   second.files.diskUsage = async path => ({ totalBytes: 2 ** 30, freeBytes: path === '/b' ? 0 : 2 ** 30 })
   await second.services.catalog.members[1]?.diskSpace.check()
@@ -144,7 +145,7 @@ test('a full directory refuses only its own appends, and only its leaders move',
   await until(() => first.stateOf('two').isr.length === 2)
 })
 
-test('a broker exits if no controller records its failed directory within log.dir.failure.timeout.ms', async t => {
+test('log.dir.failure.timeout.ms: a broker exits if it cannot report a failed directory to a controller', async t => {
   const [first, second] = await pair(t, 'log.dir.failure.timeout.ms=1')
   first.cutPower()
   second.breakDisk('/b')
@@ -153,7 +154,7 @@ test('a broker exits if no controller records its failed directory within log.di
   t.match(second.fatal?.message, 'log.dir.failure.timeout.ms')
 })
 
-test('a replica that a reassignment adds is created in the directory that was named for it', async t => {
+test('a replica added by a reassignment is created in the directory chosen earlier by AlterReplicaLogDirs', async t => {
   const [first, second] = await pair(t)
   await second.create('three', [1])
   t.equal(await second.move('three', '/b'), 'REPLICA_NOT_AVAILABLE')
@@ -162,7 +163,7 @@ test('a replica that a reassignment adds is created in the directory that was na
   t.same(await second.layout(), { '/a': 'one', '/b': 'two,three' })
 })
 
-test('a broker creates no empty replica in a directory that stale metadata names', async t => {
+test('a starting broker waits for current metadata before it picks the directory for a missing replica', async t => {
   const node = await new DiskNode(t, 'log.dirs=/m').start()
   await node.create('one')
   const topic = node.services.metadata.image.topicsByName.get('one')!

@@ -1,4 +1,4 @@
-// A start that fails at any of its file operations must leave all records to the next start.
+// Whichever file operation fails during startup, the next start must still find all records.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import type { Fault } from '../../../storage/files/disk-faults.ts'
@@ -14,7 +14,7 @@ const FAULTS = [
 ] as const
 
 for (const kind of FAULTS) {
-  test(`no record is lost if any ${kind.operation} of a start fails with ${kind.code}`, async t => {
+  test(`no record is lost if any ${kind.operation} during startup fails with ${kind.code}`, async t => {
     for (let step = 0; ; step++) {
       const node = await nodeWithTopics(t, 'log.dirs=/m')
       node.cutPower()
@@ -25,7 +25,7 @@ for (const kind of FAULTS) {
         isOver = true
       }
       node.start().then(end, end)
-      // After a disk error, the broker may only report that its process must end.
+      // After a disk error, the start may never return: the broker may just report a fatal error.
       await until(() => isOver || (kind.code === 'EIO' && node.fatal !== null))
       node.cutPower()
       if (fault.times === 1) return void t.ok(step > 0, `${step} steps`)

@@ -27,7 +27,7 @@ function load(node: DiskNode, isOver: () => boolean): { acked: string[]; ended: 
   return { acked, ended: run() }
 }
 
-test('a replica moves back and forth under load, without an error and without a new leader epoch', async t => {
+test('a replica moves between log directories under load, without errors or a new leader epoch', async t => {
   const node = await nodeWithTopics(t, 'moldau.tail.cache.bytes=0')
   const { leaderEpoch } = node.stateOf('one')
   let isOver = false
@@ -49,8 +49,8 @@ test('a replica moves back and forth under load, without an error and without a 
   t.same(await node.read('one'), acked)
 })
 
-/** Moves `one` under load, and calls `fault` at the given disk operation of the move. Operations on the original log
- *  are not counted. Returns null if the move has fewer steps. */
+/** Moves the topic `one` under load, and calls `fault` at the given disk operation of the move. Operations on the
+ *  original log are not counted. Returns null if the move has fewer steps. */
 async function interrupted(t: Test, step: number, fault: (node: DiskNode) => void) {
   const node = await nodeWithTopics(t)
   const { partitions, catalog } = node.services
@@ -72,7 +72,7 @@ async function assertHas(node: DiskNode, acked: readonly string[], step: number)
   assert.deepEqual((await node.read('one')).slice(0, acked.length), acked, `step ${step}`)
 }
 
-test('a power loss at any step loses nothing; if a disk is lost too, the replica is complete or offline', async t => {
+test('a power loss during a move loses no record; if a disk is lost too, the replica is intact or offline', async t => {
   for (let step = 0; ; step++) {
     const run = await interrupted(t, step, node => node.cutPower(step % 2 === 0 ? 'drop' : 'mixed', step))
     if (run === null) return t.ok(step > 20, `${step} steps`)
@@ -105,7 +105,7 @@ for (const directory of ['/a', '/b']) {
   })
 }
 
-test('a throttled move is listed, can be cancelled, survives a restart, and ends on topic deletion', async t => {
+test('a throttled move can be listed and cancelled, survives a restart, and ends if its topic is deleted', async t => {
   const node = await nodeWithTopics(t)
   await node.set(RATE, '0')
   t.same([await node.move('one', '/x'), await node.move('one', '/m')], ['LOG_DIR_NOT_FOUND', 'LOG_DIR_NOT_FOUND'])
@@ -125,7 +125,8 @@ test('a throttled move is listed, can be cancelled, survives a restart, and ends
   t.notOk(hasFuture(node))
 })
 
-/** Begins a move to /b, which then waits for the controller with a complete copy. The result lets the move finish. */
+/** Starts moving the topic to /b, and blocks the move when the copy is complete and the broker waits for the
+ *  controller. Returns a function that lets the move finish. */
 async function copied(node: DiskNode, topic: string): Promise<() => Promise<void>> {
   const { reports, switching } = node.services.partitions.directories
   reports.stop()
@@ -137,7 +138,7 @@ async function copied(node: DiskNode, topic: string): Promise<() => Promise<void
   }
 }
 
-test('the copy follows a truncation and the deletion of old records', async t => {
+test('during a move, truncation and deletion of old records also apply to the new copy of the replica', async t => {
   const node = await nodeWithTopics(t)
   for (let index = 1; index < 40; index++) await node.write('one', 'first')
   const partition = node.services.partitions.locate('one', null, 0).partition!
@@ -154,7 +155,7 @@ test('the copy follows a truncation and the deletion of old records', async t =>
   t.same(await node.read('one'), ['first', 'other', 'other'])
 })
 
-test('compaction pauses during a move, and continues in the new directory', async t => {
+test('compaction pauses while a replica moves, and continues in the new directory', async t => {
   const node = await nodeWithTopics(t)
   await node.create('keyed', [1], { 'cleanup.policy': 'compact', 'internal.segment.bytes': '1024' })
   for (let index = 0; index < 40; index++) await node.write('keyed', `${index}`)
@@ -194,7 +195,7 @@ test('a coordinator keeps working when its partition moves, and resigns when its
   t.equal((await fetched())?.topics[0]?.partitions[0]?.committedOffset, offset)
 })
 
-test('after a stop just before the switch, the metadata names the old directory', async t => {
+test('if the broker stops just before a replica move completes, the metadata keeps the old directory', async t => {
   const node = await nodeWithTopics(t)
   const { directories } = node.stateOf('one')
   const announced = new Promise(resolve => node.services.metadata.onChange(resolve))
@@ -203,7 +204,7 @@ test('after a stop just before the switch, the metadata names the old directory'
   t.same(node.stateOf('one').directories, directories)
 })
 
-test('if the old directory fails, the copy is kept', async t => {
+test('if the source directory fails during a replica move, the copy in the target directory is kept', async t => {
   const node = await nodeWithTopics(t)
   const { directories } = node.services.partitions
   await copied(node, 'one')
@@ -215,7 +216,7 @@ test('if the old directory fails, the copy is kept', async t => {
   t.match(node.files.filesUnder('/b').join(), /-stray\/0+\.log/)
 })
 
-test('after a cancelled move, the broker does not wait for metadata with the new directory', async t => {
+test('after a move is cancelled, the broker stops waiting for the metadata to show the target directory', async t => {
   const node = await nodeWithTopics(t)
   const { directories } = node.services.partitions
   await copied(node, 'one')

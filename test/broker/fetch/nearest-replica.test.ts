@@ -1,5 +1,5 @@
 // Consumers that read from the follower in their rack (KIP-392). The clock advances only when a test advances it, so no
-// fetch completes through an unintended time-out.
+// fetch completes through an unintended timeout.
 import assert from 'node:assert/strict'
 import { type Test, test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -35,7 +35,7 @@ async function read(node: Node, rackId: string, fetchOffset: number, more: Reque
   return { ...found, sessionId, batches: [...batchesOf(found.records ?? Buffer.alloc(0))].length }
 }
 
-test('the leader names the in-sync follower in the rack of the consumer', async t => {
+test("the leader returns the in-sync follower in the consumer's rack as the preferred read replica", async t => {
   const { cluster, one, two } = await racked(t)
   const first = await read(one, 'r2', 0, { sessionEpoch: 0 })
   t.match(first, { errorCode: 0, preferredReadReplica: 2, batches: 0 })

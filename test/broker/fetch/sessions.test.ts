@@ -113,7 +113,7 @@ test('a fetch session refuses wrong epochs, unknown ids and a switch between top
   t.equal(cache.size, 0, 'the final epoch closes the session')
 })
 
-test('in a full session cache, followers replace consumer sessions, and consumers replace only idle ones', async t => {
+test('if the session cache is full, a follower can evict any consumer session, a consumer only idle ones', async t => {
   const cache = sessions(2)
   const open = (nowMs: number, more: Partial<SessionRequest> = {}) =>
     opened(cache, ask(0, 0, [target(0)], more), nowMs).finish([result(0)]).sessionId

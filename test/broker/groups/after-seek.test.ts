@@ -1,5 +1,6 @@
-// After a seek, the waiting fetches of the group's partitions are ended once, if not all removed members have joined
-// again by then. A kafkajs client learns of its removal only after its fetch.
+// A seek (`moldau group seek`) removes the members of a group, but a kafkajs client notices this only after its pending
+// fetch has returned. So unless all members rejoin in time, the broker completes the pending fetches for the group's
+// partitions early, once for each seek.
 import { test } from 'tap'
 import { AfterSeek } from '../../../broker/groups/classic/after-seek.ts'
 import type { GroupMetadata, GroupRecord } from '../../../broker/groups/records.ts'
@@ -48,7 +49,7 @@ function scene() {
 }
 
 for (const role of ['leader', 'follower'] as const) {
-  test(`a ${role} of __consumer_offsets ends waiting fetches once, a heartbeat interval after a seek`, async t => {
+  test(`a ${role} of __consumer_offsets completes pending fetches one heartbeat interval after a seek`, async t => {
     const { state, clock, ended, seek } = scene()
     for (const record of seek) role === 'leader' ? state.apply(record, 4) : state.replay(record)
     await clock.advance(3_100)
@@ -60,7 +61,7 @@ for (const role of ['leader', 'follower'] as const) {
   })
 }
 
-test('no fetch is ended if all members have joined again, or if the seek was reverted', async t => {
+test('a seek does not complete pending fetches if all members have rejoined, or if it was rolled back', async t => {
   const returned = scene()
   for (const record of returned.seek) returned.state.apply(record, 4)
   returned.state.apply(generation('g', 'range', [member]), 5)
@@ -73,7 +74,7 @@ test('no fetch is ended if all members have joined again, or if the seek was rev
   }
 })
 
-test('other generations end no fetches, and a coordinator that closes leaves no timer', async t => {
+test('ordinary rebalances do not complete pending fetches, and closing cancels the timer of a seek', async t => {
   const { state, clock, ended, afterSeek, seek } = scene()
   state.apply(offset('g', 't', 0), 1)
   state.apply(generation('g', 'range', [member]), 2)
@@ -87,7 +88,7 @@ test('other generations end no fetches, and a coordinator that closes leaves no 
   t.same(ended, [])
 })
 
-test('a seek ends the fetch of an idle member within the usual heartbeat interval, and no fetch of other topics', async t => {
+test("a seek completes an idle member's pending fetch within a heartbeat interval, but not other fetches", async t => {
   const world = await worldOf(t, 'group.initial.rebalance.delay.ms=0', 'offsets.topic.num.partitions=1')
   const topics = ['moved', 'other']
   for (const topic of topics) await world.create(topic)

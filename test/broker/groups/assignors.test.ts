@@ -37,7 +37,7 @@ const spread = (loads: number[]): number => Math.max(...loads) - Math.min(...loa
 const SIZES = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 4, maxLength: 4 })
 const SUBSCRIPTIONS = fc.array(fc.subarray([0, 1, 2, 3]), { minLength: 1, maxLength: 8 })
 
-test('uniform: each partition has one subscriber as its owner, and no single move makes the loads more even', async t => {
+test('uniform assignor: each partition goes to one subscriber, and no single move improves the balance', async t => {
   const property = fc.property(SUBSCRIPTIONS, SIZES, SUBSCRIPTIONS, SIZES, (oldMembers, oldSizes, members, sizes) => {
     const previous = finish(assignRanges(cohorts(oldMembers, oldSizes)))
     previous.set('m1', previous.get('m0') as Target)
@@ -58,7 +58,7 @@ test('uniform: each partition has one subscriber as its owner, and no single mov
   t.doesNotThrow(() => fc.assert(property, { numRuns: 500 }))
 })
 
-test('uniform: with equal subscriptions, partitions move only from members that leave or to members that join', async t => {
+test('uniform assignor: with equal subscriptions, only partitions of joining or leaving members move', async t => {
   const count = fc.integer({ min: 1, max: 12 })
   const property = fc.property(count, count, SIZES, (before, after, sizes) => {
     const previous = finish(assignUniformly(cohorts(Array(before).fill([0, 1, 2, 3]), sizes)))
@@ -70,7 +70,7 @@ test('uniform: with equal subscriptions, partitions move only from members that 
   t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
 })
 
-test('range: static members come first, and equal topics are divided in the same way', async t => {
+test('range assignor: static members come first, and topics of equal size are divided identically', async t => {
   const members = [
     ['a', null],
     ['b', 'y'],
@@ -114,7 +114,7 @@ function sticky(
   )
 }
 
-test('sticky: each task runs once, loads are even, and the copies of a task are in different processes', async t => {
+test("sticky assignor: each task runs once, loads are even, and a task's copies are in separate processes", async t => {
   const list = fc.array(fc.nat(3), { minLength: 1, maxLength: 8 })
   const property = fc.property(list, list, SIZES, fc.nat(2), (before, processes, sizes, standbys) => {
     const targets = sticky(processes, sizes, standbys, sticky(before, sizes, 1))
@@ -135,7 +135,7 @@ test('sticky: each task runs once, loads are even, and the copies of a task are 
   t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
 })
 
-test('sticky: a task goes to the member with its standby copy, or with the most recent state on disk', async t => {
+test('sticky assignor: a task goes to the member with its standby copy, or with the newest state on disk', async t => {
   const task = [{ subtopologyId: '0', partitions: [0] }]
   t.same(sticky([0, 1, 2], [1], 0, new Map([['m2', { ...NO_TASKS, standbyTasks: task }]])).get('m2')?.activeTasks, task)
   const members = [5, 9, 7].map(offset => ({

@@ -1,4 +1,4 @@
-// Members of the consumer group `g` for tests, of the consumer protocol and of the classic one.
+// Test members of the consumer group `g`, for both the consumer protocol and the classic protocol.
 import { Refusal } from '../../../broker/groups/assigned/context.ts'
 import type { TopicPartitions } from '../../../broker/groups/assigned/group.ts'
 import { ConsumerGroup } from '../../../broker/groups/consumer/group.ts'
@@ -47,7 +47,7 @@ export class Scene extends World {
     return member
   }
 
-  /** Lets the members send heartbeats until they have their targets. */
+  /** Lets the members send heartbeats until they have reached their target assignments. */
   async converge(...members: { beat(): Promise<unknown> }[]): Promise<void> {
     for (let round = 0; round < 3; round++) for (const member of members) await member.beat()
   }

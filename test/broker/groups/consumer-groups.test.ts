@@ -11,7 +11,7 @@ async function pair(settings = {}, ofSecond = {}) {
   return { scene, a, b }
 }
 
-test('a partition moves only after its owner has reported that it is revoked', async t => {
+test('a partition gets a new owner only after the previous owner has reported its revocation', async t => {
   const { scene, a, b } = await pair()
   t.same([a.partitions, b.partitions, scene.listed], [[0, 1, 2, 3], [], 'consumer Reconciling'])
   await a.beat()
@@ -27,7 +27,7 @@ test('a partition moves only after its owner has reported that it is revoked', a
   t.match(scene.reasons, 'member b (client) joined')
 })
 
-test('the heartbeat interval is short while a member waits, and for a minute after a member has left', async t => {
+test('the heartbeat interval is shortened while a member awaits partitions, and after a member has left', async t => {
   const { scene, a, b } = await pair({ 'group.consumer.heartbeat.interval.ms': 6000 })
   t.same([a.last.heartbeatIntervalMs, b.last.heartbeatIntervalMs], [6000, 100])
   await b.beat({ memberEpoch: -1 })
@@ -41,7 +41,7 @@ test('the heartbeat interval is short while a member waits, and for a minute aft
   t.equal(plain.b.last.heartbeatIntervalMs, 5000)
 })
 
-test('the previous epoch is accepted only from a member that owns nothing beyond its assignment', async t => {
+test('a heartbeat with the previous member epoch is accepted only if it lists no revoked partitions', async t => {
   const { scene, a } = await pair()
   const all = a.owned
   await a.beat()
@@ -51,7 +51,7 @@ test('the previous epoch is accepted only from a member that owns nothing beyond
   t.same([await a.beat(), a.epoch], [0, 3])
 })
 
-test('a member is removed after its session time-out, or if it does not revoke within its rebalance time-out', async t => {
+test('a member is removed if its session expires, or if it does not revoke within the rebalance timeout', async t => {
   const { scene, a, b } = await pair({ 'group.consumer.session.timeout.ms': 50_000 })
   const all = a.owned
   await a.beat()
@@ -68,7 +68,7 @@ test('a member is removed after its session time-out, or if it does not revoke w
   t.match(scene.reasons, /did not revoke.*no heartbeat for 50 s/s)
 })
 
-test('the assignment interval delays an assignment, and a full group refuses a new member', async t => {
+test('the assignment interval delays the next assignment, and a full group refuses new members', async t => {
   const { scene, b } = await pair({ 'group.consumer.assignment.interval.ms': 800, 'group.consumer.max.size': 2 })
   t.same([scene.listed, b.last.heartbeatIntervalMs], ['consumer Assigning', 800])
   await scene.clock.advance(800)
@@ -91,7 +91,7 @@ test('a static member that restarts gets its partitions again without a new epoc
   t.equal(await successor.beat(), E.UNKNOWN_MEMBER_ID, 'an administrator can remove it')
 })
 
-test('assignments follow regular expressions, new partitions, deleted topics and the chosen assignor', async t => {
+test('assignments are updated for regex subscriptions, new partitions, deleted topics and a new assignor', async t => {
   const scene = await Scene.open({ 'group.consumer.assignors': 'range,uniform' })
   const a = await scene.joined('a', { subscribedTopicNames: [], subscribedTopicRegex: 't.*' })
   for (const [topic, partitions, expected] of [
@@ -141,7 +141,7 @@ test('a commit with an older epoch is accepted only for partitions that the memb
   t.equal((await scene.coordinator.fetchOffsets(fetch)).errorCode, E.STALE_MEMBER_EPOCH)
 })
 
-test('after a seek, no coordinator accepts an earlier commit, and members get the same partitions again', async t => {
+test('a seek fences earlier commits even after a coordinator crash; members get their partitions back', async t => {
   const { scene, a, b } = await pair()
   await scene.converge(a, b)
   t.equal(await scene.seek(77), 0)
@@ -154,7 +154,7 @@ test('after a seek, no coordinator accepts an earlier commit, and members get th
   t.same([a.partitions, await scene.offsets(), scene.listed], [[0, 1], [77], 'consumer Stable'])
 })
 
-test('offsets expire only without subscribers, and the empty group is deleted with them', async t => {
+test('committed offsets expire only if no member subscribes, and the empty group is then deleted too', async t => {
   const scene = await Scene.open()
   scene.settings.offsetsRetentionMs = 1
   const a = await scene.joined('a')
@@ -167,7 +167,7 @@ test('offsets expire only without subscribers, and the empty group is deleted wi
   t.same([await scene.offsets(), scene.listed], [[], ''])
 })
 
-test('a change that cannot be appended is reverted, and the removal of a member is tried again', async t => {
+test('a group change is rolled back if its append fails, and a failed removal of a member is retried', async t => {
   const { scene, a, b } = await pair()
   await scene.converge(a, b)
   scene.log.failAppends = new MoldauError('ERR_LOG_OFFLINE', 'the disk is full')
@@ -180,7 +180,7 @@ test('a change that cannot be appended is reverted, and the removal of a member 
   t.equal(scene.listed, 'consumer Empty')
 })
 
-test('a member does not learn of a change that is not committed', async t => {
+test('a member does not see a group change before its record is committed', async t => {
   const { scene, a, b } = await pair()
   await scene.converge(a, b)
   scene.log.isHeld = true
@@ -193,7 +193,7 @@ test('a member does not learn of a change that is not committed', async t => {
   t.same([await b.beat(), scene.listed], [0, 'consumer Stable'])
 })
 
-test('a follower that becomes the leader knows the owners without reading the log', async t => {
+test("a follower that becomes the coordinator knows each partition's owner without rereading the log", async t => {
   const { scene, a, b } = await pair()
   await a.beat()
   scene.reboot()
@@ -204,7 +204,7 @@ test('a follower that becomes the leader knows the owners without reading the lo
   t.same([await b.beat(), b.partitions, scene.log.reads], [0, [], reads])
 })
 
-test('1,000 members and 10,000 partitions', async t => {
+test('a group of 1,000 members and 10,000 partitions converges, and moves few partitions after a change', async t => {
   const scene = await Scene.open()
   scene.surroundings.setTopic('t', 10_000)
   const members = Array.from({ length: 1000 }, (_, i) => new Consumer(scene, `m${i}`, { instanceId: `i${i}` }))
@@ -229,7 +229,7 @@ test('1,000 members and 10,000 partitions', async t => {
   )
 })
 
-test('targets and tombstones of members with very long ids are written in batches below 1 MB', async t => {
+test('target assignments and tombstones of members with very long ids are written in batches below 1 MB', async t => {
   const scene = await Scene.open({ 'group.consumer.assignment.interval.ms': 1000 })
   const members = Array.from({ length: 40 }, (_, i) => new Consumer(scene, `${i}`.padEnd(30_000, 'x')))
   await beatTogether(scene, members)

@@ -1,7 +1,7 @@
 // Simulated clients send random requests to a complete coordinator. Its log delays commits and refuses appends, and the
 // coordinator is restarted, cleanly or after a crash. Invariants: no committed offset is lost. No response contains an
-// offset whose commit was refused. No member commits after a seek (broker/groups/seek.ts) has removed it. All members
-// of a generation get their assignments from the same SyncGroup request of the leader. The number of a stored
+// offset whose commit was refused. No member commits after a seek (broker/groups/classic/seek.ts) has removed it. All
+// members of a generation get their assignments from the same SyncGroup request of the leader. The number of a stored
 // generation is never used again. Every waiting request is answered. Once the faults end, the clients make progress.
 import fc from 'fast-check'
 import { test } from 'tap'
@@ -365,7 +365,8 @@ class History {
   }
 }
 
-/** The members expire while nothing can be stored. So the next coordinator loads them from the log again. */
+/** The members expire while the log refuses appends. Their removal is not stored, so the next coordinator loads them
+ *  from the log again. */
 const expiredUnstored: readonly Partial<Action>[] = [
   { kind: 'fail' },
   { kind: 'wait', ms: 40_000 },

@@ -70,7 +70,7 @@ test('the coordinator loads partitions of __consumer_offsets that Apache Kafka h
   }
 })
 
-test('a share group refuses the requests of classic groups, and does not expire', async t => {
+test('a share group refuses requests of the classic group protocol, and does not expire', async t => {
   const world = new World()
   const head = buildBatch({
     partitionLeaderEpoch: 1,

@@ -24,7 +24,7 @@ test('a classic member keeps its partitions and can commit while its group becom
   t.equal(await new ClassicConsumer(scene).join('other'), E.INCONSISTENT_GROUP_PROTOCOL)
 })
 
-test('the group becomes classic again and rebalances, even if its coordinator restarts first', async t => {
+test('a consumer group converts back to classic and rebalances, even if its coordinator restarts first', async t => {
   const { scene, old, modern } = await mixed()
   await scene.converge(old, modern)
   await modern.beat({ memberEpoch: -1 })
@@ -35,7 +35,7 @@ test('the group becomes classic again and rebalances, even if its coordinator re
   t.same([old.partitions, scene.listed], [[0, 1, 2, 3], 'classic Stable'])
 })
 
-test('a waiting JoinGroup request is answered when the group is converted', async t => {
+test('a pending JoinGroup request is answered when the group is converted to a consumer group', async t => {
   const scene = await Scene.open()
   await new ClassicConsumer(scene).join()
   const waiting = new ClassicConsumer(scene).join()
@@ -43,7 +43,7 @@ test('a waiting JoinGroup request is answered when the group is converted', asyn
   t.equal(await waiting, E.REBALANCE_IN_PROGRESS)
 })
 
-test('a classic member that does not join again is removed, and cannot keep its partitions afterwards', async t => {
+test('a classic member that does not rejoin is removed, and loses its partitions', async t => {
   const { scene, old, modern } = await mixed()
   for (let i = 0; i < 4; i++) {
     t.equal(await old.heartbeat(), E.REBALANCE_IN_PROGRESS)
@@ -69,7 +69,7 @@ test('a seek removes the classic members of a consumer group', async t => {
   t.equal(await scene.commit(old.memberId, old.generationId, 0, 5), E.UNKNOWN_MEMBER_ID)
 })
 
-test('a refused conversion leaves the classic group unchanged', async t => {
+test('a classic group is unchanged if its conversion to a consumer group is refused', async t => {
   const userData = Buffer.from('x')
   for (const { scene, old, modern } of [
     await mixed('downgrade'),
@@ -84,7 +84,7 @@ test('a refused conversion leaves the classic group unchanged', async t => {
   t.equal(scene.listed, 'consumer Stable', 'the policy "upgrade" allows no way back')
 })
 
-test('an empty group changes its type under every policy, and keeps its offsets', async t => {
+test('an empty group can change its type under every migration policy, and keeps its offsets', async t => {
   const scene = await Scene.open({ 'group.consumer.migration.policy': 'disabled' })
   const modern = await scene.joined('modern')
   await scene.commit('modern', modern.epoch, 0)
@@ -98,7 +98,7 @@ test('an empty group changes its type under every policy, and keeps its offsets'
   t.same([scene.listed, await scene.offsets()], ['consumer Stable', [1]])
 })
 
-test('a group that is too large for the record of a classic group stays a consumer group', async t => {
+test('a consumer group is not converted to classic if it would not fit into the record of a classic group', async t => {
   const { scene, old, modern } = await mixed()
   scene.surroundings.configure({ 'message.max.bytes': 100, 'group.consumer.assignment.interval.ms': 0 })
   await modern.beat({ memberEpoch: -1 })

@@ -1,7 +1,7 @@
-// Groups move from one broker to another. Followers apply committed records. An elected coordinator responds as soon as
-// the end of its log is committed. A coordinator that loses its leadership answers every waiting request, and reverts
-// what was not committed. The first tests are about single cases. The last one makes random changes. It checks that
-// every later coordinator returns all acknowledged offsets, and none that was reverted.
+// Tests the failover of the group coordinator. Followers apply committed records. An elected coordinator responds as
+// soon as the end of its log is committed. A coordinator that loses its leadership answers every waiting request, and
+// reverts what was not committed. The first tests are about single cases. The last one makes random changes. It checks
+// that every later coordinator returns all acknowledged offsets, and none that was reverted.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'

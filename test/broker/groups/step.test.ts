@@ -139,7 +139,8 @@ class Walk {
         this.#step({ kind: 'ticked' })
         return
       case 'seek':
-        // A seek for an empty group never reaches the step function, because the coordinator refuses it earlier.
+        // A seek request for an empty group never reaches the step function, because the coordinator refuses it
+        // earlier.
         if (this.group.state !== 'Empty') this.#ask(client, token, { kind, token, offsets: [] })
         return
       case 'offsets':
@@ -151,7 +152,7 @@ class Walk {
   }
 
   /** Ends the run. Clients send nothing more, and everything that was written is stored. The group must then answer all
-   *  open requests, at the latest when its time-outs expire. */
+   *  open requests, at the latest when its timeouts expire. */
   end(): void {
     for (let i = 0; i < 60 && this.#asked.size > 0; i++) {
       for (const ticket of this.#tickets.splice(0)) this.#step({ kind: 'stored', ticket })
@@ -271,7 +272,7 @@ test('group ids map to the same partitions as in Java', async t => {
   for (const [id, of50, of3] of known) t.same([partitionFor(id, 50), partitionFor(id, 3)], [of50, of3], id)
 })
 
-test('deadlines of groups expire in order, and a deadline that was moved expires only once', async t => {
+test('group deadlines expire in order, and a rescheduled deadline expires only once', async t => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(9), fc.oneof(fc.nat(100), fc.constant(Infinity))), { maxLength: 300, size: 'max' }),

@@ -95,7 +95,7 @@ async function open(settings = {}) {
   return { scene, a: new Thread(scene, 'a'), b: new Thread(scene, 'b') }
 }
 
-test('the partitions of internal topics follow from the source topics and from joins', async t => {
+test('partition counts of internal topics are derived from the source topics and from co-partitioning', async t => {
   const around = new TestSurroundings()
   const join = (sourceTopics: number[], repartitionSourceTopics: number[]) => [
     { sourceTopics, sourceTopicRegex: [], repartitionSourceTopics }
@@ -143,7 +143,7 @@ test('tasks are assigned after the initial delay and the creation of the interna
   t.same([a.statuses, a.has('activeTasks'), scene.listed], [[], [0, 1, 2, 3], 'streams Stable'])
 })
 
-test('an active task moves after it is revoked, and standby copies follow the setting of the group', async t => {
+test('an active task moves only after its revocation, and the number of standby tasks is configurable', async t => {
   const { scene, a, b } = await open({ 'group.streams.num.standby.replicas': 1 })
   await scene.converge(a)
   const { epoch } = a
@@ -166,7 +166,7 @@ test('an active task moves after it is revoked, and standby copies follow the se
   t.same([a.has('standbyTasks'), scene.listed], [[], 'streams Stable'])
 })
 
-test('a member gets no task of which another member of its process still has a copy', async t => {
+test('a member is not assigned a task while another member of the same process still holds that task', async t => {
   const { scene, a, b } = await open({ 'group.streams.num.standby.replicas': 1 })
   await scene.converge(a, b, a, b)
   const sibling = new Thread(scene, 'b2')
@@ -177,7 +177,7 @@ test('a member gets no task of which another member of its process still has a c
   t.equal(sibling.has('activeTasks').length, 2)
 })
 
-test('endpoints are sent when they have changed, and once by a new coordinator', async t => {
+test('heartbeat responses contain the endpoints only after a change, and once after a coordinator restart', async t => {
   const { scene, a } = await open()
   await a.beat({ userEndpoint: { host: 'h', port: 1 } })
   await a.beat()
@@ -197,7 +197,7 @@ test('endpoints are sent when they have changed, and once by a new coordinator',
   }
 })
 
-test('statuses report a stale topology, missing tags and a request to shut down', async t => {
+test('heartbeat responses report a stale topology, missing client tags and a shutdown request as statuses', async t => {
   const { scene, a, b } = await open({ 'group.streams.rack.aware.assignment.tags': 'zone' })
   const fields = { topology: { ...COUNTING, epoch: 1 }, clientTags: [{ key: 'zone', value: 'x' }] }
   await a.beat(fields)
@@ -213,7 +213,7 @@ test('statuses report a stale topology, missing tags and a request to shut down'
   t.same(next.statuses, [])
 })
 
-test('a static member and a member after a seek get the same tasks again', async t => {
+test('a restarted static member, and a member that rejoins after a seek, get their previous tasks back', async t => {
   const { scene, a, b } = await open()
   await a.beat({ instanceId: 'i' })
   await scene.converge(b, a, b)
@@ -226,7 +226,7 @@ test('a static member and a member after a seek get the same tasks again', async
   t.same([await b.beat(), await b.beat(), b.has('activeTasks')], [E.FENCED_MEMBER_EPOCH, 0, before])
 })
 
-test('an application can change from the classic protocol only while it is stopped', async t => {
+test('an application can switch from the classic to the streams protocol only while it is stopped', async t => {
   const { scene, a } = await open()
   await new ClassicConsumer(scene).join()
   t.equal(await a.beat(), E.GROUP_ID_NOT_FOUND)
@@ -234,7 +234,7 @@ test('an application can change from the classic protocol only while it is stopp
   t.same([await a.beat(), await new ClassicConsumer(scene).join()], [0, E.INCONSISTENT_GROUP_PROTOCOL])
 })
 
-test('a request to shut down ends when all static members have left', async t => {
+test('a request to shut down the application is cleared when all static members have left', async t => {
   const { a, b } = await open()
   await a.beat({ instanceId: 'i' })
   await a.beat({ instanceId: 'i', memberEpoch: -2, shutdownApplication: true })

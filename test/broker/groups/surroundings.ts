@@ -13,7 +13,7 @@ export class TestSurroundings implements Surroundings {
   broker = DEFAULTS
   persister = {} as Persister
   readonly topics = { byName: new Map<string, Topic>(), byId: new Map<Uuid, Topic>(), version: 0, namesVersion: 0 }
-  /** The settings of every group. */
+  /** Group settings. They apply to all groups. */
   readonly ofGroups = new Map<string, string>()
   readonly configOf: GroupConfigs = () => groupConfigOf(this.broker, this.ofGroups)
 

@@ -144,8 +144,8 @@ export class MemoryLog {
     this.batches = this.batches.filter(batch => lastOffset(batch, 0) < this.highWatermark)
   }
 
-  /** Returns the log for a coordinator that leads in a new epoch. The previous coordinator can no longer use the
-   *  log. */
+  /** Starts a new leader epoch, and returns the log for the new coordinator. The previous coordinator can no longer use
+   *  the log. */
   lead(): CoordinatorLog {
     const log = this
     const leaderEpoch = ++this.leaderEpoch
@@ -227,7 +227,7 @@ export class World {
   readonly logs: MemoryLog[]
   readonly snapshots = new MemorySnapshots()
   readonly lines: { data: Record<string, unknown>; message: string }[] = []
-  /** The partitions whose waiting fetches a coordinator has ended, as `topic:partition`. */
+  /** The partitions whose pending fetches a coordinator has completed early, as `topic:partition`. */
   readonly endedFetches: string[] = []
   coordinator: GroupCoordinator
   #uuids = 0

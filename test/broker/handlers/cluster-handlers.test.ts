@@ -238,7 +238,7 @@ test('ElectLeaders returns a result for each partition', async t => {
   )
 })
 
-test('InitProducerId always returns a new id, and refuses transactional ids that this broker does not coordinate', async t => {
+test('InitProducerId always returns a new id, and refuses a transactional id of another coordinator', async t => {
   const world = await worldOf(t)
   const client = await world.client()
   const seen = new Set<number>()

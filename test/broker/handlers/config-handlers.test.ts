@@ -1,6 +1,6 @@
 // Tests DescribeConfigs, AlterConfigs, IncrementalAlterConfigs and ListConfigResources, with a real metadata image and
 // a controller that applies each change immediately. The responses contain the right values, sources and synonyms, and
-// invalid changes are refused. An acknowledged change already has its effect.
+// invalid changes are refused. A change is in effect by the time it is acknowledged.
 import { test } from 'tap'
 import { ConfigSource } from '../../../broker/config/describe.ts'
 import { onAlterConfigs } from '../../../broker/handlers/alter-configs.ts'
@@ -131,7 +131,7 @@ test('topic settings support SET, APPEND, SUBTRACT, DELETE and replacement; inva
   t.match((await replace([{ name: 'nope', value: '9' }]))!.responses, [{ errorCode: ErrorCode.INVALID_CONFIG }])
 })
 
-test('results of changed settings are in the order of the request, whichever node handled them', async t => {
+test('IncrementalAlterConfigs returns its results in request order, whichever node handled each resource', async t => {
   const { services, context } = worldOf()
   const resource = (resourceType: number, resourceName: string, name: string, value: string) => ({
     resourceType,
@@ -160,7 +160,7 @@ test('results of changed settings are in the order of the request, whichever nod
   )
 })
 
-test('dynamic broker settings, for one broker or all, apply before the response, and can be deleted again', async t => {
+test('per-broker and cluster-wide dynamic settings take effect before the response, and can be deleted', async t => {
   const { describe, change, config } = worldOf('log.cleanup.policy=delete')
   const value = async () => {
     const { value, configSource } = (await describe(BROKER, '1', ['log.cleanup.policy'])).configs![0]!

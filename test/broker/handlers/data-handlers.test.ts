@@ -158,7 +158,7 @@ test('DeleteRecords is durable before its response, with one write for many part
   t.ok(world.files.log.filter(isWrite).length <= 2)
 })
 
-test('DeleteRecords deletes up to the high watermark, never moves the start back, and refuses compacted topics', async t => {
+test('DeleteRecords stops at the high watermark, never lowers the log start, and refuses compacted topics', async t => {
   const world = await worldOf(t)
   await world.create('t')
   await world.create('compacted', { 'cleanup.policy': 'compact' })

@@ -85,7 +85,7 @@ for (const [where, ...settings] of [['memory'], ['the disk', NO_CACHE]] as [stri
   })
 }
 
-test('a fetch does not wait for more bytes than one read can return', async t => {
+test('a fetch does not wait if min.bytes are available, even if they take more than one read of the log', async t => {
   const world = await filled(t, Array(20).fill(900 * KIB), NO_CACHE)
   const answer = await ask(world, { minBytes: 12 * MIB, limits: [32 * MIB] })
   t.notOk(answer.hasWaited)

@@ -162,7 +162,7 @@ test('Fetch works at every version, with topic names up to 12 and topic ids from
   }
 })
 
-test('a fetch session returns only changed partitions, first those that have waited longest', async t => {
+test('a fetch session returns only changed partitions, starting with those that have waited longest', async t => {
   const world = await worldOf(t)
   const { topicId } = await world.create('t', {}, 3)
   const client = await world.client()
@@ -239,7 +239,7 @@ test('waiting fetches do not read the log until a record is appended to one of t
   t.equal(looks.count, 300, 'each fetch of this partition reads the log once')
 })
 
-test('many fetches that wait at the log end are answered in rounds if appends are frequent', async t => {
+test('if appends are frequent, many waiting fetches are answered at short intervals, not on every append', async t => {
   const world = await worldOf(t)
   await world.create('t')
   const client = await world.client()
@@ -250,7 +250,7 @@ test('many fetches that wait at the log end are answered in rounds if appends ar
   await until(() => looks.count === 40, 'all fetches wait')
   await fill(client, 't', [1])
   for (const response of await Promise.all(waiting)) t.same(summary(response), [[0, 'NONE', [0]]])
-  // The clock does not advance, so the next round of responses does not begin.
+  // The broker answers these fetches in periodic rounds. The clock does not advance, so the next round does not begin.
   let answered = 0
   waiting = waitAt(1)
   for (const each of waiting) each.then(() => answered++)
@@ -325,7 +325,7 @@ test('fetches woken by the same append each get the records that they requested'
   }
 })
 
-test('a waiting fetch ends with enough bytes, at its time limit, after an error, or if the client is gone', async t => {
+test('a waiting fetch completes on enough bytes, on its timeout, on an error, or on client disconnect', async t => {
   const world = await worldOf(t)
   await world.create('t', {}, 2)
   const [client, producer] = [await world.connect(), await world.connect()]

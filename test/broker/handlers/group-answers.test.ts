@@ -38,7 +38,7 @@ const APIS = new Map<string, Api>(
 )
 const MEMBER_ID = /[\w.]*-[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g
 
-/** `history` is a field of moldau. */
+/** Response fields that are not compared. Only moldau has the field `history`. */
 const LEFT_OUT = ['throttleTimeMs', 'history']
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
@@ -154,7 +154,7 @@ class Conversation {
   }
 }
 
-test('requests of groups get the same responses as from Apache Kafka', async t => {
+test("the broker's responses to group requests equal the recorded responses of Apache Kafka", async t => {
   const world = await worldOf(
     t,
     'group.initial.rebalance.delay.ms=0',

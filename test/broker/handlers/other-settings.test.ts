@@ -54,7 +54,7 @@ test('settings of groups and of client metrics subscriptions can be changed, and
   })
 })
 
-test("a group's session time-out has to exceed its heartbeat interval", async t => {
+test("a group's session timeout has to exceed its heartbeat interval", async t => {
   const { change } = worldOf('group.consumer.max.heartbeat.interval.ms=60000')
   t.match(await change(GROUP, 'g', [['consumer.heartbeat.interval.ms', SET, '45000']]), {
     errorCode: ErrorCode.INVALID_CONFIG,
@@ -67,7 +67,7 @@ test("a group's session time-out has to exceed its heartbeat interval", async t 
   t.match(await change(GROUP, 'g', both), { errorCode: 0 })
 })
 
-test('log levels of the broker and its parts change at once, and are not stored', async t => {
+test('log levels of the broker and of its components change at once, and are not persisted', async t => {
   const { describe, change, logger } = worldOf()
   const part = logger.child({ component: 'net' })
   t.match((await describe(BROKER_LOGGER, '1')).configs, [

@@ -1,4 +1,4 @@
-// Regular expressions from clients.
+// Tests how the broker compiles and matches regular expressions that clients send.
 import { test } from 'tap'
 import { matcherOf } from '../../../broker/handlers/patterns.ts'
 
@@ -8,7 +8,7 @@ test('a pattern must match the whole text', async t => {
 })
 
 test('a pattern with large repetitions is refused before it is compiled', async t => {
-  // The compiler would report the open parenthesis.
+  // Each pattern gets an unclosed parenthesis. If the pattern were compiled, the error would be about that parenthesis.
   for (const pattern of ['a{1000}'.repeat(11), '(abcdefghijk[(]\\(){1,1000}'])
     t.equal(matcherOf(`${pattern}(`, 10_000), 'it is too complex')
   t.match(matcherOf('a{1000}(', 10_000), 'missing closing )')

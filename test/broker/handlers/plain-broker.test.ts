@@ -29,7 +29,7 @@ import { worldOf } from '../broker-fixture.ts'
 const LEVEL = 30
 const NO_PLACE = '/somewhere/else'
 
-test('requests about ACLs, delegation tokens and SASL are refused, because the broker has no security', async t => {
+test('a broker without security refuses requests about ACLs, delegation tokens and SASL', async t => {
   const client = await (await worldOf(t)).client()
   const everywhere = async <A extends Api>(api: A, request: RequestDraft<A>, expected: object) => {
     for (let version = api.versions[0]; version <= api.versions[1]; version++) {
@@ -51,7 +51,7 @@ test('requests about ACLs, delegation tokens and SASL are refused, because the b
   await everywhere(saslAuthenticate, {}, { errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage: /does not use SASL/ })
 })
 
-test('a broker that never had a transaction returns empty lists', async t => {
+test('a broker that has never had a transaction lists no transactions, and cannot describe any', async t => {
   const world = await worldOf(t)
   const client = await world.client()
   for (const version of [0, 1, 2]) {
@@ -69,7 +69,7 @@ test('a broker that never had a transaction returns empty lists', async t => {
   ])
 })
 
-test('AlterReplicaLogDirs accepts only the log directory that the replica is in', async t => {
+test('with a single log directory, AlterReplicaLogDirs accepts only that directory', async t => {
   const world = await worldOf(t)
   const client = await world.client()
   await world.create('orders')

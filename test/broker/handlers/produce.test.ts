@@ -54,7 +54,7 @@ async function isPending(work: Promise<unknown>): Promise<boolean> {
   return !isSettled
 }
 
-test('the response comes after the sync for acks=-1, after the write for acks=1, and never for acks=0', async t => {
+test('the Produce response is sent after the sync for acks=-1, after the write for acks=1, never for 0', async t => {
   const world = await worldOf(t)
   await world.create('t')
   const [first, second] = [await world.connect(), await world.connect()]
@@ -72,7 +72,7 @@ test('the response comes after the sync for acks=-1, after the write for acks=1,
   await until(async () => (await endOf(second, 't')) === 9, 'everything is committed')
 })
 
-test('with the policy page-cache the response to acks=-1 waits only for the write', async t => {
+test('with the flush policy page-cache, the response to acks=-1 waits for the write but not for a sync', async t => {
   const world = await worldOf(t, 'moldau.log.flush.policy=page-cache')
   await world.create('t')
   const release = world.holdSyncs()

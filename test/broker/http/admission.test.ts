@@ -4,7 +4,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { admitsAnonymous } from '../../../broker/http/access.ts'
 import { BODY_BYTES, BodyBudget } from '../../../clients/console/body-budget.ts'
 
-test('HTTP needs no login only from a client that can use an open Kafka listener', async t => {
+test('an HTTP client needs no login only if it could also use a Kafka listener without authentication', async t => {
   const localAndRemote = (listeners: string, between: string): boolean[] => {
     const { config } = loadConfig({ set: [`listeners=${listeners}`, `inter.broker.listener.name=${between}`] })
     const open = config.listeners.filter(each => each.protocol === 'PLAINTEXT')
@@ -17,7 +17,7 @@ test('HTTP needs no login only from a client that can use an open Kafka listener
   t.same(localAndRemote('SASL_SSL://:2', 'SASL_SSL'), [false, false])
 })
 
-test('uploads are limited for each user and for all users together', async t => {
+test('the memory for HTTP uploads is limited per user and in total', async t => {
   const budget = new BodyBudget()
   const releases = [...'aaabbccd'].map(user => budget.reserve(user, BODY_BYTES))
   t.same(releases.map(Boolean), [true, true, false, true, true, true, true, false])

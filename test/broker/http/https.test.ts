@@ -43,7 +43,7 @@ async function serve(t: Test, ...more: string[]) {
   return { get, certified, renew, outside, lookout, port, ca: authority.certificate }
 }
 
-test('with an SSL listener, a trusted certificate is a login, and probes need none', async t => {
+test('with an SSL listener, a trusted client certificate authenticates, and health probes need no login', async t => {
   const { get, certified, renew, outside, lookout, port, ca } = await serve(t, 'moldau.http.tls.listener=broker')
   t.match(await get(await certified('CN=broker')), { status: 200, text: 'store="key",subject="CN=broker"}' })
   t.match(await get(await certified('CN=other')), { status: 403, text: 'User:CN=other needs Describe' })
@@ -67,7 +67,7 @@ test('with an SSL listener, a trusted certificate is a login, and probes need no
   await Promise.all([lookout.close(), once(silent, 'close')])
 })
 
-test('with a SASL_SSL listener, passwords and tokens are logins, but not while the broker starts', async t => {
+test('with a SASL_SSL listener, HTTP accepts passwords and tokens, but not while the broker is starting', async t => {
   const { get, certified, outside } = await serve(
     t,
     'moldau.http.tls.listener=CLIENT',
@@ -92,7 +92,7 @@ test('with a SASL_SSL listener, passwords and tokens are logins, but not while t
   t.match(await get(ADMIN), { status: 503 })
 })
 
-test('beside an open listener for clients, a caller without credentials has the rights of ANONYMOUS', async t => {
+test('if a client listener needs no login, an HTTP caller without credentials has the rights of ANONYMOUS', async t => {
   const { get, outside } = await serve(t, 'listener.security.protocol.map=CLIENT:PLAINTEXT,BROKER:SSL')
   t.match(await get({}), { status: 403, text: 'User:ANONYMOUS' })
   t.match(await get({ auth: 'admin:wrong' }), { status: 401 })

@@ -41,7 +41,7 @@ function fixture() {
   return { clock, state, logins, holdChecks, afterDelay }
 }
 
-test('Basic carries every password, and malformed headers give no credentials', async t => {
+test('the Authorization header is parsed for any Basic password, and a malformed header is ignored', async t => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), password => {
       const parsed = parseAuthorization(`bAsIc ${Buffer.from(`zoë:${password}:`).toString('base64')}`)
@@ -63,7 +63,7 @@ test('Basic carries every password, and malformed headers give no credentials', 
   t.equal(cookieIn('xa=1; a1=2; a=3', 'a'), '3')
 })
 
-test('a right password is checked once, until it changes or is forgotten', async t => {
+test('a correct password is verified once, and cached until it changes or the cache entry expires', async t => {
   const { clock, state, logins, afterDelay } = fixture()
   await Promise.all(Array.from({ length: 20 }, () => logins.check(ALICE, 'a')))
   t.match(await logins.check(ALICE, 'a'), { principal: 'User:alice' })
@@ -76,7 +76,7 @@ test('a right password is checked once, until it changes or is forgotten', async
   t.equal(await afterDelay(logins.check(ALICE, 'a')), 'wrong')
 })
 
-test('a password that is replaced during its check is refused', async t => {
+test('a login is refused if the password is changed while it is being verified', async t => {
   const { clock, state, logins, holdChecks, afterDelay } = fixture()
   const release = holdChecks()
   const result = logins.check(ALICE, 'a')
@@ -86,7 +86,7 @@ test('a password that is replaced during its check is refused', async t => {
   t.equal(await afterDelay(result), 'wrong')
 })
 
-test('a failed login is answered only after the delay', async t => {
+test('the response to a failed HTTP login is delayed', async t => {
   const { clock, logins } = fixture()
   const results: unknown[] = []
   for (const name of ['alice', 'nobody'])
@@ -98,7 +98,7 @@ test('a failed login is answered only after the delay', async t => {
   t.same(results, ['wrong', 'wrong'])
 })
 
-test('password checks run one at a time, and their number is limited for each address and in total', async t => {
+test('password checks run one at a time, and pending checks are limited per address and in total', async t => {
   const { state, logins, holdChecks, afterDelay } = fixture()
   for (const address of ['a', 'scraper']) await logins.check(ALICE, address)
   holdChecks()
@@ -111,7 +111,7 @@ test('password checks run one at a time, and their number is limited for each ad
   t.equal(state.checks, 3)
 })
 
-test('a token and its session end when the token expires', async t => {
+test('a token and the HTTP session created with it are refused once the token has expired', async t => {
   const { clock, logins, afterDelay } = fixture()
   const sessions = new Sessions(clock)
   const id = sessions.begin((await logins.check({ token: 't' }, 'a')) as Login)
@@ -121,7 +121,7 @@ test('a token and its session end when the token expires', async t => {
   t.equal(await afterDelay(logins.check({ token: 't' }, 'a')), 'wrong')
 })
 
-test('sessions are limited for each user, in total and in time', async t => {
+test('HTTP sessions expire, and their number is limited per user and in total', async t => {
   const clock = new SimulatedClock()
   const sessions = new Sessions(clock)
   const begin = (principal: string): string => sessions.begin({ principal, isValid: () => true })
@@ -135,7 +135,7 @@ test('sessions are limited for each user, in total and in time', async t => {
   t.equal(alive(many), 0)
 })
 
-test('a line of /metrics is kept only if its group and its topic are visible, whatever the group is called', async t => {
+test('/metrics is filtered to the groups and topics the caller may see, for any characters in a group id', async t => {
   const groups = fc.string({ unit: fc.constantFrom('"', '\\', '\n', '\r', 'n', ',topic=', '}', 'ü') })
   await fc.assert(
     fc.asyncProperty(groups, async group => {

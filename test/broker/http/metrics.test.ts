@@ -128,7 +128,7 @@ test('each scrape shows the current values and partitions, although unchanged li
   t.same(await ends(), ['{topic="b",partition="0"} 1'])
 })
 
-test('metrics show open and ended transactions, and a marker adds no time lag to a group', async t => {
+test('metrics count open and finished transactions, and a transaction marker adds no time lag to a group', async t => {
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 2)
   await producer.write('a', 'x')
@@ -146,7 +146,7 @@ test('metrics show open and ended transactions, and a marker adds no time lag to
   })
 })
 
-test('a broker requests the log end offsets of partitions on other brokers, with one request for each leader', async t => {
+test('for lag metrics, a broker gets the end offsets of remote partitions with one request per leader', async t => {
   const asked: string[] = []
   const openLink: OpenLink = brokerId => ({
     async send(_api, _version, request) {

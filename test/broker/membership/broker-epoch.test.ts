@@ -52,7 +52,7 @@ class Lives {
   }
 }
 
-test('the stored broker epoch survives a crash with group-commit, and not with page-cache', async t => {
+test('the stored broker epoch survives a crash with the flush policy group-commit, but not page-cache', async t => {
   const lives = new Lives()
   t.equal(await lives.begin('group-commit', 10), -1, 'a new directory has no earlier epoch')
   lives.crash()

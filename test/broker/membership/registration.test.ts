@@ -1,6 +1,6 @@
 // The registration and the heartbeats of a broker. The test simulates the controller. The broker recovers from every
-// error. It reports only an epoch that an earlier process has stored. It sends heartbeats even if responses are late,
-// and it can always stop.
+// error. As its previous broker epoch, it reports only one that an earlier process has stored. It sends heartbeats even
+// if responses are late, and it can always stop.
 import { test } from 'tap'
 import { Registration } from '../../../broker/membership/registration.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
@@ -116,7 +116,7 @@ test('a starting broker registers, is unfenced, and then sends heartbeats at the
   t.strictSame(story.asked.slice(6), ['b11', 'b11', 'b11'])
 })
 
-test('a starting broker ends if its registration is refused permanently, and retries after other errors', async t => {
+test('a starting broker exits if its registration is refused permanently, and retries after other errors', async t => {
   const { INCONSISTENT_CLUSTER_ID, INVALID_REGISTRATION, UNSUPPORTED_VERSION } = ErrorCode
   for (const refusal of [INCONSISTENT_CLUSTER_ID, INVALID_REGISTRATION, UNSUPPORTED_VERSION]) {
     const story = new Story()
@@ -182,7 +182,7 @@ test('a broker tells the controller about a change at once, even while a heartbe
   t.strictSame(story.asked, ['b11', 'b11', 'b11'])
 })
 
-test('a stopping broker sends heartbeats until the controller lets it end or the time limit is reached', async t => {
+test('a stopping broker sends heartbeats until the controller allows the shutdown, or until a timeout', async t => {
   const orderly = new Story()
   await orderly.start()
   orderly.beats = [{}, { isFenced: true }, { shouldShutDown: true }]

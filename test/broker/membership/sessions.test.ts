@@ -1,6 +1,6 @@
 // How the controller detects dead brokers. If the process of a broker has ended, the controller notices this at once:
 // the connection closes, and the address refuses new connections. A broker that is only silent is fenced after its
-// whole session time-out. Pauses of the controller's own process do not count towards the time-out.
+// whole session timeout. Pauses of the controller's own process do not count towards the timeout.
 import { test } from 'tap'
 import { BrokerSessions, type Caller } from '../../../broker/membership/sessions.ts'
 import type { Address } from '../../../broker/net/network.ts'
@@ -13,7 +13,7 @@ type Found = 'answered' | 'refused' | 'silent'
 
 const ADDRESS: Address = { host: 'b2', port: 9092 }
 
-/** Sessions with a time-out of 6 s. The test decides the result of each address check. */
+/** Sessions with a timeout of 6 s. The test decides the result of each address check. */
 class Watch {
   readonly clock = new TestClock(0)
   readonly stalls = new Stalls(this.clock)
@@ -117,7 +117,7 @@ test('a broker is fenced even if its listener closes a little later than its con
   t.strictSame(watch.fenced, ['2 gone'])
 })
 
-test('a broker that lost its connection keeps its session if its address accepts connections or is silent', async t => {
+test('a disconnected broker keeps its session if a connection to its address succeeds or hangs', async t => {
   for (const found of ['answered', 'silent'] as const) {
     const watch = new Watch()
     const line = connection()
@@ -132,7 +132,7 @@ test('a broker that lost its connection keeps its session if its address accepts
   }
 })
 
-test('a heartbeat on any connection cancels the check of a broker whose connection ended', async t => {
+test('a heartbeat on any connection cancels the address check of a disconnected broker', async t => {
   const watch = new Watch()
   const [first, second] = [connection(1), connection(2)]
   watch.beat(first)
@@ -164,7 +164,7 @@ test('a heartbeat on any connection cancels the check of a broker whose connecti
   t.strictSame(late.fenced, ['2 gone'], 'the connection may end before its last heartbeat is processed')
 })
 
-test('a broker that has completed a controlled shutdown is not checked', async t => {
+test('the controller does not check the address of a broker that has completed a controlled shutdown', async t => {
   const watch = new Watch()
   const line = connection()
   watch.beat(line)
@@ -176,7 +176,7 @@ test('a broker that has completed a controlled shutdown is not checked', async t
   t.equal(watch.looks, 0)
 })
 
-test('a new controller checks every broker once, and gives each a full session time-out', async t => {
+test('a new controller checks the address of every broker once, and gives each a full session timeout', async t => {
   const gone = new Watch([2, 3])
   gone.found = 'refused'
   await turns(2)
@@ -197,7 +197,7 @@ test('a new controller checks every broker once, and gives each a full session t
   t.strictSame(over.fenced, [], 'another controller is active, so this one fences no broker')
 })
 
-test("pauses of the controller's process do not count towards the session time-outs of brokers", async t => {
+test("pauses of the controller's process do not count towards the session timeouts of brokers", async t => {
   const watch = new Watch()
   watch.beat()
   await watch.pass(5000)
@@ -216,7 +216,7 @@ test("pauses of the controller's process do not count towards the session time-o
   t.strictSame(polled.fenced, [])
 })
 
-test('if a timer is late, this counts as a pause of the process, whichever timer runs first', t => {
+test('a late timer counts as a pause of the process, and every timer that is due sees that pause', t => {
   const clock = new TestClock(0)
   const stalls = new Stalls(clock)
   t.equal(stalls.totalMs, 0)
@@ -267,7 +267,7 @@ test('a new registration replaces an earlier one only if the earlier broker proc
   }
 })
 
-test('if all other replicas are silent, a stopped broker stays in the in-sync set until sessions expire', async t => {
+test('a stopped broker stays in the in-sync set while all other members are silent, until they are fenced', async t => {
   const watch = new Watch()
   watch.isr = [1, 2, 3]
   watch.found = 'silent'

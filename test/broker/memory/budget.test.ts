@@ -1,6 +1,6 @@
-// The memory budget for requests and responses. All memory is released, every waiting request gets memory in the end,
+// The memory budget for requests and responses. All memory is released, every waiting request eventually gets memory,
 // and large and normal requests do not block each other. If memory is short, responses become smaller, but never empty.
-// A connection is closed if it holds memory that others wait for, and makes no progress.
+// A connection is closed if it holds memory that other connections are waiting for, and makes no progress.
 import { test } from 'tap'
 import { MemoryBudget, type RequestReservation } from '../../../broker/memory/budget.ts'
 import { ResponseReservation } from '../../../broker/memory/responses.ts'
@@ -83,7 +83,7 @@ test('large requests get memory in order, and a very large request does not bloc
   t.ok(last.hasRoom)
 })
 
-test('a connection is closed if its request stops arriving half-way while others wait for memory', async t => {
+test('a connection is closed if it stalls in the middle of a request while others wait for memory', async t => {
   const { memory, tick } = budget()
   const [stuck, slow] = [new Peer(memory, 90), new Peer(memory, 4)]
   tick()

@@ -124,7 +124,7 @@ test('bytes after a request body are ignored, as in Kafka', async t => {
   t.equal(decodeResponse(metadata, 12, answer).body.brokers.length, 1)
 })
 
-test('a connection with an incomplete frame is closed by the idle time-out without a log line', async t => {
+test('a connection with an incomplete frame is closed by the idle timeout without a log line', async t => {
   const world = await worldOf(t, 'connections.max.idle.ms=5000')
   const [silent, slow] = [await open(world), await open(world)]
   let isClosed = false

@@ -93,7 +93,7 @@ test('a stopping broker disconnects idle clients that stay connected, and client
   }
 })
 
-test('a stopping broker sends whole responses to clients that read, and waits only briefly for others', async t => {
+test('a stopping broker finishes its responses to reading clients, and waits only briefly for the rest', async t => {
   const answer = Buffer.alloc(30_000_000, 'x')
   const { clock, pass } = heldClock()
   const { listeners, port } = await serve(() => [answer], {}, clock)

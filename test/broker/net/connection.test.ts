@@ -26,7 +26,7 @@ test('responses leave a connection in the order of its requests', async t => {
   await listeners.close()
 })
 
-test('a request without a response does not change the order of the others', async t => {
+test('a request without a response does not change the order of the other responses', async t => {
   const { listeners, port } = await serve(request => (String(request) === 'none' ? null : [request]))
   const socket = await open(port)
   const answer = readUntil(socket, 2)
@@ -193,7 +193,7 @@ test('the memory of requests is released when their connection ends, even if the
   }
 })
 
-test('an unread response counts only towards the memory limit for its kind of client', async t => {
+test('an unread response counts only against its own memory limit: consumer, follower or controller', async t => {
   const readers = ['consumer', 'follower', 'controller'] as const
   const answer = Buffer.alloc(3_000_000)
   const begun: string[] = []

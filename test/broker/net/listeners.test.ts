@@ -58,7 +58,7 @@ test('all nodes of a cluster return the same addresses, even if only one broker 
   t.end()
 })
 
-test('a broker in a container returns localhost to clients of its host, and its own address to other containers', t => {
+test('a broker in a container advertises localhost to its host, and its own address to other containers', t => {
   const endPoints = [{ name: 'PLAINTEXT', host: 'a1b2c3', port: 9092 }]
   const image = { brokers: new Map([[1, { brokerId: 1, fenced: false, rack: null, endPoints }]]) }
   const told = (clientHost: string, published: number) => {
@@ -96,7 +96,7 @@ test('each listener returns its own advertised address', async t => {
   t.same(await told('127.0.0.1', outside), Array(3).fill('broker.example.org 39092'))
 })
 
-test('a controller listener accepts only requests for controllers', async t => {
+test('a controller listener accepts only the APIs of controllers', async t => {
   const world = await worldOf(
     t,
     'listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0',

@@ -1,4 +1,4 @@
-// When the outlet releases the memory of responses that wait behind each other.
+// Tests when the outlet, which sends the responses of a connection, releases the memory of queued responses.
 import { test } from 'tap'
 import type { ByteStream } from '../../../broker/net/network.ts'
 import { Outlet } from '../../../broker/net/outlet.ts'
@@ -6,7 +6,7 @@ import { SENT_BYTES, TurnWork } from '../../../broker/net/turn-work.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { Holds } from '../../../protocol/memory-pool.ts'
 
-test('a response keeps its memory when an earlier response without pooled memory has been sent', async t => {
+test('sending a response without pooled memory does not release the memory of the next queued response', async t => {
   const writes: (() => void)[] = []
   const stream = { cork() {}, uncork() {}, write: (_: Buffer, done: () => void) => writes.push(done) }
   const turnWork = new TurnWork(systemClock, SENT_BYTES)

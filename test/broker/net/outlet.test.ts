@@ -99,7 +99,7 @@ test('small responses of one event-loop turn are joined into one write, and thei
   t.ok(outlet.isEmpty)
 })
 
-test('a response in reused memory is copied before the memory is released', async t => {
+test('a response in pooled memory is copied before that memory is released', async t => {
   const { peer, outlet } = opened(loop().turnWork)
   const { bytes, holds } = held(new MemoryPool(), 600 * 1024)
   const given: Buffer[] = []
@@ -183,7 +183,7 @@ test('memory that the operating system may still read is retained after the conn
   t.ok(outlet.isEmpty)
 })
 
-test('memory of responses that wait for a later event-loop turn is released with the connection', async t => {
+test('closing a connection releases the memory of responses that were deferred to a later event-loop turn', async t => {
   const { turnWork, turn } = loop()
   turnWork.spend(1)
   turnWork.spend(2 * SENT_BYTES)

@@ -56,7 +56,7 @@ test('a fetch that waits does not block a produce request on its connection, and
   t.same(order, ['fetch', 'produce', 'offsets', 'metadata'])
 })
 
-test('a waiting JoinGroup delays the responses to later requests on its connection, not their handling', async t => {
+test('a pending JoinGroup delays the responses to later requests on its connection, but not their effects', async t => {
   const world = await worldOf(t, 'group.initial.rebalance.delay.ms=3000', 'offsets.topic.num.partitions=1')
   await world.create('t')
   await world.metadata(['__consumer_offsets'])
@@ -244,7 +244,8 @@ test('consumers that do not read their responses delay other consumers, but not 
   let isServed = false
   const waiting = Promise.all([
     fetchAs(consumer, -1, -1),
-    // These two pretend to be followers: one has an unknown broker id, and the other has an outdated broker epoch.
+    // These two clients pretend to be followers: one has an unknown broker id, and the other has an outdated broker
+    // epoch.
     fetchAs(stranger, brokerEpoch, 7),
     fetchAs(await world.connect(), brokerEpoch - 1)
   ]).then(responses => {
@@ -275,7 +276,7 @@ test('consumers that do not read their responses delay other consumers, but not 
   await until(() => world.broker.memory.accounts.every(each => each.usedBytes === 0), 'all memory is released')
 })
 
-/** Waits for the response. The clock does not advance, so the response must not depend on a time-out. */
+/** Waits for the response. The clock does not advance, so the response must not depend on a timeout. */
 async function soon<T>(answer: Promise<T>): Promise<T> {
   let isThere = false
   void answer.then(() => {

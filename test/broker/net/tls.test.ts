@@ -55,7 +55,7 @@ function produceOf(value: Buffer, acks: number) {
   return { acks, timeoutMs: 10_000, topicData: [{ name: 'orders', partitionData: [{ index: 0, records }] }] }
 }
 
-test('large records pass through TLS unchanged, and requests before a close are not lost', async t => {
+test('large records pass through TLS unchanged, and requests sent just before a close are not lost', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
   await world.create('orders')
   const client = await connectWith(world, CLIENT)
@@ -71,7 +71,7 @@ test('large records pass through TLS unchanged, and requests before a close are 
   t.equal(await userOf(connectWith(world, CLIENT)), 'ANONYMOUS')
 })
 
-test('a throttled TLS connection is not read, and loses nothing', async t => {
+test('the broker stops reading from a throttled TLS connection, and loses none of its requests', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
   await world.create('orders')
   const setQuota = async (remove: boolean) => {
@@ -97,7 +97,7 @@ test('a throttled TLS connection is not read, and loses nothing', async t => {
 
 for (const clientAuth of ['required', 'requested']) {
   for (const version of ['TLSv1.2', 'TLSv1.3']) {
-    test(`ssl.client.auth=${clientAuth} with ${version}: only a valid certificate names a user`, async t => {
+    test(`ssl.client.auth=${clientAuth} with ${version}: only a valid certificate authenticates a user`, async t => {
       const world = await secureWorld(t, 'SSL', {
         ...SERVER,
         'listener.name.secure.ssl.client.auth': clientAuth,
@@ -153,7 +153,7 @@ test("ssl.cipher.suites takes Java's names, and excludes a TLS version that has 
   await t.rejects(tlsSocket(world, { minVersion: 'TLSv1.3' }))
 })
 
-test('the wrong protocol on either port is logged once a minute, with the setting to change', async t => {
+test('TLS on a plaintext port, or the reverse, is logged once a minute with the setting to change', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
   const tryBoth = async (): Promise<void> => {
     await t.rejects(userOf(world.connect('SECURE')))
@@ -171,7 +171,7 @@ test('the wrong protocol on either port is logged once a minute, with the settin
   t.equal(linesOf(world, 'wrong-security-protocol').length, 4)
 })
 
-test('a changed file or AlterConfigs replaces the certificate; an unusable one is refused', async t => {
+test('the certificate is reloaded after a file change or AlterConfigs, and an unusable one is refused', async t => {
   const directory = t.testdir()
   const save = (name: string, { key, certificate }: Issued): string => {
     writeFileSync(`${directory}/${name}`, key + certificate)
@@ -182,7 +182,7 @@ test('a changed file or AlterConfigs replaces the certificate; an unusable one i
     'ssl.keystore.location': save('a.pem', ofBroker),
     'ssl.keystore.type': 'PEM'
   })
-  // Certificates are issued for the real time.
+  // Certificates are valid from the real current time, so the broker's clock must show that time.
   world.clock.nowMs = Date.now
   const earlier = await connectWith(world, CLIENT)
   const poll = async (event: string): Promise<void> => {
@@ -218,7 +218,7 @@ test('a changed file or AlterConfigs replaces the certificate; an unusable one i
   await t.resolves(userOf(earlier))
 })
 
-test('between nodes, a new authority must be trusted before its certificates are used', async t => {
+test('on an inter-broker listener, a new CA must be in the trust store before its certificates are used', async t => {
   const moved = await issue(otherAuthority, { subject: 'CN=broker', hosts: HOSTS })
   const stores = (own: Issued, ...trusted: Issued[]) => {
     const [first, ...rest] = [own, ...trusted].map(each => new X509Certificate(each.certificate))
@@ -266,7 +266,7 @@ test('an invalid TLS record closes an established connection', async t => {
   relay.close()
 })
 
-test('1,000 silent, slow and cut handshakes: other clients are served, and memory stays bounded', async t => {
+test('during 1,000 silent, slow and aborted handshakes, other clients are served and memory is bounded', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
   const recorder = createServer().listen(0, '127.0.0.1')
   await once(recorder, 'listening')
@@ -292,7 +292,7 @@ test('1,000 silent, slow and cut handshakes: other clients are served, and memor
   t.equal(linesOf(world, 'authentication-failed').length, 1)
 })
 
-test('at the limit of unfinished handshakes, the address with most of them loses its oldest', async t => {
+test('at the limit of pending handshakes, the address with the most handshakes loses its oldest one', async t => {
   const handshakes = new Handshakes(new CatalogClock())
   const aborted: string[] = []
   handshakes.begin('quiet', () => aborted.push('quiet'))

@@ -61,7 +61,7 @@ test('a large batch is refused with the same error as a small one', async t => {
   t.equal(await world.offset('a', LATEST), await world.offset('a', EARLIEST))
 })
 
-test('a batch with acks=0 is appended without a response, and a refusal closes the connection', async t => {
+test('a batch with acks=0 is appended without a response, and a refused batch closes the connection', async t => {
   const world = await worldOf(t)
   await world.create('a')
   const client = await world.connect()

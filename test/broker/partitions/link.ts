@@ -31,7 +31,7 @@ interface Follower {
   }
 }
 
-/** One connection from a follower to a leader. There are no time-outs, because every request gets either a response or
+/** One connection from a follower to a leader. There are no timeouts, because every request gets either a response or
  *  an error. */
 export class Link implements ReplicaLink {
   readonly #from: Follower

@@ -38,7 +38,7 @@ async function offsetAt(node: Node, version: number, replicaId: number, timestam
   return errorCode === 0 ? offset : errorName(errorCode)
 }
 
-test('a consumer with the debugging replica id can read from any replica, others only from the leader', async t => {
+test('a consumer can read from any replica with the debugging replica id, otherwise only from the leader', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await one.produce('x')
@@ -103,7 +103,7 @@ test('ListOffsets with the debugging replica id and DescribeProducers use the lo
   }
 })
 
-test('requests of older versions to a follower get an error code after which old clients try again', async t => {
+test('a follower answers old request versions with an error code that old clients retry', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   three.held.path = '/a-0/'

@@ -106,7 +106,7 @@ interface FetchSent {
   }[]
 }
 
-test('if a large response to a replica fetch arrives slowly, the next replica fetches get more time', async t => {
+test('if a large fetch response arrives slowly, the follower raises the timeout of its next fetches', async t => {
   const cluster = await clusterOf(t)
   const [one, two] = cluster.nodes as [Node, Node]
   const { onWire } = cluster
@@ -181,7 +181,7 @@ test("a follower that was down longer than the retention time continues at the l
   t.equal(three.partition().log.state.durableEndOffset, 6)
 })
 
-test('a damaged log is kept under another name and fetched from another replica, if there is one', async t => {
+test('a damaged log is renamed and kept, and its records are fetched from another replica if there is one', async t => {
   const cluster = await clusterOf(t)
   const [one, , three] = cluster.nodes as [Node, Node, Node]
   await one.produce('1')
@@ -215,7 +215,7 @@ test('a damaged log is kept under another name and fetched from another replica,
   )
 })
 
-test('a follower fetches at once from a new leader, even if its fetch for another partition waits', async t => {
+test('a follower fetches from a new leader at once, even if it has a pending fetch for another partition', async t => {
   const cluster = await clusterOf(t, { set: ['replica.fetch.wait.max.ms=5000'] })
   await cluster.create('b', [[2, 1, 3]])
   const [one, two, three] = cluster.nodes as [Node, Node, Node]

@@ -41,7 +41,7 @@ test('a new leader returns no latest offset before the start offset of its epoch
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await one.produce('1')
-  // After these cuts, the followers have the records, but do not know that they are committed.
+  // Once these links are cut, the followers have the records, but do not know that they are committed.
   cluster.cuts.add('2>1').add('3>1')
   await cluster.until(() => two.partition().logEndOffset === 1 && three.partition().logEndOffset === 1)
   cluster.cuts.add('3>2').add('1>2')

@@ -58,7 +58,8 @@ const HANDLERS = new Map<Api, Handler>(
   ])
 )
 
-/** The free space that every broker keeps in reserve. The disks have much more free space, unless a test limits it. */
+/** The free space that every broker keeps in reserve on its disk. The disks have much more free space, unless a test
+ *  limits it. */
 export const RESERVE_BYTES = 100_000
 
 export class Node {

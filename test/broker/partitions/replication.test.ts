@@ -85,7 +85,7 @@ test('consumers read committed records only, and diverging followers do not adva
   await cluster.until(() => two.partition().highWatermark === 2)
 })
 
-test('a leader proposes an in-sync set again if the result of its request is unknown', async t => {
+test('a leader retries an AlterPartition request whose outcome is unknown', async t => {
   const cluster = await clusterOf(t, { set: ['replica.lag.time.max.ms=1000'] })
   const [one] = cluster.nodes as [Node]
   let failures = 0
@@ -172,7 +172,7 @@ test("waiting produce requests get an error with the new leader's id as soon as 
   two.held.release()
 })
 
-test('if the same broker leads again in the next epoch, it still acknowledges earlier requests', async t => {
+test('a pending produce request is still acknowledged if the same broker stays leader in the next epoch', async t => {
   const cluster = await clusterOf(t)
   const [one, two] = cluster.nodes as [Node, Node]
   two.held.path = '/a-0/'
@@ -197,7 +197,7 @@ test('if the same broker leads again in the next epoch, it still acknowledges ea
   t.match(response, { errorCode: 0, baseOffset: 0 })
 })
 
-test('slow followers leave the in-sync set and return; produce requests below min.insync.replicas are refused', async t => {
+test('a slow follower leaves and rejoins the in-sync set; below min.insync.replicas produce is refused', async t => {
   const cluster = await clusterOf(t, { min: 2, set: ['replica.lag.time.max.ms=1000'] })
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await one.produce('x')
@@ -223,7 +223,7 @@ test('slow followers leave the in-sync set and return; produce requests below mi
   await cluster.until(() => two.partition().highWatermark === 3 && three.partition().highWatermark === 3)
 })
 
-test('a leader that was paused ignores fenced replicas and fetches of earlier registrations (KIP-903)', async t => {
+test('a leader that was paused ignores fenced replicas and fetches with a stale broker epoch (KIP-903)', async t => {
   const cluster = await clusterOf(t, { set: ['replica.lag.time.max.ms=1000'] })
   const [one, , three] = cluster.nodes as [Node, Node, Node]
   await one.produce('x')
@@ -244,7 +244,7 @@ test('a leader that was paused ignores fenced replicas and fetches of earlier re
     } as never)
   const refused = await late(old)
   t.equal(refused.responses[0]?.partitions[0]?.errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  // The leader has not got the metadata from which it would learn that broker 3 is fenced.
+  // The leader receives no more metadata, so it does not learn that broker 3 is fenced.
   one.isDeaf = true
   await three.crash()
   cluster.fence(3)

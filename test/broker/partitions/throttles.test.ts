@@ -27,7 +27,8 @@ async function pass(cluster: Cluster, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 10) await cluster.pass(10)
 }
 
-/** Partition 0 has 100 KB on broker 1. Partition 1 is empty on broker 1, and partition 2 is in sync on 1 and 2. */
+/** Creates a cluster with three partitions. Partition 0 has 100 KB on broker 1. Partition 1 is empty on broker 1, and
+ *  partition 2 is in sync on brokers 1 and 2. */
 async function filled(t: Test, settings: readonly string[] = []): Promise<Cluster> {
   const cluster = await Cluster.start([1, 2, 3], settings)
   t.teardown(() => cluster.stop())
@@ -54,7 +55,7 @@ const THROTTLES: Record<string, (cluster: Cluster, rate: string | null) => void>
 }
 
 for (const [name, throttle] of Object.entries(THROTTLES)) {
-  test(`the ${name} throttle keeps its rate until it is removed`, async t => {
+  test(`the ${name} throttle limits replication to its rate until the throttle is removed`, async t => {
     const cluster = await filled(t)
     throttle(cluster, '10000')
     await reassign(cluster, [1, 2])
@@ -67,7 +68,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     await isOne(t, [cluster.node(1), cluster.node(2)], 'the logs are equal')
   })
 
-  test(`the ${name} throttle delays no write, and causes few fetches while it blocks`, async t => {
+  test(`a ${name} throttle of 0 does not delay produce requests, and causes no busy loop of fetches`, async t => {
     const cluster = await filled(t)
     throttle(cluster, '0')
     await reassign(cluster, [1, 2])
@@ -79,7 +80,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     t.equal(cluster.node(2).partition().logEndOffset, 0)
   })
 
-  test(`a batch that is larger than the ${name} rate passes while other partitions have records`, async t => {
+  test(`a batch larger than the ${name} throttle rate is replicated even if other partitions are busy`, async t => {
     const cluster = await filled(t)
     await cluster.node(1).produce(RECORD.repeat(500), { index: 1 })
     throttle(cluster, '10000')
@@ -101,7 +102,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
   })
 }
 
-test('without a fetch session, a partition that got records is fetched last, so that large batches of others pass', async t => {
+test('without a fetch session, a follower lists recently served partitions last, to avoid starvation', async t => {
   const cluster = await filled(t, ['max.incremental.fetch.session.cache.slots=0'])
   await cluster.node(1).produce(RECORD.repeat(500), { index: 1 })
   THROTTLES.follower?.(cluster, '10000')
@@ -114,7 +115,7 @@ test('without a fetch session, a partition that got records is fetched last, so 
   }
 })
 
-test('a rate does not apply to replicas that are not listed', async t => {
+test('a throttle rate does not apply to replicas that are not listed as throttled', async t => {
   const cluster = await filled(t)
   for (const throttle of Object.values(THROTTLES)) throttle(cluster, '0')
   configure(cluster, 'a', 'leader.replication.throttled.replicas', '0:2,1:1')

@@ -49,7 +49,7 @@ function agreeOn(world: QuorumWorld, ids: number[]): Promise<boolean> {
   return world.waitFor(() => world.isInStep() && world.running.every(knows))
 }
 
-/** Four nodes. Node 1 starts the cluster, and the nodes in `added` become voters. */
+/** Starts four nodes. Node 1 starts the cluster, and the nodes in `added` become voters. */
 async function grown(t: Test, added: number[], set: string[] = []): Promise<QuorumWorld> {
   const world = await formed({
     nodes: 4,
@@ -63,7 +63,7 @@ async function grown(t: Test, added: number[], set: string[] = []): Promise<Quor
   return world
 }
 
-test('the voters survive snapshots and a power failure, and a node that missed all changes finds the leader', async t => {
+test('the voter set survives snapshots and power loss; a node that missed all changes finds the leader', async t => {
   const world = await grown(t, [], SMALL)
   world.node(4).kill()
   for (const id of [2, 3]) await add(world, id)
@@ -80,7 +80,7 @@ test('the voters survive snapshots and a power failure, and a node that missed a
   t.ok(await agreeOn(world, [2, 3]))
 })
 
-test('a truncation undoes a change of the voters', async t => {
+test('truncating the metadata log reverts a change of the voter set', async t => {
   const world = await grown(t, [2, 3])
   const [first, others] = [world.node(1), world.followers]
   const change = { kind: 'remove', voter: logOf(world.node(3)).quorum } as const
@@ -95,7 +95,7 @@ test('a truncation undoes a change of the voters', async t => {
   t.ok(await agreeOn(world, [1, 2, 3]))
 })
 
-test('with automatic joining, a node joins once, and replaces its lost directory', async t => {
+test('with auto-join, nodes become voters, also after a disk loss, but a removed voter does not rejoin', async t => {
   const world = await grown(t, [], ['controller.quorum.auto.join.enable=true'])
   t.ok(await agreeOn(world, [1, 2, 3, 4]))
   await remove(world, 4)
@@ -107,7 +107,7 @@ test('with automatic joining, a node joins once, and replaces its lost directory
   t.ok(await world.waitFor(() => world.isInStep() && isSelfVoter(logOf(node).quorum)))
 })
 
-test('a node with a new directory id does not vote as the voter with its old directory id', async t => {
+test('a voter that has a new directory id cannot vote under its old directory id', async t => {
   const world = await grown(t, [2, 3])
   world.node(3).wipe()
   await world.until(world.node(3).start())
@@ -127,7 +127,7 @@ test('a voter that has lost its metadata log but not its directory id votes agai
   t.ok(await agreeOn(world, [1, 2, 3]), 'the two remaining voters elect a leader')
 })
 
-test('a leader and a follower that restart with other addresses update their entries', async t => {
+test('a leader or follower that restarts with new addresses updates its endpoints in the voter set', async t => {
   const world = await grown(t, [])
   for (const id of [1, 3]) {
     const node = world.node(id)
@@ -142,7 +142,7 @@ test('a leader and a follower that restart with other addresses update their ent
   }
 })
 
-test('an unusable new voter is refused with the reason, and the voters stay the same', async t => {
+test('adding an unusable voter is refused with the reason, and the voter set stays the same', async t => {
   const world = await grown(t, [])
   const refusals: [object, number, RegExp][] = [
     [{ clusterId: 'other' }, ErrorCode.INCONSISTENT_CLUSTER_ID, /this is cluster/],
@@ -160,7 +160,7 @@ test('an unusable new voter is refused with the reason, and the voters stay the 
   t.ok(await agreeOn(world, [1]))
 })
 
-test('an observer with the directory of another cluster stops', async t => {
+test('an observer stops if its directory belongs to another cluster', async t => {
   const world = await grown(t, [])
   const node = world.node(4)
   node.wipe()
@@ -170,7 +170,7 @@ test('an observer with the directory of another cluster stops', async t => {
   t.match(node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /reports another one/ })
 })
 
-test('a broker with the id of a static voter does not fetch, and reports the reason', async t => {
+test('a broker-only node with the id of a static voter fetches no metadata, and reports the reason', async t => {
   const world = await formed()
   t.teardown(() => world.end())
   const node = world.followers[0] as QuorumNode
@@ -183,7 +183,7 @@ test('a broker with the id of a static voter does not fetch, and reports the rea
   t.match([...(logOf(node).quorumFacts.searched?.values() ?? [])], [/a voter with this node's id/])
 })
 
-test('the first node does not lead alone after it has lost its metadata log, nor while it catches up', async t => {
+test('the founding voter does not lead alone after losing its metadata log, not even while catching up', async t => {
   const world = await grown(t, [2, 3], ['controller.quorum.fetch.max.bytes=1'])
   const node = world.node(1)
   await loseMetadataLog(node)
@@ -202,7 +202,7 @@ test('the first node does not lead alone after it has lost its metadata log, nor
   t.ok(await agreeOn(world, [1, 2, 3]))
 })
 
-test('a voter without the controller role does not count as running', async t => {
+test('a voter that restarts without the controller role does not count as live for a voter change', async t => {
   const world = await grown(t, [2, 3])
   await agreeOn(world, [1, 2, 3])
   const node = world.node(3)
@@ -213,7 +213,7 @@ test('a voter without the controller role does not count as running', async t =>
   t.match(await remove(world, 2), { errorMessage: /do not respond: 3/ })
 })
 
-test('a voter keeps its address if the new one is only the default host name, or cannot be reached', async t => {
+test('a voter keeps its stored address if the new one is just the default host name, or is unreachable', async t => {
   const world = await grown(t, [2, 3])
   const node = world.node(3)
   for (const address of [`:${PORT}`, 'node-3:1']) {

@@ -90,7 +90,7 @@ test('a cluster id that is configured on one node applies to the cluster, whiche
   t.ok(leaders.size > 1, `first leaders: ${[...leaders]}`)
 })
 
-test('voters with different cluster ids form no cluster, and log one line', async t => {
+test('voters with different cluster ids do not form a cluster, and log the mismatch once', async t => {
   for (const isFormatted of [true, false]) {
     const ids = new Map([
       [1, NAMED],

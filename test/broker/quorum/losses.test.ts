@@ -1,6 +1,5 @@
-// One node has lost files, or some of its files are damaged. This delays only that node. With its complete log, the
-// node would refuse some candidates. It must not vote for these candidates after the loss either. Its damaged files
-// must not stop another node.
+// One node has lost files, or some of its files are damaged. This must delay only that node, and must not stop another
+// one. The node must not vote for a candidate that it would have refused with its complete log.
 
 import { test } from 'tap'
 import type { MetadataSnapshots } from '../../../broker/quorum/metadata-snapshots.ts'

@@ -39,7 +39,7 @@ const snapshotsOf = (names: string[]) =>
     .filter(id => id !== null)
     .filter(({ endOffset }) => endOffset > 0)
 
-test('metadata records in a snapshot are deleted from the log, and a damaged snapshot is skipped', async t => {
+test('metadata records are deleted from the log once a snapshot has them; a damaged snapshot is skipped', async t => {
   const node = new Node({
     set: ['metadata.log.max.record.bytes.between.snapshots=2000', 'internal.metadata.log.segment.bytes=3000']
   })

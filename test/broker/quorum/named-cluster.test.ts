@@ -36,7 +36,7 @@ test('a node without a cluster id adopts one from another voter, and drops it if
   t.end()
 })
 
-test('two voters adopt the new cluster id of the third, although they have told each other the old one', t => {
+test("two voters adopt the third voter's new cluster id, although they still report the old one", t => {
   const [two, three] = [listener().cluster, listener().cluster]
   // Voter 1 now belongs to cluster b and not to cluster a. The other two voters still report cluster a to each other.
   two.hear(3, 'a')

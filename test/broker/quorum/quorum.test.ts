@@ -126,7 +126,7 @@ test('a quorum leader continues to lead if it is slow, or paused for a second', 
   }
 })
 
-test('a quorum leader that resigns is replaced at once while its process continues', async t => {
+test('a quorum leader that resigns but keeps running is replaced at once', async t => {
   const world = await formed({ seed: 6 })
   const old = leaderOf(world)
   const began = world.agenda.nowUs
@@ -137,7 +137,7 @@ test('a quorum leader that resigns is replaced at once while its process continu
   world.end()
 })
 
-test('a stopping quorum leader is replaced at once, and the whole cluster can stop in order', async t => {
+test('a quorum leader that shuts down is replaced at once, and the whole cluster can shut down cleanly', async t => {
   const world = await formed({ seed: 5 })
   const old = leaderOf(world)
   const began = world.agenda.nowUs
@@ -228,7 +228,7 @@ test('a node that loses power while it installs a snapshot can install it again'
   t.ok(during > 3, `${during} power failures during the installation`)
 })
 
-test('if a metadata log lacks its first records, a snapshot always has them, even after a power failure', async t => {
+test('a snapshot always covers the records deleted from the metadata log, even after a power failure', async t => {
   for (let afterUs = 0; afterUs < 16_000; afterUs += 1250) {
     const world = await formed({ seed: 41, set: SMALL })
     const away = world.followers[0] as QuorumNode

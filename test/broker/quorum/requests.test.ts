@@ -284,8 +284,8 @@ test("invalid Vote, BeginQuorumEpoch and EndQuorumEpoch requests get Kafka's err
   t.match(await tool.vote(follower, { epoch: epoch + 1, lastOffset: -1 }), { error: 'INVALID_REQUEST', ...known })
   t.match(await tool.vote(follower, { epoch, lastOffsetEpoch: epoch }), { error: 'INVALID_REQUEST', ...known })
   t.match(await tool.vote(follower, { epoch: epoch + 1, voterId: 9 }), { error: 'INVALID_VOTER_KEY', ...known })
-  // In this request, both the epoch and the epoch of the last record are 0. A vote request with equal epochs gets
-  // INVALID_REQUEST, but a pre-vote request may have them. So the test sends a pre-vote request.
+  // In this request, the candidate's epoch and the epoch of its last record are both 0. A vote request with equal
+  // epochs gets INVALID_REQUEST, but a pre-vote request may have them. So the test sends a pre-vote request.
   t.match(await tool.vote(follower, { epoch: epoch - 1, preVote: true }), { error: 'FENCED_LEADER_EPOCH', ...known })
   const pre = { epoch, lastOffset: 1000, lastOffsetEpoch: epoch, preVote: true }
   t.match(

@@ -17,7 +17,7 @@ function linkTo(maxVersion: number | null) {
   return { send: send as never, count: () => asked }
 }
 
-test('the common metadata version is the lowest that this node and the other voters support', async t => {
+test('the common metadata version is the highest one that this node and all other voters support', async t => {
   const levels = new VoterLevels()
   t.equal(levels.common, METADATA_VERSION)
   await levels.ask(2, linkTo(METADATA_VERSION + 1))

@@ -61,7 +61,7 @@ test('quotas apply to the clients of all brokers, and not to the brokers themsel
   await passing(clock, admin.send(createTopics, 7, { topics, timeoutMs: 60_000 }))
   await passing(clock, setQuotas(admin, { user: null }, { consumer_byte_rate: 1, controller_mutation_rate: 0.001 }))
 
-  await t.test('all brokers share controller_mutation_rate, and each mutes only its client', async t => {
+  await t.test('controller_mutation_rate is cluster-wide, and each broker mutes only its own client', async t => {
     await passing(clock, admin.send(createTopics, 7, creating(1, 'first')))
     for (const id of NODE_IDS) {
       const response = await passing(clock, (await open(id)).send(createTopics, 7, creating(1, 'second')))

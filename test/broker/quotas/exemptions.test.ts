@@ -34,21 +34,21 @@ function exemptUsers(api: Api, request: object, context: Partial<RequestContext>
   )
 }
 
-test('requests between brokers are exempt only if the sender has ClusterAction', async t => {
+test('inter-broker requests are exempt from quotas only if the sender has ClusterAction', async t => {
   t.same(exemptUsers(fetch, fetchOf(2)), ['broker'])
   t.same(exemptUsers(writeTxnMarkers, {}), ['broker'])
   t.same(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 4 }), ['broker'])
   t.same(exemptUsers(vote, {}, { listener: 'controller' }), ['broker'])
 })
 
-test('requests of clients are not exempt for any principal', async t => {
+test('client requests are never exempt from quotas, whatever the principal', async t => {
   for (const replicaId of [-2, -1, 1, 3]) t.same(exemptUsers(fetch, fetchOf(replicaId)), [])
   t.same(exemptUsers(produce, {}), [])
   t.same(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 3 }), [])
   t.same(exemptUsers(createTopics, {}, { listener: 'controller', isForwarded: true }), [])
 })
 
-test('ApiVersions is exempt only before a login', async t => {
+test('ApiVersions is exempt from quotas only before the login', async t => {
   t.same(exemptUsers(apiVersions, {}, { listenerName: 'LOGIN' }), ['ANONYMOUS'])
   t.same(exemptUsers(apiVersions, {}, { listenerName: 'OPEN' }), [])
 })

@@ -5,7 +5,7 @@ import { alterClientQuotas } from '../../../protocol/messages/alter-client-quota
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { QuotaEntity } from '../../../replication/controller/client-quotas.ts'
 
-/** Names by entity type. Null is the default. */
+/** The name for each entity type of a quota. Null stands for the default entity. */
 export type Names = Readonly<Record<string, string | null>>
 /** Values by kind of quota. Null removes the quota. */
 export type Values = Readonly<Record<string, number | null>>

@@ -30,7 +30,7 @@ function limitsOf(entities: readonly Names[], quota = QUOTA): Limits {
   )
 }
 
-test('of any subset of the eight levels, the first one applies', async t => {
+test('the quota with the highest precedence applies, for any subset of the eight user/client-id levels', async t => {
   const client = { principal: 'User:CN=a:b', clientId: 'shop' }
   for (let subset = 1; subset < 256; subset++) {
     const limits = limitsOf(levelsOf('CN=a:b', 'shop').filter((_, level) => subset & (1 << level)))
@@ -41,7 +41,7 @@ test('of any subset of the eight levels, the first one applies', async t => {
   t.equal(limitsOf([{ 'client-id': null }]).ofClient(QUOTA, { ...client, clientId: null })?.value, 1)
 })
 
-test('two clients share a quota exactly if they agree in the entity types of that quota', async () => {
+test("two clients share a quota if and only if they have the same names for the quota's entity types", async () => {
   const name = fc.constantFrom('a', 'a/a', '1:a', '/')
   const client = fc.record({ user: name, 'client-id': name })
   const property = fc.property(client, client, fc.nat(7), (first, second, level) => {
@@ -55,7 +55,7 @@ test('two clients share a quota exactly if they agree in the entity types of tha
   fc.assert(property, { numRuns: 3000 })
 })
 
-test('the quota of an address applies to all its spellings, and takes precedence over the default', async t => {
+test('the quota of an IP address applies to every notation of that address, and overrides the default', async t => {
   const limits = limitsOf([{ ip: '0:0:0:0:0:0:0:1' }, { ip: '192.0.2.1' }, { ip: null }], 'connection_creation_rate')
   t.same(
     ['::1', '192.0.2.1', '192.0.2.2'].map(each => limits.ofAddress(each)),
@@ -64,7 +64,7 @@ test('the quota of an address applies to all its spellings, and takes precedence
   t.equal(limits.hasClientQuotas, false)
 })
 
-test('a sampled rate allows ten seconds of its quota at once, and forgets use after eleven seconds', async t => {
+test('a sampled rate allows a burst of ten seconds of quota, and drops usage after eleven seconds', async t => {
   const rate = new SampledRate(WINDOW)
   rate.add(1000, 0)
   t.equal(rate.throttleMs(100, 0), 0)
@@ -104,7 +104,7 @@ test('a client that sends as soon as each throttle time is over gets about its q
   fc.assert(property)
 })
 
-test('a token bucket admits at most its size and its rate, and admits again after the throttle time', async () => {
+test('a token bucket allows at most its burst size plus its refill rate, and recovers after the throttle', async () => {
   const steps = fc.array(fc.tuple(fc.nat(30_000), fc.nat(500)))
   const property = fc.property(steps, fc.integer({ min: 1, max: 20 }), (operations, perSecond) => {
     const bucket = new TokenBucket(WINDOW)
@@ -124,7 +124,7 @@ test('a token bucket admits at most its size and its rate, and admits again afte
   fc.assert(property)
 })
 
-test('with endless client ids, the measurements of inactive clients are dropped and those of active ones stay', async t => {
+test('with very many client ids, the rate meters of inactive clients are evicted and active ones are kept', async t => {
   const meters = new Meters(() => ({}))
   const long = 'x'.repeat(30_000)
   const inactive = meters.of('inactive')
@@ -152,7 +152,7 @@ function ratesOf(limits: { address?: number; broker?: number }) {
   return { clock, rates, admit }
 }
 
-test('above the rate of the broker, a limited number of connections wait and are accepted in order', async t => {
+test("above the broker's connection rate, a limited number of connections wait and are accepted in order", async t => {
   const { clock, rates, admit } = ratesOf({ broker: 1 })
   t.strictSame(admit(10), Array(10).fill(true))
   const waiting = admit(WAITING_MAX)
@@ -166,7 +166,7 @@ test('above the rate of the broker, a limited number of connections wait and are
   t.equal(clock.timerCount, 0)
 })
 
-test('connections above the rate of their address are refused, and do not use the rate of the broker', async t => {
+test("connections above the per-IP rate are refused, and do not count against the broker's rate", async t => {
   const { clock, rates, admit } = ratesOf({ address: 1, broker: 2 })
   t.strictSame(admit(10), Array(10).fill(true))
   clock.advance(5000)

@@ -51,7 +51,7 @@ for (const version of [3, 9]) {
   })
 }
 
-test('the connections of a user share the default quota of users, and another user has its own', async t => {
+test('the default user quota is shared by all connections of one user, but not between users', async t => {
   const loginModule = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
   const world = await worldOf(
     t,
@@ -71,7 +71,8 @@ test('the connections of a user share the default quota of users, and another us
     return (await client.send(produce, 9, producing(6000))).throttleTimeMs > 0
   }
   t.same([await isThrottled('ann'), await isThrottled('bob'), await isThrottled('ann')], [false, false, true])
-  // The teardown waits until the broker has closed each connection, which it does only after the mute.
+  // The teardown waits until the broker has closed each connection, and the broker closes a muted connection only when
+  // its throttle time is over.
   world.clock.advance(3000)
 })
 
@@ -86,7 +87,7 @@ test('a producer with acks=0 is muted, and loses no records if it closes its con
   t.equal((await world.produce('events', [{ value: 'x' }])).baseOffset, 4)
 })
 
-test('a mute ends when the quota is raised or removed, or the broker stops', async t => {
+test('a throttled connection is unmuted when its quota is raised or removed, or when the broker stops', async t => {
   const { world, admin, greedy, quotas } = await limited(t, {})
   const exceed = async () => {
     await setQuotas(admin, GREEDY, { producer_byte_rate: 1 })
@@ -105,7 +106,7 @@ test('a mute ends when the quota is raised or removed, or the broker stops', asy
   t.equal(quotas.mutedConnections, 0)
 })
 
-test('a fetch is limited to the rest of the quota, is empty above the quota, and its session continues', async t => {
+test('a fetch is capped at the remaining quota; over the quota it returns nothing but keeps its session', async t => {
   const { world, admin, greedy } = await limited(t, { consumer_byte_rate: 1000 })
   for (let count = 0; count < 5; count++) await admin.send(produce, 9, producing(4000))
   const batchBytes = bytesIn(await admin.send(fetch, 12, fetching(4)))
@@ -124,7 +125,7 @@ test('a fetch is limited to the rest of the quota, is empty above the quota, and
   )
 })
 
-test('a batch above the whole quota reaches only one of the fetches that share the quota', async t => {
+test('a batch larger than the whole quota is returned to only one of the fetches that share the quota', async t => {
   const { admin, open, greedy } = await limited(t, { consumer_byte_rate: 10 })
   const waiting = [greedy, greedy, await open()].map(each => each.send(fetch, 4, { ...fetching(0), maxWaitMs: 60_000 }))
   await admin.send(apiVersions, 0, {})
@@ -136,7 +137,7 @@ test('a batch above the whole quota reaches only one of the fetches that share t
   t.ok(claimed.throttleTimeMs > 0, 'a fetch with the id of an unknown broker is not exempt')
 })
 
-test('request_percentage counts the time of work and not of waiting, and throttles for at most one sample', async t => {
+test('request_percentage counts processing time but not waiting, and throttles for at most one window', async t => {
   const { world, admin, greedy, open, quotas } = await limited(t, { request_percentage: 1 })
   const waited = await world.passing(greedy.send(fetch, 12, { ...fetching(0), maxWaitMs: 500 }), 100)
   t.equal(waited.throttleTimeMs, 0)
@@ -156,7 +157,7 @@ test('request_percentage counts the time of work and not of waiting, and throttl
   t.equal(quotas.throttled.get('request_percentage')?.count, 4)
 })
 
-test('controller_mutation_rate refuses topics in new versions, and only throttles old versions', async t => {
+test('over controller_mutation_rate, new request versions are refused, and old ones are only throttled', async t => {
   const { world, greedy, open } = await limited(t, { controller_mutation_rate: 1 })
   await greedy.send(createTopics, 6, { ...creating(100, 'checked'), validateOnly: true })
   t.match(await greedy.send(createTopics, 6, creating(12, 'events', 'a')), {
@@ -180,7 +181,7 @@ test('controller_mutation_rate refuses topics in new versions, and only throttle
   t.equal(await autoCreate(), 0)
 })
 
-test('the settings of the windows determine how much a client may use at once', async t => {
+test("the quota window settings determine the size of a client's burst", async t => {
   const windows = ['quota.window.num=3', 'quota.window.size.seconds=2']
   const world = await worldOf(t, ...windows, 'controller.quota.window.num=2', 'controller.quota.window.size.seconds=3')
   const admin = await world.client()
@@ -201,7 +202,7 @@ test('a connection above connection_creation_rate is closed after a delay', asyn
   await t.rejects(refused)
 })
 
-test('max.connection.creation.rate delays connections, but on the inter-broker listener only its own rate does', async t => {
+test('max.connection.creation.rate delays connections; the inter-broker listener obeys only its own rate', async t => {
   const world = await worldOf(
     t,
     'listeners=PLAINTEXT://127.0.0.1:0,CLIENTS://127.0.0.1:0',

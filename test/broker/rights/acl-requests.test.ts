@@ -17,7 +17,7 @@ async function described(connection: Connection, filter = EVERY_ACL): Promise<Ac
   return resources.flatMap(({ acls, ...resource }) => acls.map(each => ({ ...resource, ...each })))
 }
 
-test('filters select the same ACLs for describing and deleting, and all brokers know a change at once', async t => {
+test('DescribeAcls and DeleteAcls filters match the same ACLs, and all brokers see a change at once', async t => {
   const { admin, onEachBroker } = await securedCluster(t, 3)
   const admins = await onEachBroker('admin')
   for (const [fields, positions] of FILTERS) {
@@ -35,7 +35,7 @@ test('filters select the same ACLs for describing and deleting, and all brokers 
   }
 })
 
-test('an invalid ACL or filter fails alone, and a repeated ACL is stored once', async t => {
+test('an invalid ACL or filter does not fail the rest of its request, and a duplicate ACL is stored once', async t => {
   const { admin } = await securedCluster(t)
   const valid = aclOf('READ TOPIC')
   t.same(await addAcls(admin, [valid, ...INVALID_ACLS, valid]), [
@@ -50,7 +50,7 @@ test('an invalid ACL or filter fails alone, and a repeated ACL is stored once', 
   t.same(await described(admin), [valid])
 })
 
-test('a request that is too large changes nothing', async t => {
+test('an ACL request that is too large changes no ACL', async t => {
   const { admin, active } = await securedCluster(t)
   const acls = Array.from({ length: 10_001 }, (_, at) => aclOf('READ TOPIC', `topic-${at}`))
   const long = acls.slice(0, 100).map(each => ({ ...each, principal: 'User:'.padEnd(30_000, 'x') }))
@@ -69,7 +69,7 @@ test('a request that is too large changes nothing', async t => {
   t.equal(active.metadata.image.acls.size, 1, 'one filter for each ACL is not too much')
 })
 
-test('a range of addresses needs metadata.version 4.4-IV1', async t => {
+test('an ACL for a range of IP addresses needs metadata.version 4.4-IV1', async t => {
   const image = new MetadataImage()
   const codes = [31, 32].map(level => {
     image.features.set('metadata.version', level)
@@ -79,7 +79,7 @@ test('a range of addresses needs metadata.version 4.4-IV1', async t => {
   t.same(codes, [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NONE])
 })
 
-test('many ACLs are created in steps, and those that deny come first', async t => {
+test('a large number of ACLs is created in several batches, with the DENY ACLs first', async t => {
   const exception = aclOf('READ TOPIC', 'secret', DENY)
   const steps = creationSteps([...new Array(500).fill(aclOf('READ TOPIC')), exception])
   t.same(

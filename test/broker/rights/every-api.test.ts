@@ -37,7 +37,8 @@ async function responsesTo(
   return responses
 }
 
-/** One broker gets every version. Three brokers add forwarding, for which the newest version is enough. */
+/** A single broker is tested with every version of each request. The cluster of three brokers only adds forwarding, so
+ *  the newest version is enough there. */
 function samplesFor(brokers: number, name: string, topicId: string): Sample[] {
   return samplesOf(name, topicId).map(each => (brokers === 1 ? each : { ...each, versions: each.versions.slice(-1) }))
 }
@@ -60,7 +61,7 @@ function stateOf(nodes: readonly Services[]): string {
   return JSON.stringify(states)
 }
 
-test('every API has a row in the table of rights, and every row with a guard has a sample request', async t => {
+test('every API has a row in the rights table, and every API that needs a right has a sample request', async t => {
   t.same(Object.keys(RIGHTS).sort(), HANDLERS.map(each => each.api.name).sort())
   const sampled = new Set(samplesOf(NAME, UNKNOWN_ID).map(each => each.api.name))
   t.same(
@@ -72,14 +73,14 @@ test('every API has a row in the table of rights, and every row with a guard has
   t.match(rightsAsMarkdown(), '| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |')
 })
 
-test('with an authorizer, a handler without a row is not called', async t => {
+test('with an authorizer, the handler of an API that is missing from the rights table is not called', async t => {
   const api: Api = { ...heartbeat, name: 'Unlisted' }
   const guarded = withRights(handler(api, () => ({})))
   t.throws(() => guarded.handle({}, {} as RequestContext, { authorizer: { isEnabled: true } } as Services), /no row/)
 })
 
 for (const brokers of [1, 3]) {
-  test(`${brokers} broker(s)`, async t => {
+  test(`authorization of every API on ${brokers} broker(s)`, async t => {
     const { admin, nodes, onEachBroker, onController } = await securedCluster(t, brokers)
     const topicId = await createResources(await onEachBroker('admin'), NAME)
     const alice = { broker: await onEachBroker('alice'), controller: [await onController('alice')] }
@@ -104,7 +105,7 @@ for (const brokers of [1, 3]) {
       t.equal(stateOf(nodes), before)
     })
 
-    await t.test('the rights of a request are enough, and no other operation replaces one of them', async t => {
+    await t.test('each request is served with its listed rights, and denied if any of them is missing', async t => {
       for (const sample of samples.filter(each => brokers === 1 || each.api.listeners.includes('controller'))) {
         const { api, needs, alternative } = sample
         const everything = needs.map(need => aclOf(need.replace(/^\w+/, 'ALL') as Need, NAME))

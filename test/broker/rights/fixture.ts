@@ -11,7 +11,7 @@ export async function securedCluster(t: Test, brokers = 1) {
   const opened: Connection[] = []
   t.teardown(async () => {
     for (const each of opened) await each.close()
-    // A clean stop of all nodes at once would wait for time limits.
+    // The nodes are killed, because a controlled shutdown of all nodes at once would wait for timeouts.
     await Promise.all(cluster.nodes.map(each => each.kill()))
     await cluster.stop()
   })

@@ -17,7 +17,7 @@ const DENIED = 'TOPIC_AUTHORIZATION_FAILED'
 const JOINING = { memberId: 'a', rebalanceTimeoutMs: 60_000, topicPartitions: [] }
 const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] }
 
-test('topics of groups', async t => {
+test('consumer, share and streams groups need rights on their topics', async t => {
   const { admin, alice, active } = await securedCluster(t)
   const ids: Record<string, string> = {}
   for (const name of ['open', 'visible', 'hidden']) ids[name] = await createResources([admin], name)
@@ -26,7 +26,7 @@ test('topics of groups', async t => {
   const ofAlice = new RawShareGroup(alice)
   for (const name of Object.keys(ids)) await ofAdmin.alter(name, 0)
 
-  await t.test('the records of a share group need Read', async t => {
+  await t.test('fetching records in a share group needs Read on the topic', async t => {
     const member = { groupId: 'g', memberId: 'a' }
     const topics = [ids.visible, ids.hidden].map(topicId => ({ topicId, partitions: [{ partitionIndex: 0 }] }))
     t.same(errorsIn(await alice.send(shareFetch, 2, { ...member, topics, maxRecords: 1 })), [
@@ -39,7 +39,7 @@ test('topics of groups', async t => {
     ])
   })
 
-  await t.test('the offsets of a share group need Describe to be seen, and Read to be changed', async t => {
+  await t.test('describing share group offsets needs Describe on the topic, and changing them needs Read', async t => {
     t.equal(await ofAlice.offsets(), 'open 0+1 visible 0+1')
     const named = ['hidden', 'absent', 'open'].map(topicName => ({ topicName, partitions: [0] }))
     t.equal(await ofAlice.offsets(named), `hidden ${DENIED} absent ${DENIED} open 0+1`)
@@ -48,7 +48,7 @@ test('topics of groups', async t => {
     t.equal(await ofAdmin.offsets(), 'visible 0+1 hidden 0+1')
   })
 
-  await t.test('a group that uses a hidden topic is not described', async t => {
+  await t.test('a user cannot describe a group that uses a topic which the user may not describe', async t => {
     await ofAdmin.join('a', ['hidden'])
     await admin.send(consumerGroupHeartbeat, 1, { ...JOINING, groupId: 'c', subscribedTopicNames: ['hidden'] })
     const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['hidden'] }] }
@@ -70,7 +70,7 @@ test('topics of groups', async t => {
     t.same(assignment?.topicPartitions, [{ topicId: ids.open, partitions: [0] }])
   })
 
-  await t.test('an internal topic of a streams group needs Create', async t => {
+  await t.test('creating an internal topic of a streams group needs the Create right', async t => {
     await addAcls(admin, [aclOf('DESCRIBE TOPIC', 'refused'), aclOf('ALL TOPIC', 'created')])
     const join = (name: string) => {
       const topology = {

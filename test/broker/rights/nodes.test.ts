@@ -1,5 +1,5 @@
-// The rights of nodes on each other: switching the authorizer on, restarting, and losing a right. Without logins, nodes and
-// clients are all User:ANONYMOUS.
+// Tests the authorization of requests between nodes: enabling the authorizer, restarting, and losing a right. Without
+// logins, all nodes and clients are User:ANONYMOUS.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -78,10 +78,10 @@ async function write(nodes: readonly InProcessNode[]): Promise<number | undefine
   return undefined
 }
 
-test('nodes that are no super users', async t => {
+test('authorization between nodes that are not super users', async t => {
   const { nodes, first, lines, add, logged } = await openCluster(t)
 
-  await t.test('can switch the authorizer on one by one under load, and get a warning', async t => {
+  await t.test('the authorizer can be enabled by a rolling restart under load, and nodes log a warning', async t => {
     const offsets: (number | undefined)[] = []
     let isWriting = true
     const writing = (async () => {
@@ -107,8 +107,9 @@ test('nodes that are no super users', async t => {
     await logged('node-is-no-super-user')
   })
 
-  await t.test('keep running when an ACL takes their right, and log the reason once', async t => {
-    // Once the cluster has an ACL, it is closed to all other users. The response may be lost for the same reason.
+  await t.test('nodes keep running when a new ACL denies their requests, and log the reason once', async t => {
+    // Once the cluster resource has an ACL, all other users are denied, including the nodes. So the response to this
+    // request may never arrive.
     void connected(first, each => addAcls(each, [aclOf('ALL CLUSTER')])).catch(() => {})
     await logged('denied-by-other-node', 'Fetch')
     await logged('denied-by-other-node', 'BrokerHeartbeat')
@@ -122,7 +123,7 @@ test('nodes that are no super users', async t => {
     )
   })
 
-  await t.test('log what is missing after a restart of all nodes, and start when they are super users', async t => {
+  await t.test('after a full restart, nodes log the missing right, and start once they are super users', async t => {
     await Promise.all(nodes.map(each => each.kill()))
     lines.length = 0
     const starting = Promise.allSettled(nodes.map(each => each.start()))

@@ -44,7 +44,7 @@ function reading(topic: string, fetchOffset = 0) {
   return { topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1000 }] }
 }
 
-test('Produce writes the allowed topics; with acks=0, a denial closes the connection', async t => {
+test('Produce appends only to the allowed topics; with acks=0, a denied topic closes the connection', async t => {
   const { alice, ends } = await withOpen(t, 'WRITE TOPIC')
   const { responses } = await alice.send(produce, 9, oneRecordTo('hidden', 'open'))
   t.same(responses.map(errorsIn), [[DENIED], []])
@@ -53,7 +53,7 @@ test('Produce writes the allowed topics; with acks=0, a denial closes the connec
   t.same(ends(), [3, 1])
 })
 
-test('a revoked right takes effect in a fetch that waits, and in the rest of its session', async t => {
+test('revoking a right affects a pending fetch and all later fetches of its session', async t => {
   const { alice, admin, active } = await withOpen(t, 'READ TOPIC')
   const { sessionId } = await alice.send(fetch, 12, { sessionEpoch: 0, topics: [reading('open', 1)] })
   const opened = t.capture(active.fetchSessions, 'open', active.fetchSessions.open)
@@ -77,7 +77,7 @@ test('a user can neither use nor close the fetch session of another user', async
   t.notOk(active.measures.topics.has('invented'), 'a denied name gets no counters')
 })
 
-test('lists, cursors and counters omit what the user may not describe', async t => {
+test('lists, cursors and counts in responses omit resources that the user may not describe', async t => {
   const { alice, admin, ids } = await withOpen(t, 'DESCRIBE TOPIC', 'DESCRIBE GROUP', 'DESCRIBE TRANSACTIONAL_ID')
   await admin.send(offsetCommit, 8, { groupId: 'open', topics: [{ name: 'hidden', partitions: [{}] }] })
   const producer = await admin.send(initProducerId, 4, { transactionalId: 'open', transactionTimeoutMs: 60_000 })
@@ -110,7 +110,7 @@ test('lists, cursors and counters omit what the user may not describe', async t 
   }
 })
 
-test('an allowed name does not give access to another topic whose id is sent with it', async t => {
+test('a request with an allowed topic name and the id of another topic gives no access to the other one', async t => {
   const { alice, ids, ends } = await withOpen(t, 'ALL TOPIC')
   const topics = [{ name: 'open', topicId: ids.hidden }]
   t.same(errorsIn(await alice.send(metadata, 12, { topics })), ['UNKNOWN_TOPIC_ID'])
@@ -119,7 +119,7 @@ test('an allowed name does not give access to another topic whose id is sent wit
   t.same(errorsIn(await alice.send(deleteTopics, 6, { topics: [{ topicId: ids.open }] })), [])
 })
 
-test('authorized operations include implied ones', async t => {
+test('the authorized operations in a response include the implied operations', async t => {
   const { alice } = await withOpen(t, 'WRITE TOPIC', 'READ GROUP', 'CREATE CLUSTER')
   const asked = { includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true }
   const topics = [{ topicAuthorizedOperations: bitOf('WRITE') | bitOf('DESCRIBE') }]
@@ -129,7 +129,7 @@ test('authorized operations include implied ones', async t => {
   t.equal(groups[0]?.authorizedOperations, bitOf('READ') | bitOf('DESCRIBE'))
 })
 
-test('WriteTxnMarkers writes a bounded number of markers, and the others get a retriable error', async t => {
+test('WriteTxnMarkers writes a limited number of markers, and returns a retriable error for the rest', async t => {
   const { admin, ends } = await withOpen(t)
   const markerFor = (count: number) => ({
     producerId: 7,
@@ -142,11 +142,11 @@ test('WriteTxnMarkers writes a bounded number of markers, and the others get a r
   t.same(ends(), [1001, 1])
 })
 
-test('through a broker that forwards', async t => {
+test('authorization of requests that a broker forwards to the controller', async t => {
   const { alice, admin, active } = await securedCluster(t, 3)
   const topicNames = (): string[] => [...active.metadata.image.topicsByName.keys()]
 
-  await t.test('topics are created on first use only with the right to do so', async t => {
+  await t.test('a topic is auto-created only if the user has the right to create it', async t => {
     await setAcls(admin, [aclOf('DESCRIBE TOPIC'), aclOf('CREATE TOPIC', 'open')])
     for (const coordinatorKeys of [[], ['hidden']]) await alice.send(findCoordinator, 4, { coordinatorKeys })
     await alice.send(addOffsetsToTxn, 3, { transactionalId: 'hidden', groupId: 'hidden' })
@@ -155,7 +155,7 @@ test('through a broker that forwards', async t => {
     t.same(topicNames(), ['open'])
   })
 
-  await t.test('CreateTopics returns settings only with DescribeConfigs', async t => {
+  await t.test("CreateTopics returns the topic's settings only if the user has DescribeConfigs", async t => {
     await setAcls(admin, [aclOf('CREATE CLUSTER'), aclOf('DESCRIBE_CONFIGS TOPIC', 'shown')])
     const asked = ['shown', 'hidden'].map(name => ({ name, numPartitions: 1, replicationFactor: 1 }))
     const { topics } = await alice.send(createTopics, 7, { topics: asked })
@@ -168,7 +168,7 @@ test('through a broker that forwards', async t => {
     )
   })
 
-  await t.test('only the allowed settings change, and the results keep their order', async t => {
+  await t.test('only authorized resources get their settings changed, and results are in request order', async t => {
     await setAcls(admin, [
       aclOf('ALTER_CONFIGS TOPIC', 'open', { host: '127.0.0.0/8' }),
       aclOf('ALTER_CONFIGS TOPIC', 'hidden', { host: '10.0.0.0/8' })

@@ -108,7 +108,7 @@ function agrees(authorizer: Authorizer, acls: readonly Acl[], isOpen: boolean): 
   )
 }
 
-test('the authorizer agrees with the model after each change by records or by a snapshot', async () => {
+test('the authorizer agrees with a simple model after each ACL change, from records or from a snapshot', async () => {
   fc.assert(
     fc.property(fc.boolean(), fc.array(anyChange, { maxLength: 6 }), (isOpen, changes) => {
       const { authorizer, cache } = authorizerOf(isOpen)
@@ -132,14 +132,14 @@ test('the authorizer agrees with the model after each change by records or by a 
   )
 })
 
-test('a verdict names the ACL that decides', async t => {
+test("the authorizer's verdict names the ACL that decided it", async t => {
   const acls = [aclOf('ALL TOPIC'), aclOf('WRITE TOPIC', 'a', DENY)]
   const policy = policyOf(acls, '', false)
   t.same(judge(policy, ALICE, 'READ', 'TOPIC', 'a'), { isAllowed: true, reason: 'allowed-by-acl', acl: acls[0] })
   t.same(judge(policy, ALICE, 'WRITE', 'TOPIC', 'a'), { isAllowed: false, reason: 'denied-by-acl', acl: acls[1] })
 })
 
-test("ranges of addresses agree with Node's BlockList", async () => {
+test("IP address ranges in ACLs match the same addresses as Node's BlockList", async () => {
   const families = [
     ['ipv4', fc.ipV4(), 32],
     ['ipv6', fc.ipV6().filter(each => !/ffff/.test(each)), 128]
@@ -161,7 +161,7 @@ test("ranges of addresses agree with Node's BlockList", async () => {
   }
 })
 
-test('the spelling of an address does not matter, and other texts are no ranges', async t => {
+test('different notations of an IP address are equal, and malformed address ranges are refused', async t => {
   t.equal(addressOf('::ffff:10.0.0.1'), 0x0a000001n)
   t.equal(addressOf('FE80:0:0:0:0:0:0:000A'), addressOf('fe80::a%eth0'))
   const invalid = [
@@ -183,7 +183,7 @@ test('the spelling of an address does not matter, and other texts are no ranges'
   )
 })
 
-test('before the ACLs are loaded, only super users have rights, and the log says what to do', async t => {
+test('before the ACLs are loaded, only super users have rights, and a log line says what to do', async t => {
   const { authorizer, lines } = authorizerOf(true)
   const mayVote = (caller: Requester): boolean => authorizer.allows(caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
   t.same([ROOT, ALICE, ALICE].map(mayVote), [true, false, false])
@@ -205,7 +205,7 @@ test('every denial is counted, and similar denials are logged once a minute', as
   t.has(lines, [{ msg: 'access-denied', ...ALICE, api: 'Fetch', resourceName: 'z' }, { resourceName: 'later' }])
 })
 
-test('the cache answers repeated checks, and forgets them when it is full', async t => {
+test('the authorizer caches the results of checks, and clears the cache when it is full', async t => {
   const policy = policyOf([], '', false)
   const cache = new DecisionCache(policy)
   cache.allowedOperations(ALICE, 'TOPIC', 'a')

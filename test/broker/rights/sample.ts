@@ -12,7 +12,7 @@ export interface Sample {
   readonly listeners: Api['listeners']
   /** Another right on the same resource that would also be enough. */
   readonly alternative?: Need
-  /** True if the response to a caller without rights has no error, but omits the resource. */
+  /** True if a caller without rights gets no error, and the response just omits the resource. */
   readonly isList?: boolean
 }
 

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { LoopTurns, systemLoop, TURN_BUCKETS_MS } from '../../../broker/runtime/loop-turns.ts'
 
-/** An event loop whose turns and times the test sets. */
+/** A fake event loop. The test controls its turns and their durations. */
 function handMade() {
   const now = { ms: 0, idleMs: 0, cpuMs: 0 }
   let reads = 0

@@ -1,4 +1,4 @@
-// A Ctrl-C that reaches a process from the terminal and from its parent counts once.
+// One Ctrl-C can reach a process twice, from the terminal and from the parent process. It must count only once.
 import { EventEmitter } from 'node:events'
 import { test } from 'tap'
 import { onEndSignals } from '../../../broker/runtime/signals.ts'

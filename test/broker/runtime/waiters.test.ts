@@ -73,7 +73,7 @@ class Reader implements Waiting {
 
 const wakesOf = (readers: readonly Reader[]) => readers.map(each => each.wakes)
 
-test('every append wakes all waiting consumers if they are few', async t => {
+test('if only a few consumers are waiting, every append wakes all of them', async t => {
   const { clock, timers } = handClock()
   const consumers = new PacedWaiters(clock)
   const few = Array.from({ length: 7 }, () => new Reader(consumers))
@@ -86,7 +86,7 @@ test('every append wakes all waiting consumers if they are few', async t => {
   t.equal(timers(), 0)
 })
 
-test('many waiting consumers are woken at once after a pause, and in rounds during frequent appends', async t => {
+test('many waiting consumers are woken at once by a rare append, but at intervals by frequent appends', async t => {
   const { clock, timers, advance } = handClock()
   const consumers = new PacedWaiters(clock)
   const crowd = Array.from({ length: 20 }, () => new Reader(consumers))
@@ -111,7 +111,7 @@ test('many waiting consumers are woken at once after a pause, and in rounds duri
   t.equal(timers(), 0)
 })
 
-test('a consumer that waits for the next round is woken without another append', async t => {
+test('a consumer whose wake-up was deferred is woken later, even without another append', async t => {
   const { clock, advance } = handClock()
   const consumers = new PacedWaiters(clock)
   const crowd = Array.from({ length: 50 }, () => new Reader(consumers))

@@ -54,7 +54,8 @@ export function passwordLogin(mechanism: string, name: string, password: string,
   return { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': mechanism, 'sasl.jaas.config': jaas }
 }
 
-/** The response to CreateDelegationToken names the caller, even if the request is refused. */
+/** Returns the user name of a connection. It uses CreateDelegationToken, whose response names the caller even if the
+ *  request is refused. */
 export async function userOf(connection: Connection | Promise<Connection>): Promise<string> {
   const response = await (await connection).send(createDelegationToken, 3, { ownerPrincipalName: null })
   return response.tokenRequesterPrincipalName
@@ -64,7 +65,8 @@ export function linesOf(world: World, event: string): World['lines'] {
   return world.lines.filter(each => each.msg === event)
 }
 
-/** Serves its key at /keys, and at /token a token for each client whose secret is `client-secret`. */
+/** Starts an OAuth identity provider. It serves its key at /keys. At /token it issues a token to any client whose
+ *  secret is `client-secret`. */
 export async function identityProvider(t: { teardown(close: () => void): void }, clock: Pick<Clock, 'nowMs'>) {
   let kid = 1
   let keys = await generateKeyPair('ES256')

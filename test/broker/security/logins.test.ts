@@ -50,7 +50,7 @@ async function firstStep(client: Connection, mechanism: string, text: string) {
   return (await Promise.all([handshake, client.send(saslAuthenticate, 2, { authBytes: Buffer.from(text) })]))[1]
 }
 
-test('each mechanism accepts the right password, and refuses a wrong one and an unknown user in the same words', async t => {
+test('each SASL mechanism accepts the right password; a wrong one and an unknown user get the same error', async t => {
   const world = await saslWorld(t)
   const { security } = world.broker.services
   for (const mechanism of MECHANISMS) {
@@ -83,7 +83,7 @@ test('SCRAM gives an unknown user a constant salt that looks like a real one', a
   for (const each of [invented, await saltOf('alice')]) t.match(each, /^s=.{43}=,i=4096$/)
 })
 
-test('a failed login is answered after the delay, and requests behind it are not handled', async t => {
+test('the response to a failed login is delayed, and requests sent after the login are not handled', async t => {
   const world = await saslWorld(t, { 'connection.failed.authentication.delay.ms': '300' })
   const client = await world.connect('SECURE')
   const wrong = firstStep(client, 'PLAIN', '\0alice\0wrong')
@@ -101,7 +101,7 @@ test('a failed login is answered after the delay, and requests behind it are not
   t.equal(world.broker.services.metadata.image.topicsByName.size, 0)
 })
 
-test('before and during a login, every other API closes the connection', async t => {
+test('a request of any API that is not part of the login closes an unauthenticated connection', async t => {
   const world = await saslWorld(t)
   for (const { api } of HANDLERS.filter(each => !/^(ApiVersions|Sasl)/.test(each.api.name))) {
     for (const hasBegun of [false, true]) {
@@ -115,7 +115,7 @@ test('before and during a login, every other API closes the connection', async t
   t.match(kerberos, { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: MECHANISMS })
 })
 
-test('endless, oversized and 1,000 unfinished logins are closed, and other clients are served', async t => {
+test('endless, oversized and stalled logins get their connection closed, while other clients are served', async t => {
   const world = await saslWorld(t)
   const endless = await world.connect('SECURE')
   await t.rejects(Promise.all(Array.from({ length: 10 }, () => endless.send(apiVersions, 0, {}))))
@@ -190,7 +190,7 @@ test('AlterUserScramCredentials adds and deletes users, and refuses each invalid
   await t.rejects(connectWith(world, passwordLogin('SCRAM-SHA-256', 'alice', 'right')), REFUSED)
 })
 
-test('a delegation token logs in as its owner until it expires', async t => {
+test("a delegation token authenticates a client as the token's owner until the token expires", async t => {
   const world = await saslWorld(t, {
     'authorizer.class.name': STANDARD_AUTHORIZER,
     'delegation.token.secret.key': 'secret',
@@ -240,7 +240,7 @@ test('a delegation token logs in as its owner until it expires', async t => {
   await until(async () => (await shownTo(alice)) === 0, 'the removal of the expired token')
 })
 
-test('only a principal with ClusterAction can act for another user, and a new login does not undo that', async t => {
+test('only a principal with ClusterAction can act as another user, and re-authentication keeps that user', async t => {
   const world = await saslWorld(t, {
     'authorizer.class.name': STANDARD_AUTHORIZER,
     'super.users': 'User:alice',

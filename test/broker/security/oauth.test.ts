@@ -70,7 +70,7 @@ test('a token needs a valid signature, issuer, audience, time and subject', asyn
   t.equal(provider.state.keyRequests, 1)
 })
 
-test('new keys are fetched at a limited rate, and known keys stay in use while the provider is down', async t => {
+test('signing keys are refetched at a limited rate, and cached keys are used while the provider is down', async t => {
   const { provider, world } = await withProvider(t, { 'sasl.oauthbearer.jwks.endpoint.refresh.ms': '6000' })
   const logIn = () => userWith(world, provider.sign({ sub: 'alice' }))
   await logIn()
@@ -87,7 +87,7 @@ test('new keys are fetched at a limited rate, and known keys stay in use while t
   t.equal(await logIn(), 'alice')
 })
 
-test('a broker starts while its provider is down, and disconnects clients until it has the keys', async t => {
+test('a broker starts while the identity provider is down, and disconnects clients until it has the keys', async t => {
   const { provider, world } = await withProvider(t, {}, true)
   await t.rejects(userWith(world, provider.sign({ sub: 'alice' })), { code: 'ERR_DISCONNECTED' })
   provider.state.isDown = false
@@ -107,7 +107,7 @@ test('a client shares one token between its connections, and logs in with a new 
   await t.rejects(connectWith(world, wrong), { code: 'ERR_AUTHENTICATION', message: /HTTP status 401/ })
 })
 
-test('keys can come from a file, and the user from another claim', async t => {
+test('signing keys can be read from a file, and the user name from a configured claim', async t => {
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() })
   const key = 'sasl.oauthbearer.jwks.endpoint.url'
   const file = `${t.testdir()}/keys.json`
@@ -120,7 +120,7 @@ test('keys can come from a file, and the user from another claim', async t => {
   t.equal(await userWith(world, provider.sign({ sub: '17', email: 'a@example.org' })), 'a@example.org')
 })
 
-test('unsigned tokens are accepted if their validator is named', async t => {
+test('unsigned tokens are accepted if the validator for unsigned tokens is configured', async t => {
   const world = await oauthWorld(t, {
     'listener.name.secure.oauthbearer.sasl.server.callback.handler.class': UNSECURED_VALIDATOR
   })

@@ -70,7 +70,7 @@ test("SCRAM keys equal those of Kafka's code", async t => {
   }
 })
 
-test('SCRAM carries any user name unchanged', async t => {
+test('any user name passes through a SCRAM login unchanged', async t => {
   const names = anyText.filter(each => each !== '')
   await t.resolves(
     fc.assert(fc.asyncProperty(names, async name => (await logIn(clientOf(name), serverOfAnyUser())) === name))
@@ -86,7 +86,7 @@ test('SCRAM refuses a replayed login, and a broker that does not know the passwo
   t.equal(await logIn(clientOf('alice'), serverOfAnyUser(), (text, step) => (step === 3 ? recorded[3]! : text)), null)
 })
 
-test('a damaged SASL message never logs in another user, and causes no error but a refusal', async t => {
+test('a damaged SASL message never logs in another user, and causes at most a refused login', async t => {
   const validate = async (token: string) => {
     if (token !== 'a.b.c') throw new LoginFailure('wrong token')
     return { principal: 'User:alice', expiresMs: 1 }
@@ -114,7 +114,7 @@ test('a damaged SASL message never logs in another user, and causes no error but
   }
 })
 
-test('JAAS: quotes, escapes, comments and line ends', async t => {
+test('the JAAS parser handles quotes, escapes, comments and line endings', async t => {
   const entry =
     'a.B REQUIRED\r\n\tone = "x y;\\"z\\101" // note\r\n two=\'it"s\' /* three="" */ user_a.b-c@d=bare four="http://e"\n;'
   const options = new Map([
@@ -137,7 +137,7 @@ test('JAAS: quotes, escapes, comments and line ends', async t => {
   t.throws(() => parseJaasModules('a.B x="y";', 'jaas'), /expected 'required'/)
 })
 
-test('JAAS: any options can be written and read back', async t => {
+test('any JAAS options can be formatted and parsed back', async t => {
   const property = fc.property(fc.array(fc.tuple(anyText, anyText)), pairs => {
     const options = new Map(pairs)
     return (
@@ -148,7 +148,7 @@ test('JAAS: any options can be written and read back', async t => {
   t.doesNotThrow(() => fc.assert(property, { numRuns: 1000 }))
 })
 
-test('damaged JAAS entries and first users give an error of the settings that does not contain the password', async t => {
+test('a damaged JAAS entry or list of first users causes a settings error that omits the password', async t => {
   const parsers: [string, (text: string) => unknown][] = [
     ['a.B required username="u" password="hunter2";', text => parseJaasModules(text, 'source')],
     ['KafkaServer { a.B required password=hunter2; };', text => parseJaasFile(text, 'source')],

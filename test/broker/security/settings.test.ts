@@ -1,4 +1,4 @@
-// Security settings as Kafka's users have them, and the errors for those that cannot work.
+// Tests typical security settings of Kafka installations, and the errors for settings that cannot work.
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { format } from '../../../broker/startup/format.ts'
@@ -59,7 +59,7 @@ test('a broker does not start with security settings that it cannot honour', asy
   }
 })
 
-test('a setting for a listener that does not exist, or in capital letters, causes a warning', async t => {
+test('a listener.name.* setting causes a warning if the listener name is unknown or in upper case', async t => {
   const { warnings } = loadConfig({
     set: ['plaintext', 'PLAINTEXT', 'other'].map(name => `listener.name.${name}.ssl.client.auth=required`)
   })
@@ -109,7 +109,7 @@ test('format --add-scram creates the first users, and moldau.first.users does no
     standalone: true,
     addScram: ['SCRAM-SHA-256=[name="a",password="1,];2"]']
   })
-  await t.test('the broker', async t => {
+  await t.test('the broker accepts the --add-scram password, and warns that it ignores moldau.first.users', async t => {
     const world = await secureWorld(t, 'SASL_PLAINTEXT', {
       ...SCRAM,
       'log.dirs': directory,

@@ -1,4 +1,4 @@
-// The requests about the share group `g`, with their responses as short texts.
+// Sends requests about the share group `g`, and returns the responses as short strings.
 
 import type { Test } from 'tap'
 import type { Connection } from '../../../clients/connection.ts'

@@ -11,7 +11,7 @@ import { LATEST, until } from '../broker-fixture.ts'
 import { ACKNOWLEDGED, batch, writeOf } from '../share-state/fixture.ts'
 import { RawShareGroup, shareGroupOn } from './fixture.ts'
 
-/** The next call for partition 1 fails without an effect. */
+/** Makes the next call of this method for partition 1 fail without an effect. */
 function failOnce(persister: Persister, method: 'initialize' | 'delete'): void {
   const original = persister[method].bind(persister)
   const failing = async (key: SharePartitionKey, start: StateStart) => {
@@ -22,7 +22,7 @@ function failOnce(persister: Persister, method: 'initialize' | 'delete'): void {
   Object.assign(persister, { [method]: failing })
 }
 
-test('members join, share partitions, and are removed by the settings', async t => {
+test('members join a share group, share its partitions, and are subject to its size limit and timeouts', async t => {
   const { world, group } = await shareGroupOn(
     t,
     'group.share.max.size=3',
@@ -32,7 +32,8 @@ test('members join, share partitions, and are removed by the settings', async t 
     'group.share.session.timeout.ms=2000',
     'group.share.min.session.timeout.ms=2000'
   )
-  // A larger step would count as a stall of the process, which does not shorten sessions.
+  // Advances the clock in small steps. A larger step would count as a pause of the process, and pauses do not count
+  // towards the session timeout.
   const pass = (ms: number): void => {
     for (let passed = 0; passed < ms; passed += 100) world.clock.advance(100)
   }
@@ -55,7 +56,7 @@ test('members join, share partitions, and are removed by the settings', async t 
   t.equal(await group.beat('a'), 'UNKNOWN_MEMBER_ID')
 })
 
-test('a lost assignment is sent again, and invalid heartbeats are refused', async t => {
+test('an assignment is sent again if its response was lost, and invalid heartbeats are refused', async t => {
   const { group } = await shareGroupOn(t)
   t.equal(await group.beat('a', { memberEpoch: 1 }), 'GROUP_ID_NOT_FOUND')
   for (const memberId of ['', 'm'.repeat(37)]) t.equal(await group.join(memberId), 'INVALID_REQUEST')
@@ -74,7 +75,7 @@ test('a lost assignment is sent again, and invalid heartbeats are refused', asyn
     t.equal(await response, 'UNSUPPORTED_VERSION')
 })
 
-test('an added partition starts at offset 0, and a topic that is created again is new to the group', async t => {
+test('a share group reads an added partition from offset 0, and has no offsets for a recreated topic', async t => {
   const { world, group, persister } = await shareGroupOn(t, 'group.share.assignment.interval.ms=0')
   failOnce(persister, 'initialize')
   await group.join('a')
@@ -96,7 +97,7 @@ test('an added partition starts at offset 0, and a topic that is created again i
   t.equal(await group.offsets(), 'jobs -1')
 })
 
-test('offsets are set, described with their lag, and deleted', async t => {
+test('share group offsets can be set, described with their lag, and deleted', async t => {
   const { world, group, persister, key } = await shareGroupOn(t)
   await world.produce(
     'jobs',
@@ -126,7 +127,7 @@ test('offsets are set, described with their lag, and deleted', async t => {
   t.has(await persister.summary(key), { startOffset: -1 })
 })
 
-test('a member that joins during a reset gets its partitions afterwards, at the new offsets', async t => {
+test('a member that joins during an offset reset gets its partitions after the reset, at the new offsets', async t => {
   const { world, group, persister } = await shareGroupOn(t)
   await group.alter('jobs', 0, 0)
   const other = new RawShareGroup(await world.connect())
@@ -143,7 +144,7 @@ test('a member that joins during a reset gets its partitions afterwards, at the 
   t.equal(await group.offsets(), 'jobs 4+0 5+0')
 })
 
-test('after a failed reset, each partition continues at its old or its new offset', async t => {
+test('after a failed offset reset, each partition continues at either its old or its new offset', async t => {
   const { group, persister, key } = await shareGroupOn(t)
   await persister.initialize(key, { stateEpoch: 50, startOffset: 9 })
   t.equal(await group.alter('jobs', 1, 2), 'NONE', 'a state that a deleted group has left is replaced')
@@ -155,7 +156,7 @@ test('after a failed reset, each partition continues at its old or its new offse
   t.equal(await group.offsets(), 'jobs 4+0 2+0')
 })
 
-test('a failed deletion keeps the group, and is finished by the next member or the next deletion', async t => {
+test('a share group survives a failed deletion, whose cleanup is finished by the next join or deletion', async t => {
   const { group, persister, key } = await shareGroupOn(t)
   const failDeletion = async (): Promise<void> => {
     await group.alter('jobs', 1, 2)

@@ -29,7 +29,7 @@ function listsOf(targets: Targets): string[][] {
   )
 }
 
-test('all partitions have equally many members, and all members nearly equally many partitions', async () => {
+test('all partitions get the same number of members, and all members about the same number of partitions', async () => {
   const dice = new Dice('simple')
   let targets: Targets = new Map()
   for (let round = 0; round < 1000; round++) {
@@ -49,7 +49,7 @@ test('all partitions have equally many members, and all members nearly equally m
   }
 })
 
-test('only the partitions of a member that joins or leaves change their member', async t => {
+test('when a member joins or leaves, only the partitions that it gains or loses are reassigned', async t => {
   const first = assign({ x: 'a', y: 'a' }, { a: 6 })
   const second = assign({ x: 'a', y: 'a', z: 'a' }, { a: 6 }, first)
   const third = assign({ y: 'a', z: 'a' }, { a: 6 }, second)
@@ -59,6 +59,6 @@ test('only the partitions of a member that joins or leaves change their member',
   )
 })
 
-test('a member gets only initialized partitions of its own topics', async t => {
+test('a member is assigned only initialized partitions of the topics that it subscribes to', async t => {
   t.same(listsOf(assign({ x: 'ab', y: 'b', z: 'c' }, { a: 2, b: 1 })), [['a0', 'a1', 'b0'], ['b0'], []])
 })

@@ -13,7 +13,7 @@ import { RawShareGroup } from '../share-groups/fixture.ts'
 import { eventually } from '../transactions/raw-producer.ts'
 import { ACKNOWLEDGED, AVAILABLE, batch, KEY, writeOf } from './fixture.ts'
 
-test('FindCoordinator creates the topic from the settings, with as many replicas as there are brokers', async t => {
+test('FindCoordinator creates __share_group_state from the settings, with at most one replica per broker', async t => {
   const world = await worldOf(
     t,
     'share.coordinator.state.topic.num.partitions=2',
@@ -42,7 +42,7 @@ test('FindCoordinator creates the topic from the settings, with as many replicas
   })
 })
 
-test('the settings decide about snapshot records, pruning and the time limit of a write', async t => {
+test("the share coordinator's settings control snapshot records, pruning and the write timeout", async t => {
   const world = await worldOf(
     t,
     'share.coordinator.state.topic.num.partitions=1',
@@ -66,13 +66,13 @@ test('the settings decide about snapshot records, pruning and the time limit of 
   release()
 })
 
-test('on three brokers, delays, members and the lag survive the death of the share coordinator', async t => {
+test('record delays, members and lag of a share group survive a failover of the share coordinator', async t => {
   const { cluster, nodes, admin, onEachBroker } = await securedCluster(t, 3)
   const topics = [{ name: 'jobs', numPartitions: 3, replicationFactor: 3 }]
   const key = { ...KEY, topicId: (await admin.send(createTopics, 7, { topics, timeoutMs: 30_000 })).topics[0]!.topicId }
   await admin.send(findCoordinator, 3, { key: 'g' })
   const groups = (await onEachBroker('admin')).map(client => new RawShareGroup(client))
-  /** Only the group coordinator gives the expected response. */
+  /** Asks all brokers until one gives the expected response. Only the group coordinator can give it. */
   const untilOne = (ask: (group: RawShareGroup) => Promise<string>, expected: string) =>
     eventually(
       () => Promise.all(groups.map(ask)),

@@ -21,7 +21,7 @@ function randomBatches(dice: Dice): StateBatch[] {
   })
 }
 
-/** Finds the most advanced state of each offset, and joins neighbours with the same state. */
+/** Finds the most advanced state of each offset, and merges adjacent offsets with the same state. */
 function offsetByOffset(written: readonly StateBatch[], startOffset: number): StateBatch[] {
   const rank = (each: StateBatch): number => 100 * each.deliveryCount + 10 * each.deliveryState + each.notBeforeMs!
   const result: StateBatch[] = []
@@ -37,7 +37,7 @@ function offsetByOffset(written: readonly StateBatch[], startOffset: number): St
   return result
 }
 
-test('combined batches have the most advanced state of each offset', async () => {
+test('when state batches are combined, each offset keeps its most advanced state', async () => {
   const dice = new Dice('batches')
   for (let round = 0; round < 200; round++) {
     const written: StateBatch[] = []
@@ -51,14 +51,14 @@ test('combined batches have the most advanced state of each offset', async () =>
   }
 })
 
-test('a share partition is in the same partition of the topic as on Apache Kafka', async t => {
+test('a share partition maps to the same partition of __share_group_state as in Apache Kafka', async t => {
   t.same(
     [0, 5].map(partition => partitionFor(coordinatorKeyOf({ ...KEY, groupId: 'share-1', partition }), 50)),
     [1, 46]
   )
 })
 
-test('a read fences the previous partition leader, also after a restart', async t => {
+test('reading the share state fences the previous partition leader, even after a coordinator restart', async t => {
   const world = await StateWorld.start()
   await world.run({ kind: 'read', fields: { leaderEpoch: 4 } })
   await world.restart()
@@ -67,7 +67,7 @@ test('a read fences the previous partition leader, also after a restart', async 
   t.equal(await world.write({ leaderEpoch: 4 }), 'NONE')
 })
 
-test('late requests do not undo a write, and only a higher state epoch resets the state', async t => {
+test('stale requests do not undo a write of share state, and only a higher state epoch resets the state', async t => {
   const world = await StateWorld.start()
   const written = { startOffset: 5, deliveryCompleteCount: 2, stateBatches: [batch(6, 7, ACKNOWLEDGED)] }
   await world.write(written)
@@ -83,7 +83,7 @@ test('late requests do not undo a write, and only a higher state epoch resets th
   t.same(await world.state(), { ...DONE, stateEpoch: 2, startOffset: 1, deliveryCompleteCount: 0 })
 })
 
-test('invalid operations append nothing', async t => {
+test('the share coordinator appends no record for an invalid operation', async t => {
   const world = await StateWorld.start()
   const batches = [batch(2, 1, 0), batch(-1, 1, 0), batch(0, 2 ** 60, 0), batch(0, 0, 5), batch(0, 0, 0, -1)]
   const writes = [
@@ -102,7 +102,7 @@ test('invalid operations append nothing', async t => {
   t.equal(world.log.appends, 1)
 })
 
-test('the largest state fits into one record batch, and can still shrink', async t => {
+test('the largest allowed share state fits into one record batch, and a write that exceeds it is refused', async t => {
   const world = await StateWorld.start()
   const stateBatches = Array.from({ length: BATCHES_MAX }, (_, i) => batch(i, i, AVAILABLE, 1, i + 1))
   t.equal(await world.write({ stateBatches }), 'NONE')
@@ -112,7 +112,7 @@ test('the largest state fits into one record batch, and can still shrink', async
   t.equal(await world.write({ ...further, startOffset: 1 }), 'NONE')
 })
 
-test('uncommitted writes are not shown, and are reverted when the leadership ends', async t => {
+test('uncommitted share state is not visible, and is rolled back when the coordinator loses leadership', async t => {
   const world = await StateWorld.start()
   world.log.isHeld = true
   const waiting = Promise.all([world.write({ startOffset: 5 }), world.write({ startOffset: 6 }), world.state()])
@@ -138,7 +138,7 @@ test('an idle share partition does not prevent pruning, and an idle log does not
   t.equal(world.logStartOffset, logEndOffset + 2, 'the states of a deleted topic are removed')
 })
 
-test('pruning keeps a snapshot record whose successor is not committed', async t => {
+test('log pruning keeps a snapshot record until the next snapshot record is committed', async t => {
   const world = await StateWorld.start()
   await world.write({ startOffset: 3 })
   world.log.isHeld = true
@@ -150,7 +150,7 @@ test('pruning keeps a snapshot record whose successor is not committed', async t
   t.has(await world.state(), { startOffset: 3 })
 })
 
-test('a log that is pruned while it is loaded is read again from its new start', async t => {
+test('if the log is pruned while the share coordinator loads it, loading restarts at the new log start', async t => {
   const world = await StateWorld.start()
   await world.initialize(2, 9)
   const log = world.nextLog()
@@ -164,7 +164,7 @@ test('a log that is pruned while it is loaded is read again from its new start',
   t.has(await world.state(), { startOffset: 9 })
 })
 
-test('states and delays survive any sequence of pruning, clean stops and crashes', async () => {
+test('share states and delays survive any sequence of log pruning, clean shutdowns and crashes', async () => {
   const dice = new Dice('restarts')
   const world = await StateWorld.start()
   const keys = [KEY, OTHER, { ...KEY, groupId: 'other' }]

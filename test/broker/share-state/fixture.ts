@@ -40,7 +40,7 @@ export class StateWorld {
     return world
   }
 
-  /** The log in a new leader epoch. */
+  /** Starts a new leader epoch, and returns the log for that epoch. */
   nextLog(): CoordinatorLog {
     return Object.defineProperty(this.log.lead(), 'logStartOffset', { get: () => this.logStartOffset })
   }

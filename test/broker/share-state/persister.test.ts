@@ -1,4 +1,5 @@
-// The order and the repetitions of the persister, with attempts that the test answers.
+// Tests how the persister orders and retries its operations on share state. The test supplies the result of each
+// attempt.
 import { test } from 'tap'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { DONE, failure, type OperationResult } from '../../../broker/share-state/operations.ts'
@@ -9,7 +10,8 @@ import { KEY, writeOf } from './fixture.ts'
 
 const UNAVAILABLE = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
 
-/** The attempts get these results, and then no response. Only the partitions 0 and 1 exist. */
+/** Creates a persister whose attempts get these results, in order. Further attempts get no response. Only the
+ *  partitions 0 and 1 exist. */
 function persisterWith(...results: (OperationResult | null)[]) {
   const clock = new SimulatedClock()
   const attempts: string[] = []
@@ -26,7 +28,7 @@ function persisterWith(...results: (OperationResult | null)[]) {
   return { clock, attempts, lines, persister }
 }
 
-test('a repeated operation delays the later operations of its share partition, and no others', async t => {
+test('an operation that is being retried delays only later operations on the same share partition', async t => {
   const { clock, attempts, persister } = persisterWith(null, DONE, failure(ErrorCode.NOT_COORDINATOR), DONE, DONE)
   const results = Promise.all([
     persister.write(KEY, writeOf()),
@@ -38,7 +40,7 @@ test('a repeated operation delays the later operations of its share partition, a
   t.same(attempts, ['write 0', 'summary 1', 'write 0', 'write 0', 'delete 0'])
 })
 
-test('fencing and a deleted topic end an operation at once', async t => {
+test('the persister does not retry an operation that was fenced or whose topic was deleted', async t => {
   const { attempts, persister } = persisterWith(failure(ErrorCode.FENCED_LEADER_EPOCH))
   t.has(await persister.read(KEY, 0), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
   t.has(await persister.read({ ...KEY, partition: 2 }, 0), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
@@ -53,7 +55,7 @@ test('without a coordinator, operations fail after the time limit with one log l
   t.same(lines, ['share-state-unavailable'])
 })
 
-test('closing answers the waiting operations and leaves no timer', async t => {
+test('closing the persister completes its pending operations and cancels all timers', async t => {
   const { clock, persister } = persisterWith()
   const result = persister.delete(KEY)
   await clock.settle()

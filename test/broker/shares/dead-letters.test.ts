@@ -1,4 +1,4 @@
-// Dead letters: their records, and that a record stays until its dead letter is written.
+// Tests the content of dead letters, and that a record stays unfinished until its dead letter is written.
 import { randomBytes } from 'node:crypto'
 import { test } from 'tap'
 import { sharePieces } from '../../../broker/http/share-metrics.ts'
@@ -20,7 +20,7 @@ async function lettersOf(world: World) {
   return [...batchesOf(bytes)].flatMap(at => [...decodeRecords(bytes, at)])
 }
 
-test('rejected and exhausted records are copied to a topic that is created for them', async t => {
+test('records that are rejected or reach the delivery limit are copied to a new dead-letter topic', async t => {
   const { world, worker, view } = await queueOf(
     t,
     { ...COPYING, 'share.delivery.count.limit': '2' },
@@ -51,7 +51,7 @@ test('rejected and exhausted records are copied to a topic that is created for t
   )
 })
 
-test('while the topic cannot be written, the record stays and later records are delivered', async t => {
+test('while the dead-letter topic is not writable, the record stays pending and later ones are delivered', async t => {
   const { world, worker, view, add, set, shares } = await queueOf(
     t,
     {
@@ -93,7 +93,7 @@ test('while the topic cannot be written, the record stays and later records are 
   t.equal(world.lines.filter(each => each.msg === 'dead-letters-not-written').length, 1)
 })
 
-test('a letter that is too large waits alone, until the limit is raised or dead letters are switched off', async t => {
+test('an oversized dead letter waits, without blocking others, until it fits or dead letters are disabled', async t => {
   const { world, worker, view, set } = await queueOf(t, COPYING)
   await world.create('dlq.jobs', { [ENABLE]: 'true', 'max.message.bytes': '1000' })
   const a = await worker('a')

@@ -1,4 +1,5 @@
-// A window with a log, a clock and a stored state in memory, for the tests of the pure rules.
+// A share partition's window of unfinished records, with an in-memory log, clock and stored state. It is for testing
+// the rules that need no I/O.
 import { combine } from '../../../broker/share-state/batches.ts'
 import type { StateBatch } from '../../../broker/share-state/persister.ts'
 import { acknowledge } from '../../../broker/shares/window/acknowledge.ts'
@@ -20,7 +21,7 @@ const DEFAULTS: Rules = {
   obeysNotBefore: false
 }
 
-/** For example `0-9#1 12-12#2`, with the delivery count after the sign. */
+/** Formats acquired ranges, for example as `0-9#1 12-12#2`. The number after `#` is the delivery count. */
 export function textOf(ranges: readonly AcquiredRange[]): string {
   return ranges.map(each => `${each.firstOffset}-${each.lastOffset}#${each.deliveryCount}`).join(' ')
 }

@@ -14,7 +14,7 @@ import { Model, textOf } from './model.ts'
 const { ACCEPT, RELEASE, RENEW } = AcknowledgeType
 const unavailable = async () => ({ errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null })
 
-test('share.auto.offset.reset chooses the start offset at the first fetch, which stores it', async t => {
+test('share.auto.offset.reset determines the start offset, which is stored at the first fetch', async t => {
   const { world, worker, add, persister, key, set, view } = await queueOf(t)
   await world.produce('jobs', [{ value: 'old', timestamp: world.clock.nowMs() - 91_000 }])
   await world.produce('jobs', [{ value: 'newer', timestamp: world.clock.nowMs() - 89_000 }])
@@ -36,7 +36,7 @@ test('share.auto.offset.reset chooses the start offset at the first fetch, which
   t.equal(await (await worker('a')).take(), '', 'nothing is delivered until the start offset is stored')
 })
 
-test('after a reset or a deletion, the old window is not used', async t => {
+test('after an offset reset or a group deletion, the leader discards its in-memory delivery state', async t => {
   const { world, worker, add, persister, key, shares } = await queueOf(t)
   const [a, b, c] = [await worker('a'), await worker('b'), await worker('c')]
   await add(5)
@@ -56,7 +56,7 @@ test('after a reset or a deletion, the old window is not used', async t => {
   t.same([...shares.partitions.all()], [])
 })
 
-test('without the coordinator, acknowledgements fail and can be repeated, and new sessions get no error', async t => {
+test('without the share coordinator, acknowledgements fail but can be retried; new sessions get no error', async t => {
   const { worker, add, persister, view } = await queueOf(t)
   const [a, b] = [await worker('a'), await worker('b')]
   await add(2)
@@ -72,7 +72,7 @@ test('without the coordinator, acknowledgements fail and can be repeated, and ne
   t.equal(await b.take(), '2-2#1')
 })
 
-test('an acknowledgement before the start offset succeeds only if that offset is stored', async t => {
+test('an acknowledgement below the start offset succeeds only after that start offset has been stored', async t => {
   const { worker, add, persister, view } = await queueOf(t, { 'share.delivery.count.limit': '2' })
   const [a, again] = [await worker('a'), await worker('a')]
   await add(1)
@@ -85,7 +85,7 @@ test('an acknowledgement before the start offset succeeds only if that offset is
   t.equal(await again.acknowledge(0, 0, ACCEPT), 'COORDINATOR_NOT_AVAILABLE')
 })
 
-test('markers are never delivered, and with read_committed neither are open or aborted records', async t => {
+test('transaction markers are never delivered; read_committed also hides open and aborted transactions', async t => {
   const { admin, worker, set, persister, key } = await queueOf(
     t,
     { 'share.isolation.level': 'read_committed' },
@@ -106,7 +106,7 @@ test('markers are never delivered, and with read_committed neither are open or a
   t.equal(await (await worker('b')).take(), '0-0#1 2-2#1')
 })
 
-test('offsets between compacted batches, and empty batches, are finished without a delivery', async t => {
+test('offsets removed by compaction, and empty batches, count as finished without being delivered', async t => {
   const { window, rules, time } = new Model(0)
   const records = [{ timestamp: 0, key: null, value: null }]
   const batches = [
@@ -130,7 +130,7 @@ test('offsets between compacted batches, and empty batches, are finished without
   )
 })
 
-test('deleted records are not delivered, but a locked one can still be acknowledged', async t => {
+test('deleted records are not delivered, but a deleted record that is locked can still be acknowledged', async t => {
   const { admin, worker, add, view } = await queueOf(t)
   const a = await worker('a')
   await add(3)
@@ -146,7 +146,7 @@ test('deleted records are not delivered, but a locked one can still be acknowled
   t.match(await view(), { startOffset: 6, accepted: 1 })
 })
 
-test('the not-before header delays records with every codec, and a malformed one does not', async t => {
+test('the not-before header delays a record with every compression codec; a malformed header is ignored', async t => {
   const { world, worker, view } = await queueOf(t, { 'moldau.share.not.before.enable': 'true' })
   const a = await worker('a')
   for (const [index, compression] of CODECS.entries()) {
@@ -178,7 +178,7 @@ test('the not-before header delays records with every codec, and a malformed one
   t.equal(world.lines.filter(each => each.msg === 'not-before-header-malformed').length, 1)
 })
 
-test('an idle share partition is removed from memory, and keeps its retry pause', async t => {
+test('an idle share partition is evicted from memory, and its retry pause still applies after reloading', async t => {
   const { world, worker, add, shares } = await queueOf(t, { 'moldau.share.retry.backoff.ms': '900000' })
   const a = await worker('a')
   await add(1)
@@ -191,7 +191,7 @@ test('an idle share partition is removed from memory, and keeps its retry pause'
   t.equal(await a.take(LONG), '0-0#2')
 })
 
-test('the settings of the broker and of the group limit locks, renewals, pauses and deliveries', async t => {
+test('broker and group settings limit record locks, lock renewals, retry pauses and delivery attempts', async t => {
   const { world, worker, add, set, view } = await queueOf(
     t,
     { 'share.renew.acknowledge.enable': 'false' },

@@ -12,14 +12,15 @@ import { LONG, queueOf } from './fixture.ts'
 const { ACCEPT, RELEASE, RENEW } = AcknowledgeType
 const ONE = { maxRecords: 1, shareAcquireMode: 1 }
 
-test('records are acquired, acknowledged, renewed, and delivered again after their lock', async t => {
+test('records can be acquired, acknowledged and renewed, and are redelivered when their lock expires', async t => {
   const { world, worker, add, view } = await queueOf(
     t,
     { 'share.record.lock.duration.ms': '20000' },
     'broker.session.timeout.ms=60000'
   )
   const [a, b] = [await worker('a'), await worker('b')]
-  // A long step would count as a pause of the process, which does not shorten locks.
+  // Advances the clock in small steps. A larger step would count as a pause of the process, and pauses do not count
+  // towards the lock duration.
   const advance = (ms: number): void => {
     for (let passed = 0; passed < ms; passed += 50) world.clock.advance(50)
   }
@@ -49,7 +50,7 @@ test('records are acquired, acknowledged, renewed, and delivered again after the
   t.equal(await b.take(LONG), '3-4#2')
 })
 
-test('sessions check their epochs, their number and the form of requests', async t => {
+test('share requests are refused if malformed, if their session epoch is wrong, or at the session limit', async t => {
   const { world, worker, shares } = await queueOf(t, {}, 'group.share.max.share.sessions=1', 'group.share.max.size=1')
   const [a, b] = [await worker('a'), await worker('b')]
   const unknown = [{ partitions: Array.from({ length: 1001 }, (_, partitionIndex) => ({ partitionIndex })) }]
@@ -74,7 +75,7 @@ test('sessions check their epochs, their number and the form of requests', async
   t.equal(await refused, 'SHARE_SESSION_LIMIT_REACHED')
 })
 
-test('locks end with the session or its connection, but not with a replaced connection', async t => {
+test('closing a session or its current connection releases its locks; closing a replaced one does not', async t => {
   const { worker, add } = await queueOf(t)
   const [a, again, b, c] = [await worker('a'), await worker('a'), await worker('b'), await worker('c')]
   await add(3)
@@ -87,7 +88,7 @@ test('locks end with the session or its connection, but not with a replaced conn
   t.equal(await c.take(LONG), '1-2#3')
 })
 
-test('members get records in the order in which they began to wait, and partitions take turns', async t => {
+test('waiting members get records in arrival order, and partitions are served round-robin', async t => {
   const { world, shares, worker, add, untilWaiting, key } = await queueOf(t)
   const waiting: Promise<string>[] = []
   for (const name of ['a', 'b', 'c']) await untilWaiting(waiting.push((await worker(name)).take({ ...LONG, ...ONE })))
@@ -104,7 +105,7 @@ test('members get records in the order in which they began to wait, and partitio
   t.equal(await next({ forgottenTopicsData: [{ topicId: key.topicId, partitions: [1] }] }), 0)
 })
 
-test('a wait ends with enough bytes, the time limit, the next request, or the deletion of the topic', async t => {
+test('a pending ShareFetch completes on enough bytes, its timeout, the next request, or topic deletion', async t => {
   const { world, worker, add, untilWaiting, admin, shares } = await queueOf(t)
   const a = await worker('a')
   const after = async (request: object, event: () => unknown): Promise<string> => {
@@ -139,7 +140,7 @@ test('byte limits and the consumer quota apply before records are locked', async
   await setQuotas(admin, { 'client-id': null }, { consumer_byte_rate: null })
 })
 
-test('share.version 0 ends the sessions, and requests are refused', async t => {
+test('lowering share.version to 0 closes the share sessions, and further share requests are refused', async t => {
   const { worker, admin, shares } = await queueOf(t)
   const a = await worker('a')
   await a.take()

@@ -1,4 +1,5 @@
-// The rules of a share partition, each with an example.
+// The delivery rules of a share partition, each with an example. The window is the range of offsets that contains its
+// unfinished records.
 import { test } from 'tap'
 import { AcknowledgeType, formFault } from '../../../broker/shares/window/acknowledge.ts'
 import { DELIVERED_MAX } from '../../../broker/shares/window/acquire.ts'
@@ -9,7 +10,7 @@ import { Model, textOf } from './model.ts'
 const { GAP, ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
 const HOUR = 3_600_000
 
-test('whole batches are acquired, except with record_limit', async t => {
+test('a fetch acquires whole batches, except in the acquire mode record_limit', async t => {
   const model = new Model(100)
   t.equal(model.take(11), '0-19#1')
   t.equal(model.take(3, { isStrict: true }), '20-22#1')
@@ -17,7 +18,7 @@ test('whole batches are acquired, except with record_limit', async t => {
   t.equal(new Model(50_000, {}, 50_000).take(1), `0-${DELIVERED_MAX - 1}#1`, 'a huge batch is divided')
 })
 
-test('a full window delivers only released records until its start moves', async t => {
+test('when the in-flight window is full, only released records are delivered until its start advances', async t => {
   const model = new Model(1000, { maxLocks: 100 })
   t.equal(model.take(500), '0-99#1')
   model.acknowledge(1, 98, ACCEPT)
@@ -30,7 +31,7 @@ test('a full window delivers only released records until its start moves', async
   t.equal(model.take(500, { isStrict: true }), '100-198#1')
 })
 
-test('an acknowledgement needs the locks of all its offsets', async t => {
+test('a member can acknowledge a range only if it holds the locks of all its offsets', async t => {
   const model = new Model(100)
   t.equal(model.acknowledge(0, 0, ACCEPT), 'INVALID_RECORD_STATE')
   model.take(10)
@@ -67,7 +68,7 @@ test('malformed acknowledgements are recognised', async t => {
   t.equal(formFault([batch(0, 1, 1, 2), batch(2, 9, RENEW)], true), null)
 })
 
-test('a failed write restores the lock, but does not undo a time-out or the end of a session', async t => {
+test('a failed state write restores acknowledged locks, but not expired locks or those of closed sessions', async t => {
   const model = new Model(10)
   model.take(10)
   model.acknowledge(0, 4, ACCEPT)
@@ -80,7 +81,7 @@ test('a failed write restores the lock, but does not undo a time-out or the end 
   t.equal(model.take(10), '0-9#2')
 })
 
-test('a renewal restarts the lock of its records only', async t => {
+test('a renewal extends only the locks of the renewed records', async t => {
   const model = new Model(10)
   model.take(10)
   model.advance(29_999)
@@ -92,7 +93,7 @@ test('a renewal restarts the lock of its records only', async t => {
   t.equal(model.acknowledge(3, 4, RENEW), 'INVALID_RECORD_STATE')
 })
 
-test('failing records are delivered in halves, alone at the last attempt, and then archived', async t => {
+test('failing records are redelivered in ever smaller batches, singly at the last attempt, then archived', async t => {
   const model = new Model(40, { deliveryLimit: 7 }, 40)
   const deliveries = Array.from({ length: 8 }, () => {
     const ranges = model.acquire(40)
@@ -104,7 +105,7 @@ test('failing records are delivered in halves, alone at the last attempt, and th
   t.equal(model.take(40, { isFirst: false }), '', 'not together with records of another partition')
 })
 
-test('the retry pause doubles up to its maximum, also on a new leader', async t => {
+test('the retry pause doubles with each attempt up to its maximum, even across a leader change', async t => {
   const model = new Model(1, { backoffMs: 1000, backoffMaxMs: 3000 }, 1)
   for (const pauseMs of [1000, 2000, 3000]) {
     model.settle(model.acquire(1), RELEASE)
@@ -119,7 +120,7 @@ test('the retry pause doubles up to its maximum, also on a new leader', async t 
   t.equal(model.take(1), '0-0#5', 'a clock that is set back does not lengthen the pause')
 })
 
-test('100,000 delayed records need 100 ranges, and do not hold back later records', async t => {
+test('100,000 delayed records are tracked in 100 offset ranges, and do not block later records', async t => {
   const model = new Model(100_010, { obeysNotBefore: true })
   for (let offset = 0; offset < 100_000; offset++) model.notBefore.set(offset, HOUR + 100_000 - offset)
   t.equal(model.take(500), '100000-100009#1')
@@ -131,7 +132,7 @@ test('100,000 delayed records need 100 ranges, and do not hold back later record
   t.equal(model.take(10), '0-9#1', 'switching the setting off ends the delays')
 })
 
-test('the finished records behind a delayed one are stored as one batch', async t => {
+test('the finished records after a delayed record are stored as a single state batch', async t => {
   const model = new Model(5000, { obeysNotBefore: true })
   model.notBefore.set(0, HOUR)
   for (let round = 0; round < 500; round++) model.settle(model.acquire(1), round % 2 === 0 ? ACCEPT : REJECT)
@@ -141,7 +142,7 @@ test('the finished records behind a delayed one are stored as one batch', async 
   )
 })
 
-test('scattered delays stay within the limit of ranges, and all records are delivered in the end', async t => {
+test('scattered delayed records stay within the limit on offset ranges, and all are eventually delivered', async t => {
   const model = new Model(30_000, { obeysNotBefore: true })
   for (let offset = 0; offset < 29_999; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
   for (let hour = 0; hour <= 2; hour++) {
@@ -152,7 +153,7 @@ test('scattered delays stay within the limit of ranges, and all records are deli
   t.equal(model.window.totals.accepted, 30_000)
 })
 
-test('an extended window limits the locks, and the records in a retry pause', async t => {
+test('with retry pauses, both the number of locked records and the number of paused records are limited', async t => {
   const model = new Model(50_000, { backoffMs: 1000 })
   for (let round = 0; round < 10; round++) model.settle(model.acquire(5000), RELEASE)
   t.equal(model.window.endOffset, DELIVERED_MAX)

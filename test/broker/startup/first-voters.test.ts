@@ -1,4 +1,4 @@
-// The first voters that the flags of `moldau format` name.
+// Tests which initial voters `moldau format` derives from its flags.
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
@@ -11,7 +11,7 @@ const BROKER = [...JOINING, 'process.roles=broker', 'listeners=PLAINTEXT://a:2']
 const votersFor = (flags: Partial<FirstVoterFlags>, set = JOINING) =>
   firstVotersOf({ standalone: false, ...flags }, loadConfig({ set }).config, systemRandom)
 
-test('format writes voters only for a first controller with a listener', async t => {
+test('format writes the initial voters only on an initial controller that has a controller listener', async t => {
   t.match(votersFor({ standalone: true }), [{ nodeId: 1, endpoints: [{ name: 'C', host: 'a', port: 1 }] }])
   t.match(votersFor({ initialControllers: `1@a:1:${ONE}, 2@[::1]:2:${TWO}` }), [
     { nodeId: 1, directoryId: ONE },

@@ -1,8 +1,8 @@
-// The commands that a ready broker suggests can be typed as they are, wherever it runs.
+// A broker suggests some commands when it is ready. They must work unchanged, however the broker was installed.
 import { test } from 'tap'
 import { firstSteps } from '../../../broker/startup/greeting.ts'
 
-test('the suggested commands fit a clone, an installation and a container', t => {
+test('the commands suggested at startup suit a git clone, an installed package and a container', t => {
   const commandOf = (text: string): string | undefined =>
     /^ +(.*) topic create orders(.*)$/m.exec(text)?.slice(1).join('|')
   t.equal(commandOf(firstSteps('localhost:9092', { npm_lifecycle_event: 'start' })), 'npx moldau|')

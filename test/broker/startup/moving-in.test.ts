@@ -36,7 +36,7 @@ function contentOf(home: string): unknown[] {
   })
 }
 
-test('formatted directories pass the check, start without a warning, and keep only names that Kafka accepts', async t => {
+test('formatted directories pass the data check, start without warnings, and get only files Kafka accepts', async t => {
   const { home, config, warnings, start } = await formatted(t)
   t.match((await checkData(config, new NodeFiles())).summary, 'can start as node 1 of cluster cluster')
   await (await start()).stop()
@@ -45,7 +45,7 @@ test('formatted directories pass the check, start without a warning, and keep on
 })
 
 for (const isUsed of [false, true]) {
-  test(`all obstacles are named at once and nothing is written${isUsed ? ', if moldau ran before Kafka' : ''}`, async t => {
+  test(`startup lists all data problems and writes nothing${isUsed ? ', if moldau ran before Kafka' : ''}`, async t => {
     const { home, start } = await formatted(t)
     if (isUsed) await (await start()).stop()
     rmSync(`${home}/a/.lock`, { force: true })

@@ -1,4 +1,5 @@
-// What happens to a write when a marker, a newer epoch or another leader comes before the coordinator's response.
+// A transactional write waits until the coordinator has verified it. Tests what happens if a marker, a newer producer
+// epoch or a leader change arrives first.
 import { test } from 'tap'
 import type { Partition } from '../../../broker/partitions/partition.ts'
 import { MarkerConnections } from '../../../broker/transaction-writes/marker-connections.ts'
@@ -48,7 +49,7 @@ test('writes that wait for verification are refused when a marker ends their tra
   )
 })
 
-test('only the newest producer epoch is verified, and only within one leader epoch', async t => {
+test('a write that awaits verification is refused if a newer producer epoch or leader epoch appears', async t => {
   t.same(
     verdictsWith((_, __, write) => write(6)),
     ['5 INVALID_PRODUCER_EPOCH', '6 NONE']
@@ -63,7 +64,7 @@ test('only the newest producer epoch is verified, and only within one leader epo
   )
 })
 
-test('markers are refused on a connection that their coordinator has replaced', async t => {
+test('markers are refused on an old connection once the transaction coordinator uses a newer one', async t => {
   const connections = new MarkerConnections(brokerId => brokerId <= 3)
   const note = (clientId: string, connectionId: number) => connections.note({ clientId, connectionId })
   const requests = [note('broker-2-markers-1', 7), note('broker-2-markers-1', 9), note('broker-2-markers-1', 7)]

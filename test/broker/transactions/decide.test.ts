@@ -40,7 +40,7 @@ function inState(state: TransactionState, changes: Partial<Transaction> = {}): T
   }
 }
 
-/** An error code, `wait`, or the next state with its epoch. */
+/** Summarises a decision as an error code, as `wait`, or as the next state with its epoch. */
 function told(decision: Decision): string | number {
   if (decision.kind === 'refuse') return decision.errorCode
   return decision.kind === 'accept' ? `${decision.next.state} ${decision.next.producerEpoch}` : decision.kind
@@ -56,7 +56,7 @@ const init = (current: Transaction | undefined, producerEpoch?: number, producer
     FACTS
   )
 
-test('EndTxn of transaction version 0 keeps the epoch, and may be repeated with the same result', async t => {
+test('in transaction version 0, EndTxn keeps the epoch, and a retry gets the same result', async t => {
   const rows: [TransactionState, abort: string | number, commit: string | number][] = [
     ['Empty', 48, 48],
     ['Ongoing', 'PrepareAbort 5', 'PrepareCommit 5'],
@@ -75,7 +75,7 @@ test('EndTxn of transaction version 0 keeps the epoch, and may be repeated with 
   }
 })
 
-test('EndTxn of transaction version 2 raises the epoch; a request with the previous epoch is a retry', async t => {
+test('in transaction version 2, EndTxn bumps the epoch, and a request with the previous epoch is a retry', async t => {
   // The columns are: repeated abort, abort, repeated commit, commit.
   const rows: [TransactionState, ...(string | number)[]][] = [
     ['Empty', 90, 'PrepareAbort 6', 90, 48],
@@ -96,7 +96,7 @@ test('EndTxn of transaction version 2 raises the epoch; a request with the previ
   }
 })
 
-test('InitProducerId raises the epoch once for each producer, and aborts an ongoing transaction first', async t => {
+test('InitProducerId bumps the epoch only once if retried, and first aborts an ongoing transaction', async t => {
   t.match(nextOf(init(undefined, 3)), { producerId: 99, producerEpoch: 0 })
   const bumped = nextOf(init(inState('CompleteAbort'), 5))
   t.same([init(bumped, 5), init(bumped, 6), init(bumped, 4), init(bumped, 6, 8)].map(told), [
@@ -111,7 +111,7 @@ test('InitProducerId raises the epoch once for each producer, and aborts an ongo
   t.match(init(inState('PrepareCommit')), { kind: 'wait', next: { state: 'PrepareCommit', producerEpoch: 5 } })
 })
 
-test('a producer gets a new id when its epochs run out, even if it repeats the request', async t => {
+test('a producer whose epoch is exhausted gets a new producer id, even if it retries the request', async t => {
   const last = { producerEpoch: LAST_EPOCH }
   const fresh = { producerId: 99, producerEpoch: 0 }
   const rotated = nextOf(init(inState('Empty', last), LAST_EPOCH))
@@ -127,7 +127,7 @@ test('a producer gets a new id when its epochs run out, even if it repeats the r
   t.match(nextOf(init(fenced)), fresh)
 })
 
-test('adding a partition twice writes nothing, and only the first partition starts the time-out', async t => {
+test('adding a partition again writes no record, and only the first partition starts the timeout', async t => {
   const add = (current: Transaction, partitions: number[]) =>
     nextOf(decideAdd(current, { ...current, topics: [{ name: 'orders', partitions }] }, FACTS))
   const ongoing = inState('Ongoing')
@@ -146,7 +146,7 @@ test('records have version 0 at transaction.version 0, and unreadable records ar
   for (const value of [old.value!.subarray(0, 9), Buffer.from([0, 9, 0])]) t.equal(decodeRecord(old.key, value), null)
 })
 
-test('uncommitted changes are hidden from readers, and a rollback restores the state and its memory', async t => {
+test('uncommitted transaction state is hidden from readers; a rollback restores state and memory usage', async t => {
   const memory = { bytes: 0 }
   const state = new TransactionsState(memory)
   state.apply({ id: 'a', value: inState('Ongoing') }, 1)

@@ -62,7 +62,7 @@ export class RawProducer {
     return [...new Set(results[0]!.resultsByPartition.map(each => errorName(each.partitionErrorCode)))].join()
   }
 
-  /** Sends one record to partition 0, without adding the partition. */
+  /** Sends one record to partition 0, without adding the partition to the transaction. */
   async produce(name: string, value: string, o: { version?: number; sequence?: number } = {}): Promise<string> {
     const baseSequence = o.sequence ?? this.#sequences.get(name) ?? 0
     this.#sequences.set(name, baseSequence + 1)

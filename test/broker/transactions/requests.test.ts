@@ -81,7 +81,7 @@ test('a write is refused unless its partition is in the ongoing transaction', as
   t.same(await committedIn(producer, 'a'), ['r0', 'r1', 'r2'])
 })
 
-test('offsets in a transaction are fenced by member, generation and instance', async t => {
+test('a transactional offset commit is fenced by member id, generation and group instance id', async t => {
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 2)
   t.equal(
@@ -100,7 +100,7 @@ test('offsets in a transaction are fenced by member, generation and instance', a
   t.equal(await producer.commitOffset('g', 'a', 1), 'NONE', 'a producer that names no member is not checked')
 })
 
-test('a later commit and the deletion of the group win over an offset in a transaction', async t => {
+test('a later offset commit or a deletion of the group overrides a pending transactional offset commit', async t => {
   const world = await worldWithTopics(t)
   const [first, second] = [await producerOn(world, 'first', 2), await producerOn(world, 'second', 2)]
   for (const group of ['plain', 'deleted', 'both']) await first.commitOffset(group, 'a', 1)
@@ -122,7 +122,7 @@ test('a transaction is committed although one of its topics was deleted', async 
   t.same(await committedIn(producer, 'a'), ['x'])
 })
 
-test('no marker is appended before the decision is synced', async t => {
+test('no transaction marker is appended before the coordinator has synced its commit or abort decision', async t => {
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 2)
   await producer.write('a', 'x')

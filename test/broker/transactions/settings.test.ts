@@ -21,7 +21,7 @@ test('the settings of __transaction_state are reduced to what the cluster can pr
   t.match(partition?.log.config, { compacts: true, deletes: false, minInsyncReplicas: 1, segmentBytes: 2_000_000 })
 })
 
-test('a transaction is aborted after its time-out, and its id is removed when it is not used any more', async t => {
+test('a transaction is aborted after its timeout, and an unused transactional id expires', async t => {
   const world = await worldWithTopics(
     t,
     'transaction.max.timeout.ms=2000',
@@ -33,7 +33,7 @@ test('a transaction is aborted after its time-out, and its id is removed when it
   for (const timeoutMs of [0, 2001]) t.equal(await producer.init(timeoutMs), 'INVALID_TRANSACTION_TIMEOUT')
   await producer.write('a', 'late')
   await world.produce('a', [{ value: 'plain' }])
-  // Larger steps would count as stalls of the broker.
+  // Advances the clock in small steps, because a larger step would count as a pause of the broker's process.
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 25) {
       world.clock.advance(25)
@@ -81,7 +81,7 @@ test('a write that waits too long for the previous transaction gets a retriable 
   await finished
 })
 
-test('new ids are refused at the limit of memory, with few log lines, and known ids keep working', async t => {
+test('at the memory limit, new transactional ids are refused with few log lines, and existing ids work', async t => {
   const world = await worldWithTopics(t, 'moldau.transactions.memory.bytes=73200')
   const longest = await producerOn(world, 'x'.repeat(32_767), 2)
   const begin = (id: string) => new RawProducer(longest.client, id, 2).init()

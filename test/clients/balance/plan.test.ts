@@ -64,13 +64,13 @@ function ledBy({ brokers, partitions }: Layout, amountOf: (each: PartitionFacts)
   return brokers.map(({ id }) => partitions.reduce((sum, each) => sum + (each.leader === id ? amountOf(each) : 0), 0))
 }
 
-test('three brokers become five with no more copies than the new brokers need', async t => {
+test('a plan for growing from three to five brokers copies only the replicas that the new brokers need', async t => {
   const after = planned({ brokers: brokersOf(5), partitions: topicOf('a', [30, 3, 3], () => ({ bytes: 100 * MB })) })
   t.same(ledBy(after), [6, 6, 6, 6, 6])
   t.equal(after.copies, 36)
 })
 
-test('each topic is spread, also beside many empty partitions, and the replication factor can be raised', async t => {
+test('a plan spreads each topic, even among many empty partitions, and can raise the replication factor', async t => {
   const partitions = [...topicOf('internal', [50, 1, 1]), ...topicOf('a', [6, 1, 1], () => ({ bytes: MB }))]
   for (const [replicationFactor, copies] of [
     [1, 37],
@@ -85,7 +85,7 @@ test('each topic is spread, also beside many empty partitions, and the replicati
   }
 })
 
-test('load and size are evened out where the numbers of partitions are already even', async t => {
+test('a plan evens out load and size if the partition counts are already even', async t => {
   for (const [key, factor] of [
     ['load', 3],
     ['load', 1],
@@ -101,7 +101,7 @@ test('load and size are evened out where the numbers of partitions are already e
   }
 })
 
-test('small differences cause no moves, and a preferred leader that does not lead is elected', async t => {
+test('a plan moves nothing for a small imbalance, but elects preferred leaders that are not leading', async t => {
   const noisy = (index: number) => ({
     bytes: (100 + (index % 7)) * MB,
     load: (50 + (index % 4)) * MB,
@@ -142,7 +142,7 @@ const layouts = fc
     return { brokers: brokersOf(places.length, id => places[id]), partitions }
   })
 
-test('after a balance, replicas use as many machines and racks as possible, and a second one moves nothing', async () => {
+test('after balancing, replicas span as many machines and racks as possible; a second plan is empty', async () => {
   const property = fc.property(layouts, layout => {
     const after = planned(layout)
     for (const [index, { replicas }] of after.partitions.entries()) {
@@ -170,7 +170,7 @@ test('a drain replaces exactly the replicas of the drained brokers', async () =>
   fc.assert(property, { numRuns: 40 })
 })
 
-test('a replacement gets the replicas and the leaderships of a dead broker', async t => {
+test('a replacement broker gets the replicas and the leaderships of the dead broker', async t => {
   const layout = { brokers: brokersOf(5, id => ({ isLive: id !== 0 })), partitions: topicOf('a', [3, 2, 3]) }
   const after = planned(layout, { kind: 'replace', old: 0, replacement: 4 })
   t.same(
@@ -190,7 +190,7 @@ test('a plan fills no disk, and lowers the replication factor only on request', 
   t.ok(after.partitions.every(each => `${each.replicas}` === '1'))
 })
 
-test('moves of a broker run together only while they are small and their new records fit into the rate', async t => {
+test('moves run concurrently on a broker only if they are small and their incoming traffic fits the rate', async t => {
   const together = (more: Partial<PartitionFacts>) => {
     const moves = topicOf('a', [80, 1, 1], () => more).map(each => moveOf(each, [1]))
     return nextMoves(moves, [], 8 * MB).length
@@ -198,7 +198,7 @@ test('moves of a broker run together only while they are small and their new rec
   t.same([{}, { bytes: 10 * MB }, { bytes: 9000 * MB }, { bytesIn: MB }].map(together), [50, 2, 1, 4])
 })
 
-test('brokers on one file system share its free space', async t => {
+test('the planner treats brokers on the same file system as sharing its free space', async t => {
   const drain = (freeBytes: number, partitions: PartitionFacts[]) => {
     const brokers = brokersOf(4, id => (id < 2 ? {} : { freeBytes, sharesSpaceWith: [id === 2 ? 3 : 2] }))
     return planned({ brokers, partitions }, { kind: 'drain', nodes: [0, 1] })

@@ -64,7 +64,7 @@ test('the measured load is the client traffic during the measurement', async t =
   t.same([loads.get('a:0')?.load, loads.get('a:1')], [0, { bytesIn: 1070, load: 1070 + 16_384 }])
 })
 
-test('a dry run, an interrupt and a stop leave no reassignment and no setting behind', async t => {
+test('a balance leaves no reassignment or setting behind after a dry run, an interrupt or a stop', async t => {
   t.match(await run(cluster, ['cluster', 'balance', '--dry-run', '--measure', '0s']), { code: 0, out: /2 moves/ })
   const interrupt = new AbortController()
   for (const end of [() => stopRun(remote), () => interrupt.abort()]) {
@@ -77,7 +77,7 @@ test('a dry run, an interrupt and a stop leave no reassignment and no setting be
   t.equal(await stopRun(remote), null)
 })
 
-test('a second run takes over the moves of the first, and the throttle settings of the operator stay', async t => {
+test("a second balance run takes over the first one's moves, and keeps the operator's throttle settings", async t => {
   const { ended } = await blocked()
   await t.rejects(start({ goal: { kind: 'balance', replicationFactor: 4 } }), /needs 4 replicas/)
   const second = await blocked()
@@ -89,7 +89,7 @@ test('a second run takes over the moves of the first, and the throttle settings 
   t.match(await settingsOf(remote, [ofTopic('a')], [THROTTLED.name]), [[THROTTLED]])
 })
 
-test('an earlier run neither overwrites nor removes the state of a later one', async t => {
+test('an earlier balance run neither overwrites nor removes the stored state of a later run', async t => {
   await beginRun(remote, 'later', 5)
   await addPartitions(remote, ['a:0'])
   await addPartitions(remote, ['a:1'])
@@ -106,7 +106,7 @@ test('a move is skipped if the replicas of its partition changed after planning'
   t.same([execution.hasSkipped, execution.isDone, await partitions()], [true, true, before])
 })
 
-test('a stopped drain restores the cordoned directories', async t => {
+test('stopping a drain restores the previous value of cordoned.log.dirs', async t => {
   const broker = { type: 'broker', name: '2' } as const
   const own = { name: 'cordoned.log.dirs', value: '' }
   await alterSettings(remote, broker, [own], [])
@@ -134,13 +134,13 @@ test('drained brokers get no replicas until the operator uncordons them', async 
   while ((await remote.any(createTopics, probe)).topics[0]?.errorCode !== 0) await pause(systemClock, 20)
 })
 
-test('a higher replication factor is reached, and the planned leaders are elected', async t => {
+test('a balance run raises the replication factor, and elects the planned leaders', async t => {
   await start({ goal: { kind: 'balance', replicationFactor: 2 } })
   for (const { leader, replicas, isr } of await partitions()) t.same([leader, isr.length], [replicas[0], 2])
   t.equal(new Set((await partitions()).map(each => each.leader)).size, 3)
 })
 
-test('a move that would leave too few replicas in sync names the stopped broker', async t => {
+test('if a move cannot finish because too few replicas are in sync, its progress names the stopped broker', async t => {
   const assignments = [{ partitionIndex: 0, brokerIds: [1, 3] }]
   const configs = [{ name: 'min.insync.replicas', value: '2' }]
   const topics = [{ name: 'pair', numPartitions: -1, replicationFactor: -1, assignments, configs }]
@@ -156,7 +156,7 @@ test('a move that would leave too few replicas in sync names the stopped broker'
   t.equal(await stopRun(remote), 1)
 })
 
-test('a dead node is removed only after the partitions that have no other replica were deleted', async t => {
+test('a dead node can be removed only after the partitions whose only replica it had are deleted', async t => {
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: [3] }])
   await t.rejects(start(), /another tool is moving foreign:0/)
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: null }])

@@ -14,7 +14,7 @@ const QUESTION = {
 const ALLOW: NamedAcl = { ...QUESTION, permission: 'ALLOW', patternType: 'LITERAL', host: '*' }
 const NONE: AccessRules = { acls: [], superUsers: '', allowsIfNoAcl: false }
 
-test('a role stands for all operations of kafka-acls, or only for the essential one', async t => {
+test('--producer expands either to all operations that kafka-acls grants, or only to Write', async t => {
   const flags = { producer: true, topic: ['orders'], transactionalId: ['tx'] }
   const texts = (extent: 'all' | 'essential') =>
     rightsOf(flags, extent).map(each => `${each.operation} ${each.resourceName}`)
@@ -31,7 +31,7 @@ test('flags for an ACL that would never apply are refused', async t => {
   t.same(['a', 'user:a', 'CN=a:b', 'Group:a'].map(parsePrincipal), ['User:a', 'User:a', 'User:CN=a:b', 'Group:a'])
 })
 
-test('a check names the deciding rule, and what it could not take into account', async t => {
+test('moldau acl check names the deciding ACL, and lists what it could not take into account', async t => {
   const deny: NamedAcl = { ...ALLOW, permission: 'DENY', host: '10.0.0.0/8' }
   const rules = { ...NONE, acls: [ALLOW, deny] }
   t.match(answerFrom(rules, { ...QUESTION, host: '10.1.2.3' }), { isAllowed: false, acl: deny, caveats: { length: 0 } })
@@ -48,7 +48,7 @@ test('CREATE on the cluster allows the creation of every topic, and nothing else
   t.equal(answerFrom({ ...NONE, acls: [acl] }, QUESTION).isAllowed, false)
 })
 
-test('an IPv6 address is spelled as in Java, and other hosts remain', async t => {
+test("an IPv6 host in an ACL is normalised to Java's notation, and other hosts are left unchanged", async t => {
   t.same(['::1', 'FD00::0a0', '10.0.0.1', 'fd00::/8', '*'].map(javaHost), [
     '0:0:0:0:0:0:0:1',
     'fd00:0:0:0:0:0:0:a0',

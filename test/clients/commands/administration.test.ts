@@ -104,7 +104,7 @@ test('moldau cluster shows the cluster, and moldau doctor names the broker that 
   t.match(sick.out, /problem +1 partition below min\.insync\.replicas, .*orders-0\n +-> start broker 2\n/)
 })
 
-test('moldau features lists the features, and an upgrade that is not needed changes nothing', async t => {
+test('moldau features lists the features, and an upgrade to the current level changes nothing', async t => {
   const moldau = await brokerFor(t)
   const features = JSON.parse((await moldau('features', 'list', '-o', 'json')).out)
   const metadata = features.find((each: { feature: string }) => each.feature === 'metadata.version')
@@ -112,7 +112,7 @@ test('moldau features lists the features, and an upgrade that is not needed chan
   t.equal((await moldau('features', 'upgrade')).code, 0)
 })
 
-test('a command with an unusable broker address prints one line', async t => {
+test('a command with an unusable broker address prints a one-line error', async t => {
   const moldau = runnerFor('localhost:1')
   t.same(await moldau('cluster'), {
     code: 1,

@@ -30,7 +30,7 @@ async function join(remote: Remote, groupId: 'consumer' | 'streams'): Promise<vo
   })
 }
 
-test('running consumer and streams groups are described, moved and listed', async t => {
+test('moldau group describe, seek and list work on running consumer groups and streams groups', async t => {
   const settings = { ...QUEUE_SETTINGS, 'group.streams.initial.rebalance.delay.ms': 0 }
   const { broker, remote } = await brokerWith(t, { orders: 1 }, { settings })
   await Stage.use(broker.bootstrap, 'orders', stage => stage.write(numbers(3)))
@@ -46,7 +46,7 @@ test('running consumer and streams groups are described, moved and listed', asyn
   t.match(await output(broker, 'list'), /consumer \w+ consumer \d 2\nstreams \w+ streams \d 2\n/)
 })
 
-test('a queue is configured, described, sent its dead letters, moved and deleted', async t => {
+test('moldau group configure, describe, redrive, seek and delete work on a share group', async t => {
   const { broker } = await brokerWith(t, {}, { settings: QUEUE_SETTINGS })
   await Stage.use(broker.bootstrap, 'orders', async stage => {
     await stage.fill(numbers(6))
@@ -80,7 +80,7 @@ test('a queue is configured, described, sent its dead letters, moved and deleted
   })
 })
 
-test('doctor reports a client that keeps returning to a consumer group, but not a rolling restart', async t => {
+test('moldau doctor reports a client that keeps rejoining a consumer group, but not a rolling restart', async t => {
   const changes = (clientOf: (memberId: string) => string) =>
     numbers(7).flatMap(memberId => [clientOf(memberId), null].map(client => ({ group: 'billing', memberId, client })))
   t.match(

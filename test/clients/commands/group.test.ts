@@ -72,7 +72,7 @@ test('moldau group lists, describes and deletes groups', async t => {
   })
 })
 
-test('moldau group seek moves a stopped group to an offset or time, or by a record count or duration', async t => {
+test('moldau group seek moves a stopped group to an offset or time, or shifts it by records or a duration', async t => {
   const { remote, moldau } = await prepared(t)
   await fill(remote)
   await (await memberAt(remote, 10)).leave()

@@ -87,7 +87,7 @@ test('replay of a topic into itself copies each record only once', async t => {
   t.same(values, [...once, ...once])
 })
 
-test('an interrupted replay prints the commands that continue it', async t => {
+test('an interrupted replay prints the commands to resume it', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 3, copy: 3 }, { settings })
   await fill(remote, 'orders', 900, 3)
   // At this rate the first partition takes minutes, so the signal always comes before its end.
@@ -113,7 +113,7 @@ test('an interrupted replay prints the commands that continue it', async t => {
   t.same(found, expected, 'each record once')
 })
 
-test('replay stops at a record that the target topic refuses, and prints the command that continues there', async t => {
+test('replay stops at a record that the target topic refuses, and prints the command to resume there', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 1 }, { settings })
   await run(broker, ['topic', 'create', 'small', '-p', '1', '-s', 'max.message.bytes=1000'])
   await fill(remote, 'orders', 10, 1)

@@ -1,4 +1,5 @@
-// The way of a new user from `moldau secure` to a client with rights and a quota, and the messages on that way.
+// Follows the steps of a new user, from `moldau secure` to a client with ACLs and a quota, and checks the messages of
+// each step.
 import { execFile } from 'node:child_process'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
@@ -9,7 +10,7 @@ import { brokerWith, run, start } from './command-process.ts'
 
 const NO_BROKER = { bootstrap: '' }
 
-test('a broker after moldau secure', async t => {
+test('commands work against a broker that was set up by moldau secure', async t => {
   const directory = t.testdir()
   const [port, brokerPort] = await freePorts(2)
   const file = `${directory}/server.properties`
@@ -31,7 +32,7 @@ test('a broker after moldau secure', async t => {
   })
   await broker.lines(1)
 
-  await t.test('serves the printed kafkajs code, health and doctor', async t => {
+  await t.test('the kafkajs code that moldau secure prints, the health check and moldau doctor all work', async t => {
     const code = `${/kafkajs:\n(.*?)\n\n/s.exec(report)?.[1]}
       const admin = kafka.admin()
       await admin.createTopics({ topics: [{ topic: 'orders' }] })
@@ -44,7 +45,7 @@ test('a broker after moldau secure', async t => {
     )
   })
 
-  await t.test('gives a user exactly the rights of its ACLs', async t => {
+  await t.test('a user has exactly the rights that its ACLs grant', async t => {
     t.match(await withLogin(admin, 'user add alice --password-stdin --save', 'pä "ss\\\r\n', alice), { code: 0 })
     t.equal(statSync(alice).mode & 0o777, 0o600)
     await withLogin(admin, 'acl allow alice --producer --topic ord --prefix')
@@ -61,7 +62,7 @@ test('a broker after moldau secure', async t => {
     t.match(JSON.parse((await withLogin(admin, 'acl list -o json')).out), { length: 1, 0: { permission: 'DENY' } })
   })
 
-  await t.test('replaces a password only on request, and then for all mechanisms', async t => {
+  await t.test('an existing password is replaced only on request, and then for all SCRAM mechanisms', async t => {
     t.match(await withLogin(admin, 'user add alice'), { code: 1, err: /exists; --replace/ })
     t.match((await withLogin(admin, 'user add alice --replace --mechanism SCRAM-SHA-256')).out, /: \w{32}\n$/)
     t.match(await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: the login at .* failed.*\n$/ })
@@ -69,7 +70,7 @@ test('a broker after moldau secure', async t => {
     t.equal((await withLogin(admin, 'user list')).out, 'USER   MECHANISMS\nadmin  SCRAM-SHA-512\n')
   })
 
-  await t.test('sets and removes single limits of a quota', async t => {
+  await t.test('individual limits of a quota can be set and removed', async t => {
     await withLogin(admin, 'quota set --user bob --default-client-id producer_byte_rate=2KB request_percentage=5')
     await withLogin(admin, 'quota remove --user bob --default-client-id request_percentage')
     const expected = { entity: { user: 'bob', 'client-id': null }, limits: { producer_byte_rate: 2048 } }
@@ -81,7 +82,7 @@ test('a broker after moldau secure', async t => {
     t.match(changed, { err: /^$/, out: /ssl.key.password has a new value\n$/ })
   })
 
-  await t.test('a command with the wrong security protocol says so in one line', async t => {
+  await t.test('a command with the wrong security protocol reports this in a one-line error', async t => {
     t.match((await run({ bootstrap: `localhost:${port}` }, ['cluster'])).err, /^.*speaks TLS; give --config.*\n$/)
     writeFileSync(alice, readFileSync(admin, 'utf8').replace('SASL_SSL', 'SSL'))
     t.match((await withLogin(alice, 'cluster')).err, /^.*requires a login with SCRAM-SHA-512.*\n$/)

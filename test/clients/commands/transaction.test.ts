@@ -7,7 +7,7 @@ import { committedOffsets } from '../../../clients/remote/groups.ts'
 import { producerOn } from '../../broker/transactions/fixture.ts'
 import { brokerWith, run } from './command-process.ts'
 
-test('open and hanging transactions are listed, reported with their owner, and aborted', async t => {
+test('moldau transaction lists and aborts open and hanging transactions, and moldau doctor reports them', async t => {
   const settings = { 'transaction.partition.verification.enable': false, 'transaction.state.log.num.partitions': 1 }
   const { broker, remote } = await brokerWith(t, { orders: 1 }, { settings })
   const said = async (...args: string[]): Promise<string> => {

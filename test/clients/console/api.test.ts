@@ -93,7 +93,7 @@ test('a request to /api that cannot succeed gets a status and one line that says
   }
 })
 
-test('the console is off on an address that is not loopback, unless a setting turns it on', async t => {
+test('the console is disabled on a non-loopback address, unless a setting enables it', async t => {
   const open = await startConsole(t, ['moldau.http.listener=0.0.0.0:0', 'moldau.console=on'])
   t.equal((await fetch(`${open.address}/api/groups`)).status, 200)
   const { address } = await startConsole(t, ['moldau.http.listener=0.0.0.0:0'], false)

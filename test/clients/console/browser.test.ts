@@ -12,7 +12,7 @@ import { foreignPage } from './foreign-page.ts'
 const HOUR_MS = 3_600_000
 const options = { skip: WITHOUT_CHROMIUM }
 
-test('a topic is created, changed and deleted on its pages', options, async t => {
+test('a topic can be created, changed and deleted in the console', options, async t => {
   const { address, bootstrap } = await startConsole(t)
   const page = await openPage(t, address)
   await page.getByText('Nothing needs attention.').waitFor()
@@ -53,7 +53,7 @@ test('a topic is created, changed and deleted on its pages', options, async t =>
   await page.getByText('There are no topics yet.').waitFor()
 })
 
-test('records are written, found by content and time, and shown as text whatever they contain', options, async t => {
+test('the console writes records, finds them by content and time, and shows them as plain text', options, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 2 }])
   const writer = await RecordWriter.open(remote)
@@ -152,7 +152,7 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   await page.getByText('There are no groups yet.').waitFor()
 })
 
-test('a range is replayed into a new topic, after a preview', options, async t => {
+test('the console previews a range of records, and replays it into a new topic', options, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 2 }])
   const writer = await RecordWriter.open(remote)
@@ -170,7 +170,7 @@ test('a range is replayed into a new topic, after a preview', options, async t =
   await page.getByText('50 records of 100').waitFor()
 })
 
-test('a web page from elsewhere can read and change nothing', options, async t => {
+test('a web page of another origin can neither read nor change anything through the console', options, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const elsewhere = createServer((_, response) => {
@@ -195,7 +195,7 @@ test('a web page from elsewhere can read and change nothing', options, async t =
   )
 })
 
-test('the page says what happened when its topic is deleted or the broker stops', options, async t => {
+test('a topic page shows a message when the topic is deleted or the broker stops', options, async t => {
   const { address, remote, child } = await startConsole(t)
   await createEach(remote, [{ name: 'orders' }])
   const page = await openPage(t, `${address}/#/topics/orders`)

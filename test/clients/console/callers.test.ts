@@ -1,4 +1,5 @@
-// The console keeps one state for each user and address, and a limited number of them.
+// The console keeps separate state for each combination of user and client address, and limits the number of these
+// states.
 import { test } from 'tap'
 import { ADDRESSES_OF_USER_MAX, CALLERS_MAX, Callers } from '../../../clients/console/api/callers.ts'
 
@@ -11,7 +12,7 @@ class State {
   }
 }
 
-test('each user at each address has a state of its own, and only unused states are closed', async t => {
+test('the console keeps separate state per user and address, and evicts only state that is not in use', async t => {
   const callers = new Callers(() => new State())
   const stateOf = (principal: string, clientHost = 'a') => callers.use({ principal, clientHost }, async state => state)
   const alice = await stateOf('alice')

@@ -14,7 +14,7 @@ import { UNHOOKED } from '../../process/broker-process.ts'
 const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 const PROGRAM = process.env.CHROMIUM ?? '/usr/bin/chromium'
 
-/** For the option `skip` of a test. */
+/** Pass this as the `skip` option of a test that needs Chromium. */
 export const WITHOUT_CHROMIUM = existsSync(PROGRAM) ? false : `${PROGRAM} is not installed`
 
 export interface ConsoleProcess {
@@ -27,7 +27,8 @@ export interface ConsoleProcess {
   readonly output: () => string
 }
 
-/** Starts a broker on free ports with its data in a temporary directory. Both end with the test. */
+/** Starts a broker on free ports with its data in a temporary directory. When the test ends, the broker is stopped and
+ *  the directory is removed. */
 export async function startConsole(
   t: Test,
   settings: readonly string[] = [],
@@ -81,7 +82,7 @@ function addressesIn(child: ChildProcess, form: RegExp): Promise<Omit<ConsolePro
   })
 }
 
-/** A page in a browser that ends with the test. Failures of scripts on the page fail the test. */
+/** Opens a page in a browser, which is closed when the test ends. A script error on the page fails the test. */
 export async function openPage(t: Test, address: string, width = 1280): Promise<Page> {
   const browser = await chromium.launch({ executablePath: PROGRAM, args: ['--no-sandbox'] })
   t.teardown(() => browser.close())

@@ -29,7 +29,7 @@ function measures(uptimeMs: number, records: number, counts: readonly number[] =
   }
 }
 
-test('rates are the growth of the counters per second, even after a restart of the broker', t => {
+test('the console computes rates as counter growth per second, even across a broker restart', t => {
   const traffic = new Traffic()
   traffic.add([measures(10_000, 1000)], 0)
   t.equal(traffic.ratesOfTopic('orders'), null, 'one measurement is not enough')
@@ -74,7 +74,7 @@ test('the overview reports groups that are behind and do not catch up', t => {
   t.end()
 })
 
-test('the next deletion depends on the cleanup policy, the age and the size', t => {
+test("the console predicts a topic's next deletion of records from its cleanup policy, age and size", t => {
   const segment = { partitionBytes: 5000, segmentBytes: 1000, newestTimestamp: 10 * DAY_MS }
   const at = (policy: string, ms: number, bytes: number) => deletionOf({ policy, ms, bytes }, [segment], 12 * DAY_MS)
   t.match(at('delete', 7 * DAY_MS, -1), {
@@ -90,7 +90,7 @@ test('the next deletion depends on the cleanup policy, the age and the size', t 
   t.end()
 })
 
-test('a rebalance is shown with its cause, its duration and members that came too late', t => {
+test('a rebalance is shown with its cause, its duration and the members that rejoined too late', t => {
   const change = (atMs: number, generationId: number, state: string, reason: string) => {
     return { atMs, generationId, state, reason }
   }
@@ -110,7 +110,7 @@ test('a rebalance is shown with its cause, its duration and members that came to
   t.end()
 })
 
-test('a list contains the beginning of large values, and never half a character', t => {
+test('the record list truncates large values at a character boundary', t => {
   t.same(bytesView(Buffer.from('aé'.repeat(100)), 8), { size: 300, text: 'aéaéa' })
   t.same(bytesView(Buffer.from([1, 255, 3, 4, 5]), 8), { size: 5, base64: Buffer.from([1, 255]).toString('base64') })
   t.same(bytesView(Buffer.alloc(0), 8), { size: 0, text: '' })
@@ -118,7 +118,7 @@ test('a list contains the beginning of large values, and never half a character'
   t.end()
 })
 
-test('filters find fields of JSON values, and texts anywhere in a record', t => {
+test('record filters match fields of JSON values, and text anywhere in a record', t => {
   const record = (value: string) => ({
     offset: 0,
     timestamp: 0,
@@ -153,7 +153,7 @@ test('filters find fields of JSON values, and texts anywhere in a record', t => 
   t.end()
 })
 
-test('the search field takes conditions or any text', t => {
+test('the search field is parsed as field conditions if possible, and otherwise as free text', t => {
   t.same(filtersOf(' '), [])
   t.same(filtersOf('customer 7'), ['any=*customer 7*'])
   t.same(filtersOf('key=customer-7 and value.total=12'), ['key=customer-7', 'value.total=12'])
@@ -177,7 +177,7 @@ test('the page shows durations, times and bytes in a readable form', t => {
   t.end()
 })
 
-test('the command of an action is quoted for a shell', t => {
+test('the command line that the console shows for an action is quoted for a shell', t => {
   t.equal(commandLine('localhost:9092', ['topic', 'delete', 'orders']), 'moldau topic delete orders')
   t.equal(
     commandLine('host:1', ['replay', "it's"], { '--filter': ['a=1', 'b=2 3'], '--to': '', '--rate': undefined }),

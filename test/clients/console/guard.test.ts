@@ -1,4 +1,5 @@
-// Which browsers may use the console: pages from elsewhere are refused, whatever way they try.
+// Tests which browser requests the console accepts. Requests from pages of other origins are refused, however they are
+// sent.
 import { test } from 'tap'
 import { type Allowed, hostProblem, originProblem, type RequestSource } from '../../../clients/console/guard.ts'
 
@@ -25,7 +26,7 @@ test('the console accepts the host names of this machine and the host names in t
   t.end()
 })
 
-test('a host name that someone else lets point to this machine is refused', t => {
+test('the console refuses a foreign host name that resolves to this machine (DNS rebinding)', t => {
   const names = ['evil.example', 'localhost.evil.example:9094', '127.0.0.1.evil.example', '10.0.0.8', '', 'x@localhost']
   for (const host of names) t.match(hostProblem(source({ host }), LOCAL), /moldau\.console\.hosts/, host)
   t.match(hostProblem(source({ host: undefined }), LOCAL), /not served/, 'no Host at all')
@@ -51,7 +52,7 @@ test('the console refuses requests from pages of other web sites', t => {
   t.end()
 })
 
-test('requests of the page itself and of programs are accepted', t => {
+test('the console accepts requests from its own page and from non-browser clients', t => {
   const accepted: readonly Partial<RequestSource>[] = [
     {},
     { site: 'same-origin' },

@@ -16,7 +16,8 @@ type Secured = Awaited<ReturnType<typeof startSecured>>
 const ACL = { ...allow('secret-user', 'READ', 'TOPIC', 'secret-topic'), host: '10.0.0.1' }
 const NAMES = { topic: 'secret-topic', group: 'secret-group', user: 'secret-user', partition: '0', offset: '0' }
 const REPLAY = { topic: 'secret-topic', into: 'secret-copy', from: 'start', create: true }
-/** Valid input for the routes that need some. A route that is missing here answers 400, which fails the test. */
+/** Valid input for each route that requires input. If such a route has no entry here, it responds with 400 and the test
+ *  fails. */
 const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, string> }>> = {
   'POST /api/topics': { body: { name: 'new' } },
   'PATCH /api/topics/{topic}': { body: { partitions: 3, settings: { 'retention.ms': '1h' } } },
@@ -32,7 +33,7 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
   'GET /api/acls/check': { query: ACL },
   'PATCH /api/quotas': { body: { entity: { user: 'new' }, limits: { producer_byte_rate: 1 } } }
 }
-/** All other routes must answer a user without rights with 403. */
+/** The status that a user without rights gets from these routes. All other routes must respond with 403. */
 const STATUSES: Readonly<Record<string, number>> = {
   'GET /api/overview': 200,
   'GET /api/topics': 200,
@@ -153,7 +154,7 @@ async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<v
     text: 'needs Read on group'
   })
   t.match(await ask(viewer, 'PATCH /api/users/admin', {}), { status: 403, text: 'needs Alter' })
-  // Only Linux has further loopback addresses by default.
+  // Only Linux has loopback addresses other than 127.0.0.1 by default.
   if (process.platform !== 'linux') return
   await addAcls({ ...allow('viewer', 'READ', 'TOPIC', 'orders'), host: '127.0.0.2' })
   t.match(await ask({ ...viewer, localAddress: '127.0.0.2' }, `${records}/live`), { status: 200, text: 'orders value' })
@@ -236,11 +237,11 @@ async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<voi
   t.notMatch(output(), new RegExp(`(admin|chosen|wrong)-password|${password}`))
 }
 
-test('the HTTP server of a broker with ACLs', async t => {
+test('the HTTP server of a broker with ACLs enforces logins and rights', async t => {
   const secured = await startSecured(t, ['group.initial.rebalance.delay.ms=0', 'offsets.topic.num.partitions=1'])
   await fill(secured)
   await t.test('without a login or without rights, no route changes or discloses anything', t => everyRoute(t, secured))
-  await t.test('a user with few rights gets every page, without the parts that need more', t => fewRights(t, secured))
+  await t.test('a user with few rights gets every page, minus the forbidden parts', t => fewRights(t, secured))
   await t.test('users, ACLs and quotas are changed, and bad input gets a clear error', t => administration(t, secured))
   await t.test('a session ends with a logout, a new password or the deletion of its user', t => sessions(t, secured))
 })

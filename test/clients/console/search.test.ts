@@ -39,7 +39,7 @@ function reader(stored: readonly (readonly Stored[])[], isStopped: () => boolean
     })
 }
 
-test('a search in pages finds every match once, in the order of time', async t => {
+test('a paginated search returns every match once, in timestamp order', async t => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(partition, { minLength: 1, maxLength: 4 }),
@@ -93,7 +93,7 @@ test('a search without a filter reads only a few blocks for its first page', asy
   t.ok(page.searched < 200, `${page.searched} offsets were read`)
 })
 
-test('a cursor that /api has not returned is refused', t => {
+test('a search cursor that was not issued by /api is refused', t => {
   for (const text of ['', 'newest', 'newest:1@2-3', 'newest:16:1@2', 'sideways:16:1@2-3', 'newest:16:1@2-3,x']) {
     t.throws(() => parseCursor(text), { code: 'ERR_USAGE' }, text)
   }

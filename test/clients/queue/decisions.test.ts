@@ -27,7 +27,7 @@ function hold(held: HeldLocks, offset: number): Lock {
 const dueOffsets = (held: HeldLocks, nowMs: number) =>
   held.due(nowMs)?.partitions[0]?.locks.map(each => each.range.firstOffset)
 
-test('fetches never ask for more than the worker can begin, and never wait at a leader with locks', async t => {
+test('a worker fetches only what it can start, and never long-polls a leader at which it holds locks', async t => {
   const leader = fc
     .record({ requested: fc.nat(2), hasLocks: fc.boolean(), emptyFetches: fc.nat(3), fetchDueMs: fc.nat(3) })
     .map(each => ({ ...each, isBusy: each.requested > 0 }))
@@ -40,7 +40,7 @@ test('fetches never ask for more than the worker can begin, and never wait at a 
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1000 }))
 })
 
-test('an idle worker waits at all leaders if its concurrency allows that, and otherwise asks them in turn', async t => {
+test('an idle worker long-polls all leaders if its concurrency allows, and otherwise polls them in turn', async t => {
   const leaders = [{ ...IDLE, fetchDueMs: 2 }, IDLE]
   t.same(
     planFetches(leaders, 4, 5).map(each => [each.maxRecords, each.maxWaitMs]),
@@ -52,7 +52,7 @@ test('an idle worker waits at all leaders if its concurrency allows that, and ot
   t.same(planFetches(leaders, 1, 5), [{ leader: IDLE, maxRecords: 1, maxWaitMs: 0 }])
 })
 
-test('markers and compacted offsets are gaps, but the records of a damaged batch are not', async t => {
+test('markers and compacted offsets count as gaps, but the records of a damaged batch as unreadable', async t => {
   const batch = (baseOffset: number, deltas: number[], control = false): Buffer =>
     buildBatch({
       baseOffset,
@@ -73,7 +73,7 @@ test('markers and compacted offsets are gaps, but the records of a damaged batch
   t.match(parts[2], { deliveryCount: 2 })
 })
 
-test('one lost lock does not fail the other acknowledgements of its request', async t => {
+test('a lost lock does not fail the other acknowledgements in the same request', async t => {
   const held = new HeldLocks()
   const [kept, lost] = [hold(held, 5), hold(held, 2)]
   for (const lock of held.all) lock.settle('accept')
@@ -86,7 +86,7 @@ test('one lost lock does not fail the other acknowledgements of its request', as
   t.same([await kept.ended, (await lost.ended)?.code], [null, 'ERR_LOCK_LOST'])
 })
 
-test('an acknowledgement that could not be stored is repeated, unless the leader has changed', async t => {
+test('an acknowledgement that the broker could not store is retried, unless the leader has changed', async t => {
   const held = new HeldLocks()
   hold(held, 0).settle('accept')
   held.refused(held.all, false, { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null }, 0)
@@ -95,7 +95,7 @@ test('an acknowledgement that could not be stored is repeated, unless the leader
   t.equal(held.size, 0)
 })
 
-test('a lock whose renewal is refused lasts until it expires or its record is delivered again', async t => {
+test('if a renewal is refused, the worker keeps the lock until it expires or the record is redelivered', async t => {
   const held = new HeldLocks()
   const first = hold(held, 0)
   t.match(held.due(10_000), { isRenewal: true })
@@ -108,7 +108,7 @@ test('a lock whose renewal is refused lasts until it expires or its record is de
   t.notOk(second.isOpen)
 })
 
-test('a failure is reported once if it continues, and again in a later outage', async t => {
+test('a worker reports a continuing failure once, and reports it again in a later outage', async t => {
   const failures = new LastingFailures()
   t.same(
     [0, 1000, 3000, 4000, 60_000, 63_000].filter(nowMs => failures.add('down', nowMs)),
@@ -116,7 +116,7 @@ test('a failure is reported once if it continues, and again in a later outage', 
   )
 })
 
-test('wrong arguments are refused with advice', async t => {
+test('queue() refuses invalid arguments with a message that says how to fix them', async t => {
   t.throws(() => checkArguments([], { group: 'g' }), /must be a topic or a list of topics/)
   const cases: [unknown, RegExp][] = [
     ['billing', /must be an object with a group/],

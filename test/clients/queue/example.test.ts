@@ -1,4 +1,4 @@
-// The queue in the documentation prints exactly what the documentation shows.
+// The queue example in the documentation prints exactly the output that the documentation shows.
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
@@ -9,7 +9,7 @@ import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
 const BLOCK = /<!-- queue -->.*?<!-- \/queue -->/gs
 const PARTS = /```js\n(?<program>.*?)```.*printf '(?<input>.*?)'.*\$ node worker.mjs\n(?<output>.*?)```/s
 
-test('the documentation shows the actual output of its queue', async t => {
+test('the documentation shows the actual output of its queue example', async t => {
   const blocks = ['docs/QUEUES.md', 'README.md'].flatMap(path => readFileSync(path, 'utf8').match(BLOCK) ?? [])
   t.equal(new Set(blocks).size, 1, 'all pages show the same example')
   const { program = '', input = '', output } = PARTS.exec(blocks[0] ?? '')?.groups ?? {}

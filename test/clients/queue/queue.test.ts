@@ -1,4 +1,4 @@
-// queue() on real brokers: the scenarios that also run on Apache Kafka, lost locks, faults, and errors of the user.
+// queue() on real brokers: the scenarios that also run on Apache Kafka, lost locks, faults, and usage errors.
 import { once } from 'node:events'
 import { test } from 'tap'
 import { nodeNetwork } from '../../../broker/net/network.ts'
@@ -16,7 +16,7 @@ import { LIMIT_MS, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
 
 const LOST = { code: 'ERR_LOCK_LOST' }
 
-test('scenarios on one broker', async t => {
+test('queue() passes the scenarios of scenarios.ts on a single broker', async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   const runs = Object.entries(SCENARIOS).map(([title, scenario], index) => {
@@ -50,7 +50,7 @@ test('a job keeps its lock beyond the lock duration, and loses it if no renewal 
   })
 })
 
-test('a worker continues after errors of its session and of its membership', async t => {
+test('a worker continues after share session errors and group membership errors', async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
@@ -83,7 +83,7 @@ test('a worker handles every record while each of three brokers is killed', asyn
   await t.resolves(Stage.use(cluster.bootstrap, 'orders', stage => surviveFaults(stage, kill)))
 })
 
-test('when the only broker ends, the signal of a job is aborted, and the worker waits for the broker', async t => {
+test("when the only broker stops, a running job's signal is aborted, and the worker waits for the broker", async t => {
   const cluster = await startCluster({ brokers: 1, settings: QUEUE_SETTINGS })
   t.teardown(() => cluster.stop())
   await Stage.use(cluster.bootstrap, 'orders', async stage => {
@@ -101,7 +101,7 @@ test('when the only broker ends, the signal of a job is aborted, and the worker 
   })
 })
 
-test('errors of the user name their cause', async t => {
+test('a wrong use of queue() fails with a message that names the cause', async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
@@ -122,7 +122,7 @@ test('errors of the user name their cause', async t => {
   })
 })
 
-test("a new group obeys its own share.auto.offset.reset unless the worker has the option 'from'", async t => {
+test("a new group uses its share.auto.offset.reset, unless the worker has the option 'from'", async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
@@ -164,7 +164,7 @@ test('a session requests no records from a broker that has not responded yet', a
   session.disconnect('the test has ended')
 })
 
-test('a worker begins no other job during the last two deliveries of a record', async t => {
+test('during the last two delivery attempts of a record, a worker starts no other job', async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
@@ -173,7 +173,7 @@ test('a worker begins no other job during the last two deliveries of a record', 
     void stage.queue({ concurrency: 2 }).run(async job => {
       if (job.deliveryCount < 4) return await job.release()
       events.push('begin')
-      // During these requests, the worker could fetch the other record.
+      // These requests take some time, in which a faulty worker would fetch the other record.
       for (let i = 0; i < 5; i++) await groupInfo(stage.remote, 'orders')
       events.push('end')
       if (job.deliveryCount === 4) await job.release()

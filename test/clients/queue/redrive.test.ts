@@ -1,4 +1,5 @@
-// Sending dead letters back: their content, the stored progress, and records that no longer exist.
+// Tests the redrive, which sends dead letters back to their original topic: their content, the stored progress, and
+// original records that no longer exist.
 import { type Test, test } from 'tap'
 import { type RunningBroker, startBroker } from '../../../clients/index.ts'
 import { configureGroup } from '../../../clients/operations/group-changes.ts'
@@ -8,7 +9,7 @@ import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
 
-/** Runs `work` with a queue whose dead letters have no copies. */
+/** Runs `work` with a queue whose dead letters contain no copy of the original record. */
 async function withQueue(
   t: Test,
   values: string[],
@@ -78,7 +79,7 @@ test('after a failed write, the next redrive continues with the failed step', t 
     )
   }))
 
-test('a redrive uses the copy of a deleted record, and skips duplicates and letters of other groups and topics', t =>
+test('a redrive uses the copy if the original is deleted, and skips duplicates and other groups or topics', t =>
   withQueue(t, numbers(4), async (stage, broker) => {
     const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 2 }] }]
     await stage.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })
@@ -100,7 +101,7 @@ test('a redrive uses the copy of a deleted record, and skips duplicates and lett
     t.same(await broker.records('other'), [])
   }))
 
-test('dead letters with the same offset and different copies are both sent back', t =>
+test('two dead letters for the same offset are both redriven if their record copies differ', t =>
   withQueue(t, ['new'], async (stage, broker) => {
     await writeLetters(
       stage,

@@ -8,7 +8,8 @@ import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { until } from '../../interop/suite.ts'
 import { LIMIT_MS, numbers, type Stage, titleOf } from './stage.ts'
 
-/** Runs a loop with this body in a process of its own, and resolves when that process has ended by itself. */
+/** Runs a `for await` loop over queue() with this body in a child process. Resolves when that process has exited by
+ *  itself. */
 async function runLoop({ name, bootstrap }: Stage, body: string): Promise<void> {
   const program = `
     import { queue } from 'moldau'

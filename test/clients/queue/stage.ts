@@ -11,7 +11,7 @@ import type { Codec } from '../../../protocol/records/batch.ts'
 import { until } from '../../interop/suite.ts'
 
 export const LIMIT_MS = 60_000
-/** Settings of the brokers that make new groups and assignments quick. */
+/** Broker settings that speed up the creation of groups and their assignments. */
 export const QUEUE_SETTINGS = {
   'offsets.topic.num.partitions': '1',
   'share.coordinator.state.topic.num.partitions': '1',

@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { brokerWith } from '../commands/command-process.ts'
 
-test('a member that leaves waits for the commit that its heartbeat timer has started', async t => {
+test('leaving a group waits for an offset commit that is still in flight', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 1 })
   const at = { topic: 'orders', partition: 0 }
   const member = await GroupMember.open(remote, 'billing', ['orders'])

@@ -1,4 +1,4 @@
-// Tests how places in a topic and addresses of brokers are parsed, as people type them. Also tests which partition is
+// Tests how log positions and broker addresses in command-line arguments are parsed. Also tests which partition is
 // chosen for a key.
 import { test } from 'tap'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
@@ -21,7 +21,7 @@ test('offsets, times and counts in the arguments of commands are parsed as posit
   t.end()
 })
 
-test('a position that cannot be parsed is refused with an example', t => {
+test('the error for a log position that cannot be parsed shows a valid example', t => {
   const refusals: readonly [string, RegExp][] = [
     ['18.12.2026', /write the year first: 2026-12-18$/],
     ['12/18/2026', /write the year first: 2026-12-18$/],

@@ -1,11 +1,11 @@
-// Reading a span of a compacted partition, from a stand-in for the cluster.
+// Tests reading a range of offsets from a compacted partition, with a fake cluster.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { readSpans } from '../../../clients/remote/reader.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 
-test('reading ends if compaction has removed the last offsets of the span', async t => {
+test('the reader finishes even if compaction has removed the last offsets of the requested range', async t => {
   const records = buildBatch({ baseOffset: 9, records: [{ timestamp: 0, key: null, value: null }] })
   const partitions = [{ partitionIndex: 0, leaderId: 1, errorCode: 0, records }]
   let fetches = 0

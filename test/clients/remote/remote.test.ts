@@ -76,7 +76,7 @@ test('records of every kind are read back unchanged with each codec', async t =>
   }
 })
 
-test("the writer divides batches larger than the topic's limit, and fails for a record that is too large", async t => {
+test("the writer splits batches above the topic's size limit, and fails for a record that is too large", async t => {
   const remote = await remoteFor(t)
   await create(remote, 'small', 1, { 'max.message.bytes': '2000' })
   const writer = await RecordWriter.open(remote)

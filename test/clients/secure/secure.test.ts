@@ -46,7 +46,7 @@ advertised.listeners=PLAINTEXT://kafka-${id}.test:9092
 `
 }
 
-test('an edit of properties changes exactly the given settings, and keeps comments and line ends', async () => {
+test('editing a properties file changes only the given settings, and keeps comments and line endings', async () => {
   const lines = fc.array(fc.constantFrom('a=1', ' a : 2', 'b=x,\\\n  y', 'c=d:\\\\', 'd 4', '', '# a=5 \\', '! note'))
   const values = fc.option(fc.string({ unit: fc.constantFrom(...'x \\\n\r\t=#ü🔑') }))
   const changes = fc.dictionary(fc.constantFrom('a', 'b', 'c', 'new'), values)
@@ -64,7 +64,7 @@ test('an edit of properties changes exactly the given settings, and keeps commen
   fc.assert(property, { seed: 1, numRuns: 1000 })
 })
 
-test('without a file, a single broker is set up, and only the owner can read the secrets', async t => {
+test('without a settings file, moldau secure sets up one broker; only the owner can read its secrets', async t => {
   enter(t)
   const { administrator } = await secure([], {})
   t.has(valuesIn(read('moldau.properties')), {
@@ -76,7 +76,7 @@ test('without a file, a single broker is set up, and only the owner can read the
   for (const path of paths) t.equal(statSync(path).mode & 0o077, 0, path)
 })
 
-test('in a cluster, clients keep their port, nodes need a certificate, and other settings remain', async t => {
+test('in a secured cluster, clients keep their port, nodes need a certificate, and other settings remain', async t => {
   const own = 'super.users=User:ops\nlistener.name.plaintext.max.connections=5\nmoldau.http.listener=:9392\n'
   const before = (node(1) + own).replaceAll('\n', '\r\n')
   enter(t, { target: before, two: node(2), 'one.backup': 'older' })
@@ -107,7 +107,7 @@ test('a listener that only brokers use gets mutual TLS, and no port is added', a
   t.equal(valuesIn(read('one'))['listener.security.protocol.map'], 'IN:SSL,OUT:SASL_SSL')
 })
 
-test('later runs keep the authority and the password, and add nodes, add hosts or renew certificates', async t => {
+test('rerunning moldau secure keeps the CA and password, and can add nodes or hosts or renew certificates', async t => {
   enter(t, { one: node(1), two: node(2) })
   await secure(['one'], { admin: 'root' })
   const lasting = (): string[] =>
@@ -128,7 +128,7 @@ test('later runs keep the authority and the password, and add nodes, add hosts o
   t.same(lasting(), before)
 })
 
-test('secrets that were removed from the directory are not replaced by new ones', async t => {
+test('moldau secure does not regenerate secrets that were removed from its directory', async t => {
   enter(t, { one: node(1) })
   await secure(['one'], {})
   await t.rejects(secure(['one'], { admin: 'other' }), /the administrator in .* is admin/)
@@ -139,7 +139,7 @@ test('secrets that were removed from the directory are not replaced by new ones'
   await t.rejects(secure(['one'], {}), /ca.pem is missing/)
 })
 
-test('nothing is written if one file cannot be secured, and certificates alone change no settings', async t => {
+test('moldau secure writes nothing if one file is invalid; issuing only certificates changes no settings', async t => {
   enter(t, { one: node(1), own: `${node(2)}ssl.keystore.location=own.jks`, wrong: `${node(2)}num.partitions=x` })
   await t.rejects(secure(['one', 'own'], {}), /own has its own security settings/)
   await t.rejects(secure(['one', 'wrong'], {}), /num.partitions/)
@@ -151,7 +151,7 @@ test('nothing is written if one file cannot be secured, and certificates alone c
   t.equal(read('one'), node(1))
 })
 
-test("a user's own files, an earlier login and placeholders are not lost", async t => {
+test("moldau secure backs up the user's files, and never overwrites an earlier login or a placeholder", async t => {
   enter(t, {
     one: node(1),
     two: node(2),

@@ -226,7 +226,7 @@ test('CRC-32C checksums equal those of Kafka, with the native package and withou
   }
 })
 
-test("fields outside a batch's checksum are changed in place, and other changes update the checksum", async t => {
+test("header fields outside a batch's checksum are changed in place; other changes update the checksum", async t => {
   const bytes = buildBatch({ records: [{ timestamp: 5, key: null, value: Buffer.from('v') }], deleteHorizonMs: 9 })
   const before = batch.crc(bytes, 0)
   batch.setBaseOffset(bytes, 0, 2 ** 53 - 1)

@@ -34,7 +34,7 @@ function expectedOf(batch: Buffer): RecordsSummary | null {
 const quickly = (batch: Buffer): RecordsSummary | null =>
   summarizeRecords(new RecordCursor(batch, 0).payload, 0, recordCount(batch, 0))
 
-test('the fast summary of a batch equals the result of the complete parser for batches of the Java client', async t => {
+test('the fast and the complete batch parser agree on batches written by the Java client', async t => {
   let count = 0
   for (const line of readFileSync('test/golden/records.jsonl', 'utf8').split('\n').filter(Boolean)) {
     const { name, hex, batches } = JSON.parse(line)
@@ -50,7 +50,7 @@ test('the fast summary of a batch equals the result of the complete parser for b
   t.ok(count > 20)
 })
 
-test("the fast summary of a batch with any flipped bit equals the complete parser's result or is null", async t => {
+test('for a batch with any one bit flipped, the fast parser agrees with the complete one or returns null', async t => {
   const value = Buffer.alloc(200, 7)
   const headers = [
     { key: 'trace', value: Buffer.from('1') },
@@ -81,7 +81,7 @@ test("the fast summary of a batch with any flipped bit equals the complete parse
   t.ok(sameCount > 1000)
 })
 
-test('the fast summary is null for encodings that it does not support', async t => {
+test('the fast batch parser returns null for record encodings that it does not support', async t => {
   const apart = (ms: number): Buffer =>
     buildBatch({ records: [0, ms].map(timestamp => ({ timestamp, key: null, value: null })) })
   t.equal(quickly(apart(30 * 86_400_000)), null, 'a month between two records')

@@ -93,7 +93,7 @@ test('after an unclean election the leader is the only in-sync replica until it 
   t.match(alter(on, [2, 1]), { error: 'NONE', isr: [2, 1], leaderRecoveryState: 0 })
 })
 
-test('a replica in a failed log directory never leads, and one in a new directory starts out of sync', async t => {
+test('a replica in a failed log directory never leads, and a replica on a new disk starts out of sync', async t => {
   const on = withTopic([1, 2], [1, 2])
   const [good, bad] = [directoryOf(1), idOf('another of 1')]
   const two = {
@@ -179,7 +179,7 @@ test('a broker with a new, empty disk leads a partition only if no other broker 
   }
 })
 
-test('a stopping broker waits until a new controller has set its shutdownOffset', async t => {
+test('a new controller does not let a broker shut down before it has determined the shutdown offset', async t => {
   const on = withTopic([1, 2], [1, 2])
   heartbeat(on, 1, { wantShutDown: true })
   const request = {
@@ -220,7 +220,7 @@ function update(on: Cluster, levels: [string, number, number?][], validateOnly =
 
 const ELR = 'eligible.leader.replicas.version'
 
-test('feature levels change together, and only if every node supports them', async t => {
+test('a request changes all its feature levels or none, and only if every node supports them', async t => {
   const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
   alter(on, [1])
   t.strictSame(partition(on).elr, [2])

@@ -169,7 +169,7 @@ test('an unregistered broker leaves all in-sync sets and loses its leaderships',
   t.equal(errorName(run(on, decideUnregisterBroker(on.image, 1, on.rules)).errorCode), 'BROKER_ID_NOT_REGISTERED')
 })
 
-test('if a broker is unregistered and returns with a new disk, it leads only partitions with no other replica', async t => {
+test('a broker that was unregistered and has a new disk leads only partitions without another replica', async t => {
   const on = withTopic([1, 2], [1])
   run(on, decideUnregisterBroker(on.image, 1, on.rules))
   t.equal(partition(on).leader, -1)
@@ -345,7 +345,7 @@ function check(on: Cluster, before: ReturnType<typeof partition>, has: Map<numbe
   }
 }
 
-test('a replica without all committed records leads only if it is marked as recovering', async t => {
+test('a replica that lacks committed records leads only if it is marked as recovering', async t => {
   const move = fc.record({ what: fc.nat(6), who: fc.nat(2) })
   fc.assert(
     fc.property(fc.array(move, { maxLength: 60, size: 'max' }), moves => simulate(moves)),

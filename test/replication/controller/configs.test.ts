@@ -171,7 +171,7 @@ test('a change of min.insync.replicas lets a partition without in-sync replicas 
   }
 })
 
-test('when eligible leader replicas are disabled, the replicas that may lead return to the in-sync set', async t => {
+test('disabling eligible leader replicas moves the replicas that may lead back into the in-sync set', async t => {
   for (const how of ['eligible', 'last known'] as const) {
     const { on, leaderRecoveryState } = leaderless(t, how)
     const level = { feature: 'eligible.leader.replicas.version', maxVersionLevel: 0, upgradeType: 2 }

@@ -16,7 +16,7 @@ import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { type Cluster, cluster, directoryOf, heartbeat, idOf, register, run, withTopic } from './cluster.ts'
 
-/** Creates a new cluster. All its voters support the levels up to `commonLevel`. */
+/** Creates a new cluster. All its voters support metadata.version levels up to `commonLevel`. */
 function begunAt(commonLevel: number, bootstrap: ReturnType<typeof initialFeatureRecords> = []): Cluster {
   const on = { ...cluster([]), image: new MetadataImage(), endOffset: 0 }
   const self = { nodeId: 100, incarnationId: idOf('controller'), isBroker: true, controllerEndPoints: [] }

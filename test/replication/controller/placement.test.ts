@@ -29,7 +29,7 @@ const machines = fc.array(
   { minLength: 1, maxLength: 6 }
 )
 
-test('replicas use as many machines and racks as possible, and live brokers lead equally many partitions', async () => {
+test('replicas span as many machines and racks as possible, and live brokers get equal leader counts', async () => {
   const upTo = (max: number) => fc.integer({ min: 1, max })
   const property = fc.property(machines, upTo(70), upTo(5), fc.nat(), (list, count, factor, seed) => {
     const all = brokersOf(
@@ -68,7 +68,7 @@ test('many small topics are spread evenly over three machines with 32 brokers ea
   t.ok(spread(all, replicas) <= 3)
 })
 
-test('a broker with much load gets no leaderships of small topics, and its share of a large topic', async t => {
+test('a heavily loaded broker leads no partitions of new small topics, but gets its share of a large one', async t => {
   const partitions = [0, 1, 1, 2, 2].map(id => ({ replicas: [id] }))
   const placement = new Placement(brokersOf([{ load: 50_000_000 }, {}, {}]), [{ partitions }], chance())
   t.same([1, 1, 2].flatMap(count => placed(placement, count, 1).flat()).sort(), [1, 1, 2, 2])
@@ -86,7 +86,7 @@ test('when a broker fails, the new leaders of its partitions are spread over man
   }
 })
 
-test('CreateTopics uses the registered machines and the reported loads', async t => {
+test("CreateTopics places replicas according to the brokers' machines and reported loads", async t => {
   const on = cluster([1, 2, 3, 4], { loadOf: id => (id === 2 ? 0 : 10_000_000) })
   for (const id of [1, 2, 3]) register(on, id, { machine: 'large' })
   const create = (name: string, numPartitions: number) => {

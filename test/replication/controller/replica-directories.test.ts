@@ -1,4 +1,4 @@
-// AssignReplicasToDirs: invalid requests, and what a lost replica may do.
+// Tests AssignReplicasToDirs: invalid requests, and the rules for a replica whose log directory is lost.
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
@@ -21,7 +21,7 @@ function assign(
   return errorName(directories[0]?.topics[0]?.partitions.at(-1)?.errorCode ?? errorCode)
 }
 
-test('an invalid assignment changes nothing', async t => {
+test('an invalid AssignReplicasToDirs request changes nothing', async t => {
   const on = withTopic([1, 2], [1])
   const before = partition(on)
   t.equal(assign(on, 1, LOST_DIRECTORY, { brokerEpoch: 0 }), 'STALE_BROKER_EPOCH')
@@ -34,7 +34,7 @@ test('an invalid assignment changes nothing', async t => {
   t.equal(partition(on), before)
 })
 
-test('a lost replica begins empty only while another broker leads, and is then not eligible to lead', async t => {
+test('a lost replica can be recreated empty only while another broker leads, and is then not electable', async t => {
   const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
   assign(on, 1, LOST_DIRECTORY)
   shows(t, partition(on), { leader: 2, isr: [2], elr: [1] })
@@ -47,7 +47,7 @@ test('a lost replica begins empty only while another broker leads, and is then n
   shows(t, partition(on), { leader: -1, elr: [2] })
 })
 
-test('files of a lost replica may be an old copy, so it does not lead as the last known leader', async t => {
+test('a lost replica that reappears is not elected as last known leader, because its files may be stale', async t => {
   const on = withTopic([1, 2], [1, 2])
   heartbeat(on, 2, { wantFence: true })
   assign(on, 1, LOST_DIRECTORY)

@@ -88,7 +88,7 @@ test('new partitions get leaders on brokers with free space, if there are any', 
   t.equal(create(withFull(on, 1, 2, 3), 'c').length, 6)
 })
 
-test('a leader that cannot read its log is replaced, and may lead again after it has fetched the log anew', async t => {
+test('a leader that cannot read its log is replaced, and may lead again after it has refetched the log', async t => {
   const on = withTopic([1, 2, 3], [1, 2, 3], { 'min.insync.replicas': '2' })
   heartbeat(on, 1, { unreadable: [topicIdOf(on)] })
   shows(t, partition(on), { isr: [2, 3], elr: [], leader: 2 })

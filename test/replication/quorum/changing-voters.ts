@@ -10,7 +10,8 @@ import { checkProgress, cut, fault, leaderOf, restart, restartNow } from './simu
 import { World } from './world.ts'
 
 const FAULTS_MS = 15_000
-/** With this time, every node counts as running. Safety must not depend on which nodes the leader has heard from. */
+/** Passing this time makes the leader treat every node as live. Safety must not depend on which nodes the leader has
+ *  heard from. */
 const ANY_TIME = -1
 
 /** Returns the number of committed changes. */
@@ -58,8 +59,9 @@ function changeAny(world: World, leader: QuorumNode): void {
   })
 }
 
-/** Removes the voter with the id of the node, or adds the node. The upgrade and the removal of a voter with a lost disk
- *  come first. */
+/** Makes one voter change: removes the node if it is a voter, and otherwise adds it. If the quorum still needs the
+ *  upgrade of kraft.version, or has a voter whose disk was lost, that upgrade or the removal of that voter is done
+ *  instead. */
 function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended = (): void => {}): void {
   if (!leader.isUp || leader.leads === -1 || world.paused.has(leader)) return
   leader.run(() => {
@@ -77,7 +79,8 @@ function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended =
   })
 }
 
-/** Gives a node a new disk, if every set of voters that may still count keeps a majority without the old disk. */
+/** Replaces the disk of a random node, but only if every voter set that may still be in effect keeps a majority without
+ *  that node. */
 function wipeAny(world: World): void {
   const node = anyNode(world)
   const from = world.invariants.committed.findLastIndex(entry => entry.voters)

@@ -17,7 +17,7 @@ test('a node with an empty directory asks all other voters, and does not vote if
   t.equal(node.role, 'fresh')
 })
 
-test('if the directories of all voters are empty, a node votes only in epochs above those it has heard of', async t => {
+test('if all voters have empty directories, a node votes only in epochs higher than any it has seen', async t => {
   const node = new Node(3, fresh)
   t.strictSame(node.answered(2, true), [])
   node.asked(3, 6, true)
@@ -27,7 +27,7 @@ test('if the directories of all voters are empty, a node votes only in epochs ab
   t.ok(node.grants(2, 7, false))
 })
 
-test('a node with an empty directory waits for all others, follows the leader, and votes once caught up', async t => {
+test('a node with an empty directory waits for all voters, follows the leader, and votes once caught up', async t => {
   const node = new Node(3, fresh)
   t.strictSame(kinds(node.begun(2, 6)), ['unattached', 'send-vote', 'send-vote', 'response'])
   t.strictSame(node.answered(2, false, 2), [], 'the reported leader may be outdated')
@@ -49,7 +49,7 @@ test('a node with an empty directory waits for all others, follows the leader, a
   t.notOk(node.quorum.isFresh)
 })
 
-test('after all old elections have ended, a node with an empty directory waits only for a majority', async t => {
+test('after two election timeouts, a node with an empty directory needs responses from only a majority', async t => {
   const node = new Node(5, fresh)
   for (const id of [2, 3, 4]) node.answered(id, false, 2)
   t.equal(node.role, 'fresh', 'an earlier election may count a vote that this node gave before its disk was lost')

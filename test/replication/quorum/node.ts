@@ -65,7 +65,7 @@ export class QuorumNode {
   /** The highest epoch in which this node has sent a message as a voter. After a restart, it must not return to a lower
    *  epoch. */
   promised = 0
-  /** Whether the settings of this node have the list of the first voters. */
+  /** Whether the settings of this node contain the list of initial voters. */
   hasList: boolean
   #voters!: VoterHistory
   #jobs: (() => void)[] = []

@@ -152,7 +152,7 @@ test("a voter refuses invalid requests with Kafka's errors", async t => {
   t.equal(node.quorum.epoch, 5, 'invalid requests do not change the epoch')
 })
 
-test('a voter denies pre-votes while its leader responds, and grants them when it is silent or gone', async t => {
+test('a voter denies pre-votes while its leader responds, and grants them if the leader is silent or gone', async t => {
   const node = following(2, 5)
   t.ok(node.grants(3, 5, true, 10, 4), 'the leader has not responded yet')
   node.fetchAnswered(-1)
@@ -170,7 +170,7 @@ test('a voter denies pre-votes while its leader responds, and grants them when i
   t.notOk(leading(10).grants(3, 5, true, 99, 4))
 })
 
-test('a follower starts an election after the fetch time-out, and at once when the leader resigns', async t => {
+test('a follower starts an election after the fetch timeout, and at once when the leader resigns', async t => {
   const silent = following()
   silent.nowMs = 1500
   silent.fetchAnswered(-1)
@@ -268,7 +268,7 @@ test('a higher epoch in any message ends the leadership of a quorum leader', asy
   ])
 })
 
-test('the quorum leader commits what a majority has synced, beginning with a record of its own epoch', async t => {
+test('the quorum leader commits what a majority has synced, once that includes a record of its own epoch', async t => {
   const node = leading(10)
   t.strictSame(node.fetched(2, 10), [])
   t.strictSame(node.fetched(3, 10), [], 'records before the start of the epoch are not committed alone')
@@ -291,7 +291,7 @@ test('the quorum leader commits what a majority has synced, beginning with a rec
   t.strictSame(four.fetched(3, 7), [advance(7)])
 })
 
-test('without fetches from a majority, a quorum leader resigns after 1.5 fetch time-outs', async t => {
+test('without fetches from a majority, a quorum leader resigns after 1.5 fetch timeouts', async t => {
   const node = leading(10)
   const since = node.nowMs
   node.nowMs += 1000

@@ -34,7 +34,7 @@ function elected(): Node {
   return node
 }
 
-test('a change waits for a commit in the epoch of the leader, and for the commit of the previous change', async t => {
+test("a voter change waits until a record of the leader's epoch and the previous change are committed", async t => {
   const node = elected()
   node.fetched(2, 5, 'd2')
   t.match(decide(node, REMOVE_3), { kind: 'wait', why: /in its epoch/ })
@@ -47,7 +47,7 @@ test('a change waits for a commit in the epoch of the leader, and for the commit
   t.same(node.fetched(2, 7, 'd2'), [advance(7)])
 })
 
-test('a change waits until the new voter has caught up and a majority of the new set runs', async t => {
+test('a voter change waits until the new voter has caught up and a majority of the new voter set is live', async t => {
   const node = elected()
   const add = { kind: 'add', voter: voter(4) } as const
   node.fetched(2, 6, 'd2')
@@ -61,7 +61,7 @@ test('a change waits until the new voter has caught up and a majority of the new
   t.match(decide(node, { kind: 'remove', voter: voter(3, 'new') }), { errorCode: ErrorCode.VOTER_NOT_FOUND })
 })
 
-test('a leader that removes itself does not count itself, and resigns after the commit', async t => {
+test('a leader that removes itself does not count towards the majority, and resigns after the commit', async t => {
   const node = elected()
   node.fetched(2, 6, 'd2')
   append(node, [2, 3])
@@ -71,7 +71,7 @@ test('a leader that removes itself does not count itself, and resigns after the 
   t.same(kinds(node.tick()), ['search'], 'the node is an observer now')
 })
 
-test('a node with an uncommitted removal may be a candidate, but only the votes of voters count', async t => {
+test("a voter whose removal is uncommitted may be a candidate, but only the remaining voters' votes count", async t => {
   const voterSet = { ...setOf([2, 3], 5), previous: setOf([1, 2, 3]).voters }
   const node = new Node(3, { directoryId: 'd1', voterSet }, 5, 1)
   node.tick()
@@ -84,7 +84,7 @@ test('a node with an uncommitted removal may be a candidate, but only the votes 
   t.equal(node.role, 'leader')
 })
 
-test('an observer votes only if the request names its directory, and only for one directory of a candidate', async t => {
+test('an observer votes only if the request has its directory id, and for only one candidate directory id', async t => {
   const node = new Node(3, { directoryId: 'new', voterSet: setOf([1, 2, 3]) })
   const request = { token: 0, candidateId: 4, epoch: 1, lastOffset: 0, lastOffsetEpoch: 0, isPreVote: false }
   const ask = (voterDirectoryId: string, candidateDirectoryId: string) =>

@@ -99,7 +99,7 @@ test('a shutdown counts as clean only if every log of the directory was opened',
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a log that ends before the synced end in the checkpoint file is refused, and no file changes', async t => {
+test('a log that ends before its checkpointed synced offset is refused, and no file is changed', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   for (const partition of [0, 1]) {
@@ -137,7 +137,7 @@ test('a log that ends before the synced end in the checkpoint file is refused, a
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a deleted topic is gone at once, its files later, and a new topic with the same name starts empty', async t => {
+test('a deleted topic disappears at once, its files are removed later, and a recreated topic is empty', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -284,7 +284,7 @@ test('if a sync fails while a log is opened, the log is marked as suspect before
   t.same(isMarked, [true])
 })
 
-test('if a log cannot be opened because of a bug, no new log replaces it', async t => {
+test('if opening a log fails because of a bug, the log is not replaced by an empty one', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -330,7 +330,7 @@ test('if checkpoint files are damaged or missing, recovery takes longer, but no 
   t.equal(life.eventNames().filter(each => each === 'checkpoint-damaged').length, 3)
 })
 
-test('a missing partition.metadata, as in logs of older Kafka versions, is written', async t => {
+test('a missing partition.metadata file, as in logs of older Kafka versions, is created', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   await append(await catalog.getOrCreate(orders(0), topicId(1), config), 7)
@@ -355,7 +355,7 @@ test('after a kill, the next start removes bytes beyond the end of a log', async
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('the metadata log is in the catalog too, and never counts as the log of an unknown topic', async t => {
+test('the catalog also manages the metadata log, and never treats it as a stray log', async t => {
   const metadata = { topic: '__cluster_metadata', partition: 0 }
   const life = new Life(t)
   let catalog = await life.begin()

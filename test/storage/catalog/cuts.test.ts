@@ -95,7 +95,7 @@ test('a shutdown waits for the end of a truncation', async t => {
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a log that is removed during its first checkpoint leaves no offsets for a new log with its name', async t => {
+test('a log removed during its first checkpoint leaves no stale offsets for a new log of the same name', async t => {
   const life = new Life(t)
   const held: (() => void)[] = []
   let isHolding = true

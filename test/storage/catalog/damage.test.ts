@@ -70,7 +70,7 @@ test('a log with a damaged topic id is not replaced by a new one', async t => {
     catalog = await life.begin()
     const corrupt = { code: 'ERR_LOG_CORRUPT', message: /partition.metadata names topic/ }
     await t.rejects(catalog.getOrCreate(metadata, topicId(1), config), corrupt)
-    // If no synced end is stored, the records may belong to an earlier topic, so a new log replaces them.
+    // If no synced end offset is stored, the records may belong to an earlier topic, so a new log replaces them.
     if (hasSyncedEnds) await t.rejects(catalog.getOrCreate(orders(0), topicId(1), config), corrupt)
     else t.equal((await catalog.getOrCreate(orders(0), topicId(1), config)).logEndOffset, 0)
     t.same(life.offline, [])

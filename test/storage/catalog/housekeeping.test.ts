@@ -73,7 +73,7 @@ test('one task runs retention for all logs, and another task expires the produce
   t.match(read(life, 'log-start-offset-checkpoint'), `orders 0 ${log.logStartOffset}\n`)
 })
 
-test('one task compacts all logs, and the checkpoint file contains how far each log is compacted', async t => {
+test('one task compacts all logs, and the checkpoint file records how far each log is compacted', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   const compacted = { ...config, deletes: false, compacts: true, segmentBytes: 300 }
@@ -129,7 +129,7 @@ test('appends of clients are refused while the free space is below the disk rese
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a client that fills the disk between two checks is refused before the disk reserve is used', async t => {
+test('a client that writes a lot between two free-space checks is refused before it uses the disk reserve', async t => {
   const life = new Life(t)
   let free = 100_000_000
   let asked = 0

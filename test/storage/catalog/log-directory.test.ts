@@ -98,7 +98,7 @@ test('the log directory of another node or cluster is refused with a one-line er
   )
 })
 
-test('an incompletely formatted log directory is formatted completely', async t => {
+test('formatting is completed for a log directory that was only partly formatted', async t => {
   const directory = t.testdir({
     'lost+found': {},
     '__cluster_metadata-0': { 'moldau-state': {}, [basename(BOOTSTRAP_SNAPSHOT)]: 'to' }

@@ -1,4 +1,4 @@
-// Events about many partitions of a topic become one log event.
+// If the same event happens to many partitions of a topic, it is logged only once.
 import { readdirSync } from 'node:fs'
 import { test } from 'tap'
 import { config } from '../log/fixture.ts'

@@ -150,7 +150,7 @@ test('the snapshot cache ignores a value with changed bytes', async t => {
   t.same(failures, [])
 })
 
-test('if the store of the snapshot cache fails, only the cache is disabled', async t => {
+test('if the store behind the snapshot cache fails, the cache is disabled and nothing else is affected', async t => {
   const failures: Error[] = []
   const broken = {
     get: () => {

@@ -1,5 +1,5 @@
-// A log whose sync has failed gets a mark. The mark survives every crash until the affected data has been copied
-// durably. Then it is removed.
+// A log whose sync has failed is marked as suspect. The mark survives every crash, and is removed only when the
+// affected data has been copied durably.
 import { test } from 'tap'
 import { Suspects } from '../../../storage/catalog/suspects.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
@@ -37,7 +37,7 @@ test('if the list of suspect logs cannot be written to one location, it is still
   t.match((await Suspects.load(files.crash(dice, 'drop'), PLACES, DIRECTORY_ID)).all, [SUSPECT])
 })
 
-test('on a full disk an empty file marks all logs as suspect; with free space each is marked separately', async t => {
+test('on a full disk, one empty file marks all logs as suspect; with free space, each has its own mark', async t => {
   const files = await disk()
   for (const name of ['orders-0', 'orders-1', 'gone-0.4711-delete']) await files.mkdir(`/data/${name}`)
   await files.syncDirectory('/data')

@@ -110,7 +110,7 @@ function fillMore(log: Log, seed: number): Written[] {
   })
 }
 
-test('after compaction readers get the retained records, not the earlier ones in the tail cache', async t => {
+test('after compaction, reads return the retained records, and no stale batches from the tail cache', async t => {
   const files = new MemoryFiles()
   const tailCache = new TailCache(2 ** 20)
   const log = await openLog(files, new Clock(), { tailCache })
@@ -127,7 +127,7 @@ test('after compaction readers get the retained records, not the earlier ones in
   )
 })
 
-test('if the key map is full, the next compaction continues where this one has ended', async t => {
+test('if the key map fills up, the next compaction continues where the previous one stopped', async t => {
   const { log, written } = await filled(5, 80)
   const active = log.state.segments.active.baseOffset
   let recorded = 0

@@ -124,7 +124,7 @@ test("compaction retains the newest record of each key, and all records beyond t
   )
 })
 
-test('the first compaction gives tombstones a delete horizon; they are removed when it has passed', async t => {
+test('the first compaction sets a delete horizon for tombstones, and they are removed after that time', async t => {
   const from = batchOf([
     ['a', null],
     ['b', '1']

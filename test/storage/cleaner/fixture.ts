@@ -67,8 +67,8 @@ export function openLog(files: MemoryFiles, clock: Clock, o: Opened = {}): Promi
   return Log.open({
     files,
     openFiles: new OpenFiles(files),
-    // This cache is large enough for all appended batches, so it evicts none. If an outdated batch is missing in the
-    // cache, the cleaner has removed it.
+    // This cache is large enough for all appended batches, so it evicts none. So if a stale batch is missing from the
+    // cache, the cleaner must have removed it.
     tailCache: new TailCache(1e6),
     clock,
     random: dice(1),

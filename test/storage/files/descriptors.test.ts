@@ -12,7 +12,7 @@ import { batchOf, config, surroundings } from '../log/fixture.ts'
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const all = { maxBytes: 1e6, upto: Number.MAX_SAFE_INTEGER, minOneMessage: true }
 
-test('every limit on file descriptors leaves some for logs, connections and other files', async t => {
+test('any file descriptor limit is divided so that logs, connections and other files each get a share', async t => {
   for (const limit of [0, 64, 256, 1024, 4096, 65_536, 1_048_576]) {
     const { logFiles, connections } = shareDescriptors(limit)
     t.ok(logFiles >= 8 && logFiles <= 2048 && connections >= 8, `${limit}`)
@@ -23,7 +23,7 @@ test('every limit on file descriptors leaves some for logs, connections and othe
   t.ok(unlimited.connections > 1e8)
 })
 
-test('if a segment cannot be opened, an append to it is written later, and acknowledged only after that', async t => {
+test('if no file descriptor is free for a segment, an append is delayed, and acknowledged once written', async t => {
   const { options, files, clock, failures } = await surroundings()
   const log = await Log.open(options)
   log.appendAsLeader(batchOf(), client)
@@ -116,7 +116,7 @@ test('a shortage of file descriptors lowers the limit on open files only tempora
   t.notOk(relieve(), 'nothing to close')
 })
 
-test('NodeFiles closes idle files before it reports a shortage', async t => {
+test('NodeFiles closes idle files before it reports a shortage of file descriptors', async t => {
   const { NodeFiles } = await import('../../../storage/files/files-node.ts')
   const files = new NodeFiles()
   const path = `${t.testdir({ file: 'text' })}/file`

@@ -29,7 +29,7 @@ function diskOf(reserveMiB: number) {
   return { space, changes, warnings, answers, answer }
 }
 
-test('an append that is refused while free space is checked causes another check', async t => {
+test('an append that is refused during a free-space check triggers another check', async t => {
   const { space, changes, answers, answer } = diskOf(30)
   void space.check()
   await answer(40)
@@ -45,7 +45,7 @@ test('an append that is refused while free space is checked causes another check
   t.ok(space.isLow)
 })
 
-test('an append that is refused right after a check of free space causes another check', async t => {
+test('an append that is refused right after a free-space check triggers another check', async t => {
   const { space, changes, answers, answer } = diskOf(30)
   void space.check()
   await answer(30.2)

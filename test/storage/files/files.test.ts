@@ -25,7 +25,7 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     await files.removeDirectory(path.join(root, 'none'))
   })
 
-  await t.test('one call writes several buffers at any position, and a read stops at the end of the file', async t => {
+  await t.test('a write takes several buffers at any position, and a read stops at the end of the file', async t => {
     const fd = files.open(file, 'create')
     files.writev(fd, [bytes('hello '), bytes('wide '), bytes('world')], 0)
     files.writev(fd, [bytes('W')], 11)
@@ -43,7 +43,7 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     t.equal((await files.readFile(file))?.toString('latin1'), 'hello wide World')
   })
 
-  await t.test('one call writes thousands of buffers', async t => {
+  await t.test('one write call can take thousands of buffers', async t => {
     const fd = files.open(path.join(root, 'many'), 'create')
     const parts = Array.from({ length: 3000 }, (_, index) => bytes(String(index % 10)))
     files.writev(fd, parts, 4)
@@ -157,7 +157,7 @@ test('a sync of the in-memory disk covers what was written before the sync began
   t.equal(files.crash(never, 'drop').readFileSync('/f')?.toString('latin1'), 'one')
 })
 
-test('a sync of the in-memory disk that has not returned before a crash guarantees nothing', async t => {
+test('on the in-memory disk, data may be lost if a crash happens before its sync has returned', async t => {
   const pending: (() => void)[] = []
   const files = new MemoryFiles({ later: complete => pending.push(complete) })
   const fd = files.open('/f', 'create')

@@ -32,7 +32,7 @@ interface Recorded {
   isSuspect: boolean
 }
 
-/** How often each event has happened. The test checks that enough has happened. */
+/** Counts each kind of event, so that the test can check that the runs have exercised all of them. */
 export interface Story {
   crashes: number
   recoveries: number

@@ -58,7 +58,7 @@ test('an appended batch gets its offset at once, and is soon written and then sy
   t.same(log.epochs.entries, [{ epoch: 3, startOffset: 0 }])
 })
 
-test('with page-cache a log publishes written data, and syncs as flush.messages and flush.ms require', async t => {
+test('with the page-cache policy, data is readable once written; flush.messages and flush.ms cause syncs', async t => {
   const changed = { ...config, flushMessages: 3, flushMs: 1000 }
   const { log, files, clock } = await openLog({ policy: 'page-cache', config: changed })
   let syncs = 0
@@ -240,7 +240,7 @@ test('while the free space is below the disk reserve, only appends of clients ar
   t.match(log.appendAsLeader(batchOf(), client), { kind: 'appended', baseOffset: 2 })
 })
 
-test('an append of the broker itself may contain several batches', async t => {
+test('a single append by the broker itself may contain several batches', async t => {
   const { log } = await openLog()
   const both = Buffer.concat([batchOf({ count: 2 }), batchOf({ count: 3 })])
   const result = log.appendAsLeader(both, { ...client, origin: 'quorum' })
@@ -338,7 +338,7 @@ test('truncation removes whole batches, restores producers and epochs, and is du
   t.match(after.appendAsLeader(batchOf(), client), { baseOffset: 100 })
 })
 
-test('a read that overlaps a truncation is repeated', async t => {
+test('a read that runs concurrently with a truncation is retried', async t => {
   const pending: (() => void)[] = []
   const { log, files } = await openLog({ tailCache: new TailCache(0) })
   for (let index = 0; index < 4; index++) log.appendAsLeader(batchOf(), client)

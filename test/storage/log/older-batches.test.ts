@@ -86,7 +86,7 @@ async function deleteOlder(files: MemoryFiles): Promise<void> {
   for (const name of names) await files.unlink(`/data/t-0/${name}`)
 }
 
-test('older batches of a producer are recognised after a clean shutdown, even if their file is missing', async t => {
+test("a producer's last five batches are deduplicated after a clean shutdown, even without their file", async t => {
   for (const isLost of [false, true]) {
     const around = await written()
     const recoveryPoint = await around.log.close()
@@ -97,7 +97,7 @@ test('older batches of a producer are recognised after a clean shutdown, even if
   }
 })
 
-test('older batches of a producer are recognised after a kill or a power failure, with any recovery point', async t => {
+test("a producer's last five batches are deduplicated after a kill or power loss, at any recovery point", async t => {
   for (const upto of [0, 1, 5, 9, 12]) {
     for (const kind of ['process', 'power'] as const) {
       const around = await surroundings({ config: small })
@@ -116,7 +116,7 @@ test('older batches of a producer are recognised after a kill or a power failure
   }
 })
 
-test('after a truncation, a new leader still recognises older batches of a producer', async t => {
+test("after a truncation, a new leader still deduplicates a producer's last five batches", async t => {
   const around = await written()
   const [, , last] = around.answers
   for (const sequence of [16, 18, 20]) send(around.log, { sequence })
@@ -130,7 +130,7 @@ test('after a truncation, a new leader still recognises older batches of a produ
   t.equal(send(around.log, { sequence: 12 }), `new ${end}-${end + 1}`)
 })
 
-test('older batches of a producer are recognised even if retention has deleted their segments', async t => {
+test("a producer's last five batches are deduplicated even if retention has deleted their segments", async t => {
   for (const isAll of [false, true]) {
     for (const isClean of [true, false]) {
       const around = await written()
@@ -153,7 +153,7 @@ test('older batches of a producer are recognised even if retention has deleted t
   }
 })
 
-test("the file with producers' older batches is ignored if it is damaged or from another snapshot", async t => {
+test("the file with producers' last batches is ignored if it is damaged or belongs to another snapshot", async t => {
   const around = await written()
   const recoveryPoint = await around.log.close()
   const [name] = (await around.files.readdir('/data/t-0')).filter(each => OLDER.test(each)).slice(-1)
@@ -176,7 +176,7 @@ test("the file with producers' older batches is ignored if it is damaged or from
   }
 })
 
-test('the log is searched for older batches once per producer, and only for an unexpected sequence number', async t => {
+test("the log is scanned for a producer's last batches only once, and only on an unexpected sequence", async t => {
   const around = await written()
   const recoveryPoint = await around.log.close()
   await deleteOlder(around.files)

@@ -202,7 +202,7 @@ test('the end offset of a leader epoch is the start of the next one', async t =>
   t.equal(epochs.epochForOffset(11), 4)
 })
 
-test('when a log is cut at its start or end, its leader epochs are cut too', async t => {
+test('truncating a log at its start or end also truncates its list of leader epochs', async t => {
   const epochs = LeaderEpochs.parse('0\n3\n1 0\n3 10\n5 20\n')
   t.ok(epochs.truncateFromEnd(20))
   t.notOk(epochs.truncateFromEnd(11))

@@ -138,7 +138,7 @@ test('recovery truncates an incomplete batch at the end of the log', async t => 
   }
 })
 
-test('a log that ends below its synced end is corrupt: it is not opened, and nothing is changed', async t => {
+test('a log that ends below its synced offset is corrupt: it is not opened, and no file is changed', async t => {
   for (const how of ['cut', 'flip'] as const) {
     const around = await written()
     spoil(around.files, around.log, how)
@@ -156,7 +156,7 @@ test('a log that ends below its synced end is corrupt: it is not opened, and not
   }
 })
 
-test('recovery ends the log at an invalid batch, and deletes the later segments', async t => {
+test('recovery truncates the log at an invalid batch, and deletes the later segments', async t => {
   const around = await written()
   const [, second] = [...around.log.state.segments]
   const fd = around.files.open(second?.file.path ?? '', 'write')
@@ -171,7 +171,7 @@ test('recovery ends the log at an invalid batch, and deletes the later segments'
   t.same(beyond, [], 'no index and no snapshot beyond the end')
 })
 
-test('recovery ends the log before a missing segment', async t => {
+test('recovery truncates the log at a missing segment', async t => {
   const around = await written()
   const { files } = around
   const [first, second] = [...around.log.state.segments]
@@ -310,7 +310,7 @@ test('data that a killed process left in the page cache is synced before it coun
   t.equal((await reopen(around, after, { recoveryPoint: 40, syncedEnd: 41 })).logEndOffset, 41)
 })
 
-test('recovery creates new files for the data that a failed sync may have lost', async t => {
+test('recovery copies the data that a failed sync may have lost into new files', async t => {
   const around = await written()
   const { files, log } = around
   log.appendAsLeader(batchOf(), client)
@@ -333,7 +333,7 @@ test('if a sync fails during recovery, the failure is reported and the log is no
   t.match(around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
 })
 
-test('if the log start offset in the checkpoint file is beyond the log end, the log begins there, empty', async t => {
+test('if the checkpointed log start offset is beyond the log end, the log restarts empty at that offset', async t => {
   const around = await written()
   const log = await reopen(around, around.files, { logStartOffset: 100, syncedEnd: 0 })
   t.equal(log.logStartOffset, 100)

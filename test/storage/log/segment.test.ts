@@ -70,7 +70,7 @@ test("the time index equals Kafka's, byte for byte", async t => {
   t.equal(read.offsetBefore(0), 1000)
 })
 
-test('zeros after the entries of an index are removed, and other extra bytes mean that it is damaged', async t => {
+test('trailing zeros in an index file are removed, and any other trailing bytes mark it as damaged', async t => {
   const files = new MemoryFiles()
   const entries = Buffer.from('0000000400001004000000c800002328', 'hex')
   put(files, '/i', Buffer.concat([entries, Buffer.alloc(4000)]))
@@ -190,7 +190,7 @@ test('the tail cache counts the buffers that its batches refer to, and stays wit
   t.end()
 })
 
-test('the tail cache copies a small batch, so that its large frame can be released', t => {
+test('the tail cache copies a small batch, so that the large request buffer around it can be released', t => {
   const cache = new TailCache(10_000_000)
   const tail = new LogTail(cache)
   fill(tail, 0, 100, () => Buffer.allocUnsafeSlow(1_000_000).fill(7).subarray(0, 1000))

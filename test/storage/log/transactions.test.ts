@@ -191,7 +191,7 @@ test('retention keeps the segments of an open transaction', async t => {
   t.equal(deleteOldSegments(log.state, 4, START + 100), 3)
 })
 
-test('a damaged index of aborted transactions fails reads, and the next start rebuilds it', async t => {
+test('reads fail if the index of aborted transactions is damaged, and the next start rebuilds the index', async t => {
   for (const damage of [Buffer.alloc(34), Buffer.from([7])]) {
     const { log, files, clock } = await filled(1, 0)
     append(log, { producerId: 1, key: 'a' }, { producerId: 1, commits: false }, { producerId: -1, key: 'b' })
@@ -229,7 +229,7 @@ test('the leader refuses markers with an old producer epoch or coordinator epoch
   t.same([check(1, 3, 2), check(0, 3, 0)], ['NONE', 'NONE'])
 })
 
-test('a start that is interrupted does not make an incomplete replacement of a segment look complete', async t => {
+test('a crash during recovery does not make a half-finished segment swap look complete', async t => {
   const { files } = await filled(1, 0)
   for (const kind of ['txnindex', 'log.swap', 'index.swap', 'timeindex.swap', 'txnindex.cleaned']) {
     files.close(files.open(INDEX.replace('txnindex', kind), 'create'))
@@ -242,7 +242,7 @@ test('a start that is interrupted does not make an incomplete replacement of a s
   t.same(names.map(name => name.slice(21)).sort(), ['log', 'txnindex'])
 })
 
-test('recovery does not begin inside of a transaction whose marker compaction has removed', async t => {
+test('recovery does not reopen a transaction whose marker was removed by compaction', async t => {
   const { log, files } = await filled(1, 0)
   append(log, { producerId: 1, key: 'a' })
   await settle(log)

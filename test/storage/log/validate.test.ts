@@ -62,7 +62,7 @@ test('a compacted topic refuses records without a key, and refuses damaged batch
   }
 })
 
-test('moldau.check.compressed.batches=false accepts damaged compressed data, and no other damage', async t => {
+test('with moldau.check.compressed.batches=false, only damage inside the compressed data is accepted', async t => {
   const config = sampleConfig({ checksCompressedBatches: false })
   let taken = 0
   for (const { name, hex, produce } of vectors) {
@@ -92,7 +92,7 @@ test('an accepted batch is stored unchanged', async t => {
   t.ok((validateClientBatch(behind, sampleConfig(), NOW) as ValidBatch).batch.equals(copy), 'extra bytes are removed')
 })
 
-test("a batch above a size limit is refused with Kafka's error, even after decompression", async t => {
+test("a batch above a size limit, before or after decompression, is refused with Kafka's error", async t => {
   const sent = draft()
   const limit = (changes: object): string => answer(validateClientBatch(Buffer.from(sent), sampleConfig(changes), NOW))
   t.equal(limit({ maxMessageBytes: sent.length }), 'NONE')

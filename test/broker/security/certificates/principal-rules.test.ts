@@ -11,7 +11,7 @@ import { testFile } from './test-stores.ts'
 
 const DUKE = 'CN=Duke,OU=ServiceUsers,O=Org'
 
-test('a subject has the order, keywords and escapes of X500Principal', async t => {
+test("a certificate subject is formatted like Java's X500Principal: same order, keywords and escapes", async t => {
   const numbered = '2.5.4.5=#13023132,1.2.840.113549.1.9.1=#16056140622e63'
   const named = String.raw`CN=x+UID=7,OU=\ \ two\ \ ,O=A\, B\+C\=\\,STREET=\#1 \"x\",L=\<Köln\>,ST=a\;b,C=DE,DC=org`
   t.equal(subjectOf(new X509Certificate(testFile('subject.pem'))), `${numbered},${named}`)
@@ -33,7 +33,7 @@ test('an issued certificate has the subject that was asked for, with any special
   )
 })
 
-test('the first rule that matches the whole subject gives the name', async t => {
+test('the first mapping rule that matches the whole subject determines the principal name', async t => {
   const cases = [
     [' DEFAULT ', DUKE, DUKE],
     ['', DUKE, null],
@@ -52,7 +52,7 @@ test('the first rule that matches the whole subject gives the name', async t => 
   for (const [rules, subject, name] of cases) t.equal(parsePrincipalRules(rules)(subject), name, rules)
 })
 
-test('an invalid rule, or a pattern that JavaScript would read differently, is refused', async t => {
+test('a mapping rule is refused if it is invalid, or if its pattern means something else in JavaScript', async t => {
   const invalid = ['default', 'RULE:a/b', 'RULE:a/b/LU', 'RULE:(/b/', 'RULE:a/$1/', 'RULE:a/$/']
   for (const rules of [...invalid, 'RULE:[a-z&&b]/b/', 'RULE:a++/b/', 'RULE:\\h/b/']) {
     t.throws(
@@ -63,7 +63,7 @@ test('an invalid rule, or a pattern that JavaScript would read differently, is r
   }
 })
 
-test('random rules are refused with one line, or can be applied without an error', async () => {
+test('a random mapping rule is either refused with a one-line error, or can be applied without an error', async () => {
   const part = fc.string({
     unit: fc.constantFrom(...'()[]{}\\/$^|,*?-1aQEs\n', '.*', '(.*)', '(?i)', '(?<a>'),
     maxLength: 6

@@ -26,7 +26,7 @@ function exported(key: string, type: 'pkcs8' | 'pkcs1' | 'sec1', cipher?: string
   return String(createPrivateKey(key).export({ type, format: 'pem', ...(cipher && { cipher, passphrase: 'secret' }) }))
 }
 
-test('key stores of openssl and keytool give their key and its chain', async t => {
+test('the key and the certificate chain are read from key stores made by openssl and keytool', async t => {
   const cases = [
     ['chain.p12', 'secret', CHAINED],
     ['keytool.p12', 'secret', CHAINED],
@@ -46,7 +46,7 @@ test('key stores of openssl and keytool give their key and its chain', async t =
   }
 })
 
-test('a trust store gives its trusted certificates, but not the issuers in the chain of a key', async t => {
+test('a trust store yields its trusted certificates, but not the issuers in the chain of a private key', async t => {
   for (const name of ['trust.p12', 'keytool-trust.p12', 'keytool-trust.jks', 'root.pem']) {
     t.same(await readTrustStore(store(testFile(name))), [ROOT], name)
   }
@@ -56,7 +56,7 @@ test('a trust store gives its trusted certificates, but not the issuers in the c
   t.same(await readTrustStore(store(testFile('keytool.p12'))), [LEAF, ROOT])
 })
 
-test('PEM is read with any key format, order of blocks, line end, encoding and text between the blocks', async () => {
+test('PEM files are read with any key format, block order, line ending, encoding and text between blocks', async () => {
   const samples = [undefined, 'aes-256-cbc', 'des-ede3-cbc'].flatMap(cipher => [
     { expected: CHAINED, key: exported(EC.key, 'pkcs8', cipher) },
     { expected: CHAINED, key: exported(EC.key, 'sec1', cipher) },
@@ -79,7 +79,7 @@ test('PEM is read with any key format, order of blocks, line end, encoding and t
   )
 })
 
-test("of several keys, the one whose certificate expires last is taken, but not the authority's", async t => {
+test('if a key store has several keys, the non-CA key whose certificate expires last is used', async t => {
   const authority = await createAuthority('test')
   const old = await issue(authority, { subject: 'CN=a', hosts: [], days: -1 })
   const current = await issue(authority, { subject: 'CN=a', hosts: [] })
@@ -87,7 +87,7 @@ test("of several keys, the one whose certificate expires last is taken, but not 
   t.same(await readKeyStore(store(pem)), { key: current.key, chain: [current.certificate, authority.certificate] })
 })
 
-test('a store that cannot be used gives one line with its name and the reason, and no secret', async t => {
+test("an unusable store causes a one-line error with the store's name and the reason, but no secret", async t => {
   const cases: [Store, RegExp][] = [
     [store(testFile('unencrypted.p12'), 'hunter2'), /password of the store is wrong/],
     [store(testFile('keytool.jks'), 'hunter2', 'schlüssel'), /password of the store is wrong/],
@@ -116,15 +116,15 @@ test('a store that cannot be used gives one line with its name and the reason, a
   await t.rejects(readTrustStore(store(testFile('empty.jks'))), /no trusted certificate/)
 })
 
-test('ASN.1 may have indefinite lengths and split strings, but no endless nesting', async t => {
+test('the ASN.1 parser accepts indefinite lengths and split strings, but limits the nesting depth', async t => {
   const value = new Asn1(Buffer.from('3080248004016104020000000002010700000500', 'hex'))
   t.same([value.child(0).octets.toString(), value.child(1).integer, value.encoded.length], ['a\0\0', 7, 18])
   t.throws(() => new Asn1(Buffer.from('3080'.repeat(100_000), 'hex')), { code: 'ERR_CONFIG' })
 })
 
-test('damaged stores are read or refused with one line, and cause no other error', async () => {
+test('a damaged store is either read or refused with a one-line error, and causes no other exception', async () => {
   const random = chance(1)
-  // Without the password of the store, the damage gets past the check of integrity.
+  // Without the store's password the integrity check is skipped, so the damaged bytes reach the parser.
   const samples = [
     store(testFile('unencrypted.p12'), null),
     store(testFile('empty-password.p12'), null),
