@@ -1,5 +1,5 @@
 // `moldau start`: runs a broker in this process. Prints its address, its data directory and how to try it. The first
-// Ctrl-C or SIGTERM stops it in order, the second one at once.
+// Ctrl-C or SIGTERM stops the broker cleanly; a second one ends the process at once.
 import { hostname } from 'node:os'
 import type { Broker, Outside } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -32,7 +32,10 @@ export interface StartOptions {
   readonly addRoutes?: AddRoutes
   /** Set if this broker is one of several under a parent process (moldau.brokers). */
   readonly parent?: ParentLink
-  /** Returns null if this process runs a broker itself. Otherwise the process ends with the returned promise. */
+  /**
+   * Lets the caller run something else in place of a broker. It returns null if this process should run a broker
+   * itself, or a promise with which the process ends.
+   */
   readonly runInstead?: (starting: Starting) => Promise<void> | null
 }
 
@@ -53,9 +56,9 @@ export async function start(sources: Pick<Sources, 'file' | 'set'>, options: Sta
   config.onChange(changed => {
     if (changed.has('moldau.log.level')) setLogLevel(logger, config.get('moldau.log.level'))
   })
-  // The program that reads the output may have ended. The broker continues without it.
+  // Ignore write errors: the program that reads the output may have exited, and the broker continues without it.
   process.stdout.on('error', () => {})
-  // A parent process has logged the same warnings.
+  // Under a parent process, skip the warnings, because the parent has already logged them.
   for (const warning of parent ? [] : warnings) logger.warn({ warning }, 'settings')
   keepSecretsOutOfReports(config, logger)
 
@@ -147,7 +150,10 @@ function endWithParent(logger: Logger, end: () => void): void {
   else process.on('disconnect', onGone)
 }
 
-/** A broker under a parent process ignores a second signal, because systemd sends SIGTERM to both of them. */
+/**
+ * A broker under a parent process ignores a second signal. It can get two for one stop, because systemd sends SIGTERM
+ * to both the parent and the broker.
+ */
 function endOnSignals(logger: Logger, end: () => void, exitsAtSecond: boolean): void {
   let asked = false
   onEndSignals(process, ['SIGINT', 'SIGTERM'], (code, name) => {

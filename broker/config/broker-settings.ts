@@ -17,8 +17,8 @@ export interface BoundListener {
 
 /** The endpoints registered for clients and other brokers. A listener without a host gets this machine's name. */
 export function advertised(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
-  // A separate controller may not know the name of the inter-broker listener. It then probes the first endpoint, which
-  // must not be one that only clients can reach.
+  // List the inter-broker listener first. A controller-only node may not know the name of that listener, and then
+  // probes the broker's first endpoint, which it must be able to reach.
   const rankOf = ({ name }: AdvertisedListener): number =>
     !config.isController && name === config.interBrokerListener ? 0 : 1
   return config.advertisedListeners
@@ -31,9 +31,11 @@ export function advertised(config: BrokerConfig, bound: readonly BoundListener[]
     }))
 }
 
-/** The endpoints registered for this controller. A listener without a host gets the host that controller.quorum.voters
- *  has for this node. If the voters' listener has no host, it also gets the port from there, because other nodes may
- *  reach this node through a forwarded port. */
+/**
+ * The endpoints registered for this controller. A listener without a host gets the host of this node's entry in
+ * controller.quorum.voters. If it is the listener that the voters connect to, it also gets the port of that entry,
+ * because other nodes may reach this node through a forwarded port.
+ */
 export function advertisedControllers(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
   const voter = config.voters.find(each => each.nodeId === config.nodeId)
   const known = voter === undefined || isEveryAddress(voter.host) ? null : voter

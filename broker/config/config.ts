@@ -1,7 +1,7 @@
 // The settings of one broker. Some are given at the start (file, environment, flags), others are changed later by admin
-// requests. If a setting has several values, the first of these counts, as in Kafka (DynamicBrokerConfig.scala): the
-// dynamic value of this broker, the dynamic default of the cluster, the static value, the default. A change applies at
-// once, and then the callbacks of `onChange` are called.
+// requests. If a setting has several values, the first of the following is used, as in Kafka
+// (DynamicBrokerConfig.scala): the dynamic value of this broker, the dynamic default of the cluster, the static value,
+// the default. A change applies at once, and then the callbacks of `onChange` are called.
 
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogConfig } from '../../storage/log/config.ts'
@@ -45,7 +45,10 @@ export interface LoadedConfig {
   readonly warnings: string[]
 }
 
-/** Reads the settings from all sources and checks them, except for what needs the disk. Throws ERR_CONFIG. */
+/**
+ * Reads the settings from all sources and validates them. Checks that need disk access are not made here. Throws
+ * ERR_CONFIG.
+ */
 export function loadConfig(sources: Sources = {}): LoadedConfig {
   const { values, warnings }: Gathered = gather(sources)
   const alone = new BrokerConfig(values)
@@ -85,7 +88,10 @@ export class BrokerConfig {
   /** controller.quorum.voters. From kraft.version 1 on, the metadata log names the voters instead. */
   readonly voters: readonly VoterAddress[]
   readonly bootstrapServers: readonly Address[]
-  /** Whether the settings name a controller on another node. If not, other nodes may still have joined this one. */
+  /**
+   * Whether the settings name a controller on another node. Even if they do not, the cluster may have other nodes that
+   * joined this node later.
+   */
   readonly hasOtherNodes: boolean
   readonly #given: ReadonlyMap<string, Given>
   #ofBroker: ReadonlyMap<string, string> = NO_OVERRIDES
@@ -140,14 +146,17 @@ export class BrokerConfig {
     return new Map(values.filter(([, value]) => value !== null).map(([key, value]) => [key, String(value)]))
   }
 
-  /** A copy with other dynamic settings of this broker. It is used to check a change before the change is made. */
+  /**
+   * A copy of this configuration in which `brokerOverrides` replaces the per-broker dynamic settings. It is used to
+   * validate a change before the change is made.
+   */
   withOverrides(brokerOverrides: ReadonlyMap<string, string>): BrokerConfig {
     const copy = new BrokerConfig(this.#given)
     copy.applyDynamic(brokerOverrides, this.#ofCluster)
     return copy
   }
 
-  /** The given keys that begin with `listener.name.NAME.` and name a setting that can differ between listeners. */
+  /** The configured keys that begin with `listener.name.NAME.` and name a setting that can differ between listeners. */
   get prefixedKeys(): string[] {
     return [...new Set([...this.#given.keys(), ...this.#ofBroker.keys(), ...this.#ofCluster.keys()])].filter(isPrefixed)
   }
@@ -157,7 +166,7 @@ export class BrokerConfig {
     return this.#texts.get(key) ?? null
   }
 
-  /** Every source that has a value for the key, by precedence. */
+  /** Every source that has a value for the key, highest precedence first. */
   sourcesOf(key: string): Source[] {
     const sources: Source[] = []
     const add = (origin: Origin, text: string | null | undefined) => {
@@ -210,12 +219,12 @@ export class BrokerConfig {
     return this.#plainLogConfig
   }
 
-  /** The error in these topic settings as one line, or null. */
+  /** Validates the settings of a topic. Returns a one-line error message, or null if they are valid. */
   topicComplaint(overrides: ReadonlyMap<string, string>): string | null {
     return topicComplaint(overrides, key => this.textOf(key))
   }
 
-  /** The error in these group settings as one line, or null. */
+  /** Validates the settings of a group. Returns a one-line error message, or null if they are valid. */
   groupComplaint(overrides: ReadonlyMap<string, string>): string | null {
     return groupComplaint(overrides, key => this.textOf(key))
   }

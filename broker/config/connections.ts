@@ -33,10 +33,10 @@ export const connectionsSettings = {
     min: 1
   }),
   'socket.receive.buffer.bytes': int(102400, "SO_RCVBUF of server sockets, -1 for the system's default.", {
-    ignored: "Node.js has no call for it; the system's own tuning is used"
+    ignored: 'Node.js has no API to set this buffer size; the operating system chooses it'
   }),
   'socket.send.buffer.bytes': int(102400, "SO_SNDBUF of server sockets, -1 for the system's default.", {
-    ignored: "Node.js has no call for it; the system's own tuning is used"
+    ignored: 'Node.js has no API to set this buffer size; the operating system chooses it'
   }),
   'connections.max.idle.ms': long(600000, 'A connection is closed if no request arrives on it for this long.'),
   'max.connections': int(2147483647, 'The maximum number of open connections; further ones are closed at once.', {

@@ -16,7 +16,10 @@ export function checkTogether(settings: Settings): void {
   checkAuthorizer(settings.get('authorizer.class.name'))
 }
 
-/** Another authorizer has other rules, so the standard one must not silently replace it. */
+/**
+ * Refuses any authorizer but the standard one. Silently using the standard authorizer instead would enforce different
+ * rules than the operator configured.
+ */
 function checkAuthorizer(name: string): void {
   if (name === '' || name === STANDARD_AUTHORIZER) return
   fail(

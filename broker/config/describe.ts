@@ -40,7 +40,9 @@ const SOURCE_OF: Readonly<Record<Origin, number>> = {
   default: ConfigSource.DEFAULT
 }
 
-/** In Kafka these belong to the authorizer, so a broker lists them only if they are set. */
+/**
+ * In Kafka these settings belong to the authorizer, so DescribeConfigs lists them for a broker only if they are set.
+ */
 const OF_AUTHORIZER = ['super.users', 'allow.everyone.if.no.acl.found']
 
 export interface Synonym {

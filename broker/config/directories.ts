@@ -27,7 +27,7 @@ export function isCordonedDirectory(settings: Settings, directory: string): bool
   return settings.get('cordoned.log.dirs').some(each => each === ALL || path.resolve(each) === directory)
 }
 
-/** The error in cordoned.log.dirs as one line, or null. */
+/** Validates cordoned.log.dirs. Returns a one-line error message, or null if the value is valid. */
 export function cordonFault(settings: Settings): string | null {
   const cordoned = settings.get('cordoned.log.dirs')
   if (cordoned.length === 1 && cordoned[0] === ALL) return null

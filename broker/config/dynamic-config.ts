@@ -29,9 +29,11 @@ export function followDynamicConfig(
   })
 }
 
-/** Warns if min.insync.replicas in this node's file differs from the value of the cluster. With eligible leader
- *  replicas, the whole cluster has only one value (KIP-966), and the value in the file counts only at the first start
- *  of the cluster. Call this once, after the metadata has been read. */
+/**
+ * Warns if min.insync.replicas in this node's file differs from the value of the cluster. With eligible leader
+ * replicas, the whole cluster has only one value (KIP-966), and the value in the file is used only at the first start
+ * of the cluster. Call this once, after the metadata has been read.
+ */
 export function tellMinInsyncReplicas(config: BrokerConfig, logger: Logger): void {
   const key = 'min.insync.replicas'
   const asked = config

@@ -1,5 +1,5 @@
 // Listeners and advertised addresses. The settings are lists of `NAME://host:port`, as in Kafka (EndPoint,
-// ListenerName). Upper and lower case do not matter in names.
+// ListenerName). Listener names are case-insensitive.
 import { MoldauError } from '../../protocol/failure.ts'
 import { isPlaceholder } from './placeholders.ts'
 
@@ -76,7 +76,8 @@ export function usesSasl(protocol: string): boolean {
 export function endpointsOf(settings: EndpointSettings): Endpoints {
   const controllers = new Set(settings.controllerNames.map(each => each.toUpperCase()))
   const protocols = protocolMap(settings.protocolMap)
-  // Beside secure listeners, an open controller listener must be asked for by name (KafkaConfig.scala).
+  // Controller listeners default to PLAINTEXT only if no listener uses SSL or SASL. Otherwise their protocol must be
+  // set explicitly in listener.security.protocol.map (KafkaConfig.scala).
   if (!settings.protocolMapGiven && !settings.listeners.some(each => /^(SSL|SASL_\w+):/i.test(each)))
     for (const name of controllers) protocols.set(name, protocols.get(name) ?? 'PLAINTEXT')
   const listeners = settings.listeners.map(text => {

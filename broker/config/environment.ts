@@ -10,7 +10,7 @@ export interface Variable {
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** Variables that contain the cluster id in container images. If several are set, the first of them counts. */
+/** Variables that contain the cluster id in container images. If several are set, the first of them is used. */
 const CLUSTER_ID_VARIABLES: readonly string[] = ['CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID']
 
 /** Variables of Kafka's scripts and images that are not settings. */
@@ -30,8 +30,10 @@ const TOPICS_VARIABLE = 'KAFKA_CREATE_TOPICS'
 
 const BITNAMI = /^KAFKA_CFG_(?=[A-Z])/
 
-/** Returns the variables that contain settings. If two of them set the same setting, the later one counts. So those in
- *  the form of Bitnami's images come first. */
+/**
+ * Returns the variables that contain settings. If two variables set the same setting, the later one in the result wins.
+ * Bitnami-style variables (KAFKA_CFG_*) come first, so the others override them.
+ */
 export function settingVariables(env: Environment): Variable[] {
   const found: Variable[] = []
   for (const [name, text] of Object.entries(env)) {
@@ -61,7 +63,7 @@ export function withoutClusterId(env: Environment): Environment {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !CLUSTER_ID_VARIABLES.includes(name)))
 }
 
-/** Kafka gets the path of its JAAS file as an option of the JVM. */
+/** Extracts the path of the JAAS file from KAFKA_OPTS, where Kafka users pass it as a JVM option. */
 export function jaasFileVariable(env: Environment): Variable | null {
   const text = /-Djava\.security\.auth\.login\.config==?["']?([^\s"']+)/.exec(env.KAFKA_OPTS ?? '')?.[1]
   return text === undefined ? null : { name: 'KAFKA_OPTS', key: 'moldau.jaas.file', text }

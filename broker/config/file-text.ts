@@ -1,6 +1,6 @@
-// Decodes a settings file. Java reads such files as Latin-1. But people save them as UTF-8, and on Windows also as
-// UTF-16 (PowerShell's `>`, "Unicode" in Notepad). Any other encoding is refused: if the file were misread, the broker
-// would start with defaults.
+// Decodes a settings file. Java reads such files as Latin-1, but people save them as UTF-8, and on Windows also as
+// UTF-16 (PowerShell's `>`, "Unicode" in Notepad). These three encodings are accepted. Any other is refused: if the
+// file were misread, the broker would start with defaults.
 import { MoldauError } from '../../protocol/failure.ts'
 
 export interface SettingsFile {

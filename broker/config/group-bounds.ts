@@ -10,7 +10,7 @@ const ODD_BOUNDS: Readonly<Record<string, string>> = {
   'streams.num.warmup.replicas': 'group.streams.max.warmup.replicas'
 }
 
-/** The error in the settings of a group as one line, or null. */
+/** Validates the settings of a group. Returns a one-line error message, or null if they are valid. */
 export function groupComplaint(overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   for (const [key, text] of overrides) {
     const complaint =
@@ -43,7 +43,7 @@ function sessionComplaint(kind: string, overrides: ReadonlyMap<string, string>, 
   return `${keys[0]} (${session}) must be above ${keys[1]} (${heartbeat})`
 }
 
-/** The bounds of the broker may have changed since the group's value was accepted. */
+/** Clamps a group's value to the broker's bounds, which may have changed since the value was accepted. */
 export function withinBounds(key: string, value: number, broker: BrokerTexts): number {
   const { least, most } = boundsOf(key, broker)
   return Math.min(Math.max(value, least?.value ?? value), most?.value ?? Infinity)

@@ -5,7 +5,9 @@ import { parseSetting } from './setting.ts'
 import { complaintAbout } from './table.ts'
 import { TOPIC_SYNONYMS, type TopicKey, topicSettings } from './topics.ts'
 
-/** Returns the current text of a broker setting. This can be its default. Null if the setting has no value. */
+/**
+ * Returns the current text of a broker setting. This can be the setting's default. Null if the setting has no value.
+ */
 export type BrokerTexts = (key: string) => string | null
 
 /** The broker settings that supply the value if the topic has none, in Kafka's order. Each of them has a factor that
@@ -71,7 +73,7 @@ export function logConfigOf(overrides: ReadonlyMap<string, string>, broker: Brok
   }
 }
 
-/** The error in the settings of a new or changed topic, or null (LogConfig#validate). */
+/** Validates the settings of a new or changed topic (LogConfig#validate). Returns an error message, or null. */
 export function topicComplaint(overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   for (const [key, text] of overrides) {
     const complaint = complaintAbout('topic', key, text)

@@ -19,7 +19,7 @@ export const ownSettings = {
   ),
   'moldau.group.rebalance.heartbeat.interval.ms': int(
     100,
-    'The heartbeat interval of a member of a consumer, share or streams group while it waits for partitions. For a minute after a member has left, the others use five times this value. 0: always the usual interval, as in Kafka.',
+    'The heartbeat interval of a member of a consumer, share or streams group while it waits for partitions. For a minute after a member has left, the remaining members use five times this value. 0: always the usual interval, as in Kafka.',
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.tail.cache.bytes': long(67108864, 'The maximum memory for the newest records of all partitions.', { min: 0 }),
@@ -40,7 +40,7 @@ export const ownSettings = {
   ),
   'moldau.transactions.memory.bytes': long(
     268435456,
-    'The maximum memory for transactional ids and their open transactions on one broker. An id takes 240 bytes and two more for each character. New ids are refused when nine tenths of this memory are used.',
+    'The maximum memory for transactional ids and their open transactions on one broker. An id takes 240 bytes and two more bytes for each character. New ids are refused when 90% of this memory is used.',
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.transaction.max.partitions': int(20000, 'The maximum number of partitions in one transaction.', {

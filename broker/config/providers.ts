@@ -23,7 +23,10 @@ const PROVIDERS = new Map<string, Provider>([
   [`${PACKAGE}EnvVarConfigProvider`, (_, key, env) => env[key]]
 ])
 
-/** Throws ERR_CONFIG if a provider has no value. Kafka would use the placeholder itself, even as a password. */
+/**
+ * Throws ERR_CONFIG if a provider has no value for a placeholder. Kafka would keep the placeholder text as the value,
+ * even for a password.
+ */
 export function withProvidedValues(settings: ReadonlyMap<string, string>, env: Environment): Map<string, string> {
   const names = readList(settings.get('config.providers') ?? '')
   const replaced = (setting: string, text: string): string =>

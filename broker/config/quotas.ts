@@ -1,7 +1,7 @@
 // Quotas: the samples from which rates are computed. Names, types, defaults and bounds are Kafka's.
 import { ignoredRows, int } from './setting.ts'
 
-const ofReplication = ignoredRows('throttles of replicas use no samples', {
+const ofReplication = ignoredRows('replication throttles do not use sampled rates', {
   'alter.log.dirs.replication.quota.window.num': int(
     11,
     'The number of samples from which the rate of moves between directories is computed.',
@@ -17,7 +17,7 @@ const ofReplication = ignoredRows('throttles of replicas use no samples', {
 export const quotasSettings = {
   'alter.log.dirs.replication.quota.window.size.seconds': int(
     1,
-    'After a pause, throttled moves between directories may copy the bytes of this time at once.',
+    'After a pause, throttled moves between directories may copy a burst of up to this many seconds of their quota.',
     { min: 1 }
   ),
   'controller.quota.window.num': int(
@@ -32,7 +32,7 @@ export const quotasSettings = {
   'quota.window.size.seconds': int(1, 'The time span of one sample of the rates of clients.', { min: 1 }),
   'replication.quota.window.size.seconds': int(
     1,
-    'After a pause, throttled replicas may receive the bytes of this many seconds at once.',
+    'After a pause, throttled replicas may receive a burst of up to this many seconds of their quota.',
     { min: 1 }
   ),
   ...ofReplication

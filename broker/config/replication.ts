@@ -54,7 +54,7 @@ export const replicationSettings = {
   ),
   'replica.fetch.wait.max.ms': int(500, "How long a follower's fetch may wait for new records."),
   'replica.socket.receive.buffer.bytes': int(65536, "SO_RCVBUF of a follower's socket.", {
-    ignored: "Node.js has no call for it; the system's own tuning is used"
+    ignored: 'Node.js has no API to set this buffer size; the operating system chooses it'
   }),
   'replica.socket.timeout.ms': int(30000, "Time-out of a follower's request."),
   'replica.selector.class': text(

@@ -133,7 +133,7 @@ export function parseSetting<V>(key: string, setting: Setting<V>, value: string)
   }
 }
 
-/** Returns the value in a uniform spelling: trimmed, `true` in lower case, no blanks between list elements. */
+/** Returns the value in a uniform spelling: trimmed, `true` in lower case, no spaces between list elements. */
 export function canonicalText(setting: Setting, value: string): string {
   const trimmed = value.trim()
   if (setting.type === 'boolean') return trimmed.toLowerCase()

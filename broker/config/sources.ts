@@ -28,8 +28,10 @@ export interface Sources {
 /** How messages name the source of built-in values. */
 export const BUILT_IN = 'the defaults'
 
-/** The settings of WITHOUT_FILE that only suit a cluster of one node. A larger cluster uses Kafka's defaults
- *  instead. */
+/**
+ * The part of the WITHOUT_FILE settings that suits only a single-node cluster. A larger cluster uses Kafka's defaults
+ * for these settings.
+ */
 export const WHERE_ALONE: Readonly<Record<string, string>> = {
   'offsets.topic.replication.factor': '1',
   'transaction.state.log.replication.factor': '1',
@@ -94,8 +96,10 @@ export function mayBeSecret(key: string): boolean {
   return (settingOf('broker', keyOfListener(key) ?? key)?.type ?? 'password') === 'password'
 }
 
-/** If a line of a PEM key or of a JAAS entry lacks its final backslash, the next line is read as the name of a setting.
- *  Such a name must not be shown. */
+/**
+ * If a line of a PEM key or of a JAAS entry lacks its final backslash, the next line is read as the name of a setting.
+ * Such a name is part of a secret, so messages must not show it.
+ */
 function shownKey(key: string): string {
   return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
 }

@@ -15,7 +15,7 @@ export interface VoterAddress {
   readonly port: number
 }
 
-/** The settings of this node that the list has to match. */
+/** The settings of this node that must be consistent with controller.quorum.voters. */
 export interface ThisNode {
   readonly nodeId: number
   readonly isController: boolean
@@ -28,7 +28,7 @@ export interface ThisNode {
 const KEY = 'controller.quorum.voters'
 const BOOTSTRAP = 'controller.quorum.bootstrap.servers'
 
-/** Parses the list. `key` names it in errors. Throws ERR_CONFIG. */
+/** Parses a list of voters. `key` is the name of the setting, for error messages. Throws ERR_CONFIG. */
 export function votersOf(texts: readonly string[], key = KEY): VoterAddress[] {
   const voters = texts.map(text => {
     const written = /^[^@]*@([^[].*):[^:]*$/.exec(text)?.[1] ?? ''
@@ -69,7 +69,7 @@ export function checkReachable(addresses: readonly Address[], texts: readonly st
   fail(texts, `other nodes cannot connect to ${nowhere.host}:${nowhere.port}; ${advice}`, key)
 }
 
-/** Throws ERR_CONFIG if the list does not match this node. */
+/** Throws ERR_CONFIG if controller.quorum.voters contradicts this node's id, roles or listeners. */
 export function checkVoters(voters: readonly VoterAddress[], texts: readonly string[], node: ThisNode): void {
   if (voters.length === 0) return
   const { nodeId, listeners } = node
@@ -87,8 +87,8 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
   const offered = listeners.filter(each => each.controller)
   if (offered.length === 0)
     fail(texts, 'if the list has several controllers, each needs a listener named in controller.listener.names')
-  // If the listener has the same host as the address in the list, both must have the same port. If the hosts differ,
-  // the host in the list may forward connections to the listener.
+  // If a listener has the same host as this node's entry in the voter list, it must also have the same port. If the
+  // hosts differ, the ports may differ too, because the host in the list may forward connections to the listener.
   const misses = offered.every(each => each.port === 0 || (each.host === own.host && each.port !== own.port))
   if (misses) {
     const shown = offered.map(each => `${each.name}://${each.host}:${each.port}`).join(', ')
@@ -104,8 +104,11 @@ export function bootstrapServersOf(texts: readonly string[], voters: readonly Vo
   return servers
 }
 
-/** Whether the settings name a controller on another node. Kafka's file for a single node has only the node's own
- *  address as a bootstrap server. Throws ERR_CONFIG if the node lacks a setting that it needs to join the others. */
+/**
+ * Whether the settings name a controller on another node. The node's own address does not count: Kafka's sample file
+ * for a single node lists it as the only bootstrap server. Throws ERR_CONFIG if the node lacks a setting that it needs
+ * to join the other nodes.
+ */
 export function namesOtherNodes(voters: readonly VoterAddress[], servers: readonly Address[], node: ThisNode): boolean {
   const hasOthers =
     voters.length > 0

@@ -1,6 +1,6 @@
 // Sends requests of this broker to the active controller. If this node is the active controller, a function is called
 // instead; otherwise the request goes over a connection to the controller listener. If no controller responds, the
-// request is repeated until its time limit. Several connections (lanes) are used, because responses on one connection
+// request is retried until it times out. Several connections (lanes) are used, because responses on one connection
 // arrive in order, and a slow topic creation must not delay a heartbeat. When a request times out, its connection is
 // closed, and the other requests on that connection are sent again.
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -69,8 +69,10 @@ export class Channel implements ControllerChannel {
   readonly #o: ChannelOptions
   readonly #links = new Map<Lane, PeerLink>()
   #linkedTo: BrokerId = -1
-  /** The number of attempts that found no controller. If this node has left the quorum, the number determines which
-   *  voter is asked next. */
+  /**
+   * The number of attempts that reached no active controller. If this node has left the quorum, this counter selects
+   * the voter to try next.
+   */
   #misses = 0
   readonly #wakers = new Set<() => void>()
   readonly #unsubscribe: (() => void)[]
@@ -194,15 +196,19 @@ export class Channel implements ControllerChannel {
     return { topics: created.map(({ name, errorCode, errorMessage }) => ({ name, errorCode, errorMessage })) }
   }
 
-  /** The limit for one attempt is much shorter than the session of this broker, so that another connection can be tried
-   *  before the session expires. */
+  /**
+   * The timeout of one attempt is much shorter than this broker's session timeout, so that another connection can be
+   * tried before the session expires.
+   */
   #sessionLimits(): { readonly lane: Lane; readonly timeoutMs: number; readonly attemptMs: number } {
     const timeoutMs = this.#o.sessionTimeoutMs()
     return { lane: 'session', timeoutMs, attemptMs: timeoutMs / 3 }
   }
 
-  /** Sends a request to the active controller, or calls `local` if this node is the active controller. Before and after
-   *  this call, missing fields get their defaults, as they would on the network. */
+  /**
+   * Sends a request to the active controller, or calls `local` if this node is the active controller. For a local call,
+   * missing fields of the request and the response get their defaults, as they would when encoded for the network.
+   */
   #call<A extends Api>(call: Call<A>): Promise<ResponseOf<A>> {
     const { api, version, request, lane, timeoutMs, attemptMs = timeoutMs, local } = call
     const send = (link: PeerLink, limitMs: number) => link.send(api, version, request, limitMs)
@@ -213,7 +219,7 @@ export class Channel implements ControllerChannel {
     return this.#retry({ name: api.name, lane, timeoutMs, attemptMs }, send, locally)
   }
 
-  /** Repeats a request until a controller has answered or the time limit is reached. */
+  /** Retries a request until a controller has responded or the timeout is reached. */
   async #retry<R, L>(
     limits: { readonly name: string; readonly lane: Lane; readonly timeoutMs: number; readonly attemptMs: number },
     send: (link: PeerLink, limitMs: number) => Promise<R>,
@@ -229,8 +235,8 @@ export class Channel implements ControllerChannel {
         const leftMs = deadlineMs - clock.monotonicMs()
         const response = leftMs > 0 ? await this.#attempt(limits.lane, leftMs, limits.attemptMs, send, local) : null
         if (response !== null && !isNotController(response)) return response
-        // Requests of several lanes may fail at the same node. Only the first failure is counted, because a second one
-        // would skip a voter.
+        // Requests on several lanes may fail at the same voter. Count only the first failure: each increment moves on
+        // to the next voter, so a second increment would skip one.
         if (asked === this.#leaderId) this.#misses++
         const restMs = deadlineMs - clock.monotonicMs()
         if (restMs <= 0) throw new MoldauError('ERR_TIMEOUT', `no active controller answered ${limits.name} in time`)
@@ -264,14 +270,16 @@ export class Channel implements ControllerChannel {
     }
   }
 
-  /** Whether the quorum has a leader, to which a request can soon be sent again. */
+  /** Whether a controller is known to which a retry can be sent. */
   get #isKnown(): boolean {
     return this.#leaderId >= 0
   }
 
-  /** The node to which requests are sent. Usually it is the leader of the quorum. If the disk of this node has failed,
-   *  this node has left the quorum and does not know the leader. It then asks the other voters one after the other,
-   *  because its partitions still need other leaders. */
+  /**
+   * The node to which requests are sent. Usually it is the leader of the quorum. If the disk of this node has failed,
+   * this node has left the quorum and does not know the leader. It then tries the other voters in turn, because it must
+   * still reach the controller to get new leaders elected for its partitions.
+   */
   get #leaderId(): BrokerId {
     const { controller, nodeId } = this.#o
     const { hasEnded, voters } = controller.metadataLog

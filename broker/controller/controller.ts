@@ -74,7 +74,7 @@ export interface ControllerOptions {
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
 }
 
-/** How long a response waits for brokers that do not know the change yet. */
+/** How long a response is delayed at most, to let the other brokers fetch the metadata change. */
 const KNOWN_MS = 1000
 
 export class Controller implements MachineState<MetadataRecord> {
@@ -175,7 +175,7 @@ export class Controller implements MachineState<MetadataRecord> {
     this.#newest = this.metadata.image
   }
 
-  /** The brokers that are not fenced. This node is left out if its registration is from an earlier process. */
+  /** The ids of the unfenced brokers. This node is left out if its registration is from an earlier process. */
   #others(): BrokerId[] {
     const { nodeId, incarnationId } = this.#o.self
     const brokers = [...this.#newest.brokers.values()]
@@ -183,11 +183,13 @@ export class Controller implements MachineState<MetadataRecord> {
     return brokers.filter(broker => !broker.fenced && isCounted(broker)).map(({ brokerId }) => brokerId)
   }
 
-  /** Fences the previous process of this broker. After a restart, a node registers its controller at once, but its
-   *  broker only when all logs are open. Until then, the previous process would remain the leader of its partitions.
-   *  (Kafka waits until the session has expired: ClusterControlManager.activate.) Other dead brokers must be fenced
-   *  first. Otherwise one of them could remain as the last in-sync replica and become the leader. A single broker is
-   *  not fenced, because no other broker could lead. */
+  /**
+   * Fences the registration that a restarted broker's previous process has left behind. After a restart, a node
+   * registers its controller at once, but its broker only when all logs are open. Until then, the previous process
+   * would remain the leader of its partitions. (Kafka waits until the session has expired:
+   * ClusterControlManager.activate.) Other dead brokers must be fenced first. Otherwise one of them could remain as the
+   * last in-sync replica and become the leader. A single broker is not fenced, because no other broker could lead.
+   */
   #fenceEarlierLife(brokerId: BrokerId): void {
     const { brokers, controllers } = this.#newest
     const broker = brokers.get(brokerId)
@@ -294,7 +296,8 @@ export class Controller implements MachineState<MetadataRecord> {
       const hasSession = !isSucceeded && this.#sessions.isValid(brokerId)
       const endOffset = this.metadataLog.logEndOffset
       const facts = { clusterId: clusterIdOf(image) ?? '', endOffset, hasSession }
-      // A broker that may have lost records does not wait for other brokers, because it will not be the next leader.
+      // A broker that restarts after an unclean shutdown may have lost records and will not be elected leader. So only
+      // a broker that restarts cleanly has to wait until other dead brokers are fenced.
       const isClean = !isElrEnabled(image) || request.previousBrokerEpoch === existing?.brokerEpoch
       if (isOther && !hasSession && isClean && !this.#sessions.mayLeave(brokerId, true)) return WAITS_FOR_OTHERS
       const decision = decideRegisterBroker(image, request, facts, rules)
@@ -382,7 +385,9 @@ export class Controller implements MachineState<MetadataRecord> {
 
   committed(): void {}
 
-  /** Does nothing, because this node begins with the committed state when it becomes active again. */
+  /**
+   * Does nothing, because this node starts again from the committed state when it next becomes the active controller.
+   */
   rollback(): void {}
 }
 

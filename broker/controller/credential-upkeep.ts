@@ -1,5 +1,5 @@
-// What the active controller does for credentials without a request: it creates the first users, and removes expired
-// delegation tokens.
+// Background work of the active controller on credentials: it creates the users of moldau.first.users, and removes
+// expired delegation tokens.
 import { isFailure } from '../../protocol/failure.ts'
 import { decideRemoveExpiredTokens } from '../../replication/controller/delegation-tokens.ts'
 import { decideFirstUsers } from '../../replication/controller/scram-users.ts'

@@ -48,8 +48,10 @@ export function openChannel(
   })
 }
 
-/** The number of machines with brokers once all nodes have started. Voters with the broker role count even before they
- *  register. If there are none, an explicit offsets.topic.replication.factor is used as the estimate. */
+/**
+ * The number of machines with brokers once all nodes have started. Voters with the broker role count even before they
+ * register. If no voter has the broker role, an explicit offsets.topic.replication.factor is used as the estimate.
+ */
 function expectedMachines({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
   const { image } = metadata
   const controllers = metadataLog.voters.length > 0 ? metadataLog.voters : [...image.controllers.keys()]

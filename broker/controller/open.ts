@@ -60,8 +60,8 @@ export async function openController(parts: ControllerParts): Promise<Controller
   const { incarnationId, controllerEndPoints, settled } = parts
   const self = { nodeId, incarnationId, controllerEndPoints, isBroker: config.isBroker }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
-  // A node that is only a controller has no settings for the listeners of brokers. It can only try to connect, and
-  // learns from heartbeats which brokers are alive.
+  // A controller-only node lacks the security settings of the brokers' listeners, so its probe can only test whether a
+  // broker's port accepts connections. It learns from heartbeats which brokers are alive.
   const connectThere = async (address: Address) =>
     (await probe(toBrokers, clock, address, PROBE_MS)) === 'refused' ? 'refused' : 'silent'
   const probeThere = (address: Address) =>
@@ -97,7 +97,7 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
     setup: quorumSetupOf(config, catalog.directoryId, parts.controllerEndPoints),
     isFormatted: catalog.clusterId !== null,
     hasLived: async () => {
-      // A directory with partitions may have failed, and the node starts without it.
+      // Ignore errors: a log directory may have failed, and the node then starts without that directory.
       const others = config.logDirectories.map(each => hasLived(files, path.resolve(each)).catch(() => false))
       return (await Promise.all([hasLived(files, catalog.directory), ...others])).includes(true)
     },

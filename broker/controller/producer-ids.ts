@@ -17,8 +17,10 @@ export class ProducerIds {
     this.#allocate = allocate
   }
 
-  /** Returns a new producer id. If the controller assigns no block, returns an error code after which the producer
-   *  tries again (RPCProducerIdManager.java). */
+  /**
+   * Returns a new producer id. If no block of ids can be obtained from the controller, returns a retriable error code
+   * (RPCProducerIdManager.java).
+   */
   async next(): Promise<{ readonly errorCode: number; readonly producerId: number }> {
     while (this.#left === 0) {
       this.#asking ??= this.#ask()

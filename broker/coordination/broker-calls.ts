@@ -1,6 +1,6 @@
-// Requests of one kind to other brokers. Everything that is sent to a broker in one turn of the event loop goes into one
-// request. Each kind has its own connections, because responses keep the order of their requests, and a verification may
-// wait for a marker.
+// Batches requests of one kind to other brokers: all items for one broker from one turn of the event loop go into one
+// request. Each kind has its own connections, because responses on a connection arrive in request order. Otherwise a
+// transaction verification that waits for a marker could block that marker's request.
 
 import { isFailure } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'

@@ -1,5 +1,6 @@
-// The common part of the coordinators: one shard (shard.ts) for each partition of the coordinator's topic on this
-// broker, in the role that the broker has for that partition.
+// The base class of the group, transaction and share coordinators. It has one shard (shard.ts) for each partition of
+// the coordinator's internal topic on this broker. A shard leads or follows, like the broker's replica of that
+// partition.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { partitionFor } from './placement.ts'
 import type { CoordinatorClock, CoordinatorLog } from './ports.ts'
@@ -124,7 +125,8 @@ export class Coordinator<S extends ShardRoles> {
     try {
       return await work()
     } finally {
-      // If another load is waiting, it begins now. The number of running loads then stays the same.
+      // Pass the slot directly to the next waiting load, if there is one. The number of running loads then stays the
+      // same.
       const urgent = this.#queue.findIndex(each => each.isUrgent())
       const [next] = this.#queue.splice(Math.max(0, urgent), 1)
       if (next) next.begin()

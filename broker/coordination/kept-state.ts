@@ -50,16 +50,23 @@ export class KeptState {
   readonly #parts: KeptStateParts
   #log: CoordinatorLog | null = null
   #applied: Position = NOWHERE
-  /** The last snapshot may contain changes up to this position. It is only valid for a log that contains the
-   *  position. */
+  /**
+   * The last snapshot may contain changes up to this position, so the snapshot is valid only for a log that contains
+   * this position.
+   */
   #shown: Position = NOWHERE
-  /** True while this broker leads the partition. It then applies its own records when it appends them. */
+  /**
+   * True while this broker leads the partition. The leader applies records as it appends them, instead of reading them
+   * from the log.
+   */
   #isLed = false
   /** The position up to which records were applied when this broker became the leader. */
   #led: Position = NOWHERE
   #isClosed = false
-  /** This number increases when the state is discarded or records are reverted. A read or a snapshot that began before
-   *  that is abandoned. */
+  /**
+   * Incremented when the state is discarded or records are reverted. A read or a snapshot that began before the
+   * increment is abandoned.
+   */
   #history = 0
   #running: Promise<void> | null = null
   #waiting: Waiting[] = []
@@ -116,7 +123,10 @@ export class KeptState {
     })
   }
 
-  /** Called when this broker has become the leader. After that, it applies its own records to the state. */
+  /**
+   * Called when this broker has become the leader. From then on, records are applied as the leader appends them, and
+   * are not read from the log.
+   */
   lead(): void {
     this.#isLed = true
     this.#led = this.#applied
@@ -177,7 +187,7 @@ export class KeptState {
     if (snapshot) this.#shown = { offset: snapshot.endOffset, leaderEpoch: snapshot.leaderEpoch }
     this.#reading = { snapshotOffset: snapshot?.offset ?? -1, records: 0, unknown: 0 }
     await this.#readOn(log)
-    // The log was truncated during the read. The next notification of the log triggers a new read.
+    // The log was truncated during the read. The next high watermark notification triggers a new read.
     if (!this.#isOver(log, history) && !this.#fits(log)) throw changed()
   }
 
@@ -217,7 +227,10 @@ export class KeptState {
     return isShown && (offset === log.logStartOffset || log.holds(offset, leaderEpoch))
   }
 
-  /** Whether records that were not applied yet have been deleted. The log must then be read from its new start. */
+  /**
+   * Whether the log start offset has moved past records that were not applied yet. The log must then be read from its
+   * new start.
+   */
   #wasPruned(log: CoordinatorLog): boolean {
     return this.#applied.offset >= 0 && this.#applied.offset < log.logStartOffset
   }
@@ -242,7 +255,10 @@ export class KeptState {
     for (const { resolve } of ready) resolve()
   }
 
-  /** Always returns false, because the read is not repeated until the next notification of the log. */
+  /**
+   * Handles a failed read. Always returns false (do not read again), because the read is retried only at the next high
+   * watermark notification.
+   */
   #failed(error: unknown): boolean {
     if (this.#isClosed) return false
     const cause = error instanceof Error ? error : new Error(String(error))

@@ -1,4 +1,5 @@
-// Gives a coordinator the logs of the partitions of its topic that this broker leads or follows.
+// Adapts the partitions of a coordinator's internal topic that this broker leads or follows to the CoordinatorLog
+// interface (ports.ts).
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { RoleListener } from '../partitions/role-changes.ts'

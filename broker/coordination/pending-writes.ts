@@ -25,8 +25,10 @@ export class PendingWrites {
     return this.#writes[0]?.atMs ?? Infinity
   }
 
-  /** Resolves with the response or with the error code of a failure. If there is neither by the time `atMs`, resolves
-   *  with `lateCode`; the records may still be committed later. */
+  /**
+   * Resolves with the response or with the error code of a failure. If the write is still pending at the time `atMs`,
+   * resolves with `lateCode`; the records may still be committed later.
+   */
   add<T>(
     response: { then(done: (response: T) => void, failed: (error: unknown) => void): void },
     atMs: number,

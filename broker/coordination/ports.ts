@@ -4,8 +4,10 @@
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 
-/** One partition of a coordinator's topic that this broker leads or follows. There is only one such object for each
- *  log. */
+/**
+ * One partition of a coordinator's topic that this broker leads or follows. Each log has exactly one CoordinatorLog
+ * object.
+ */
 export interface CoordinatorLog {
   /** Distinguishes this topic from an earlier topic with the same name. */
   readonly topicId: Uuid
@@ -55,14 +57,17 @@ export interface Snapshots {
 /** How a coordinator restores the state of one partition from its log and from a snapshot. */
 export interface StoredState {
   readonly topic: string
-  /** The beginning of the keys of its snapshots. */
+  /** The prefix of the keys under which snapshots of this state are stored. */
   readonly snapshotName: string
   clear(): void
   /** The number of entries that a snapshot would have. */
   size(): number
-  /** Applies committed records of the batch at `at`. Returns how many of them are of an unknown kind. */
+  /**
+   * Applies the committed records of the batch that begins at position `at` of `buffer`. Returns how many of them are
+   * of an unknown kind.
+   */
   replay(records: readonly LogRecord[], buffer: Buffer, at: number): number
-  /** False while the state has a part that snapshots do not contain. */
+  /** False while the state contains data that a snapshot cannot store, such as the offsets of open transactions. */
   allowsSnapshot(): boolean
   /** Yields the state in chunks of limited size. The state may change between two chunks. */
   pack(): Iterable<readonly unknown[]>

@@ -9,7 +9,7 @@ export interface ReplayedBatch {
   readonly leaderEpoch: LeaderEpoch
   readonly endOffset: Offset
   readonly records: number
-  /** The number of records of unknown kinds. They are not changed. */
+  /** The number of records of unknown kinds. They are skipped, and stay in the log. */
   readonly unknown: number
 }
 

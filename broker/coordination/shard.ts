@@ -65,7 +65,10 @@ export abstract class Shard<R> {
   protected abstract activated(load: Load | null): void
   /** Called when the leadership has ended. Must answer all requests that wait in the subclass. */
   protected abstract resigned(errorCode: number): void
-  /** The time, by `awakeMs`, at which `judge` must be called. After a change, the subclass calls `schedule`. */
+  /**
+   * The next deadline, on the `awakeMs` clock: `judge` is called at that time. When the deadline changes, the subclass
+   * must call `schedule`.
+   */
   protected abstract get earliestMs(): number
   protected abstract judge(nowMs: number): void
 
@@ -131,16 +134,20 @@ export abstract class Shard<R> {
     if (this.status === 'active' || this.status === 'following') await this.#kept.saveSnapshot()
   }
 
-  /** This time never decreases. `#parts.awakeMs` can decrease, because it subtracts stalls, and a stall may be detected
-   *  late. */
+  /**
+   * Like `#parts.awakeMs`, but never goes backwards. `#parts.awakeMs` can go backwards, because it subtracts stalls of
+   * the process, and a stall may be detected late.
+   */
   protected awakeMs(): number {
     this.#nowMs = Math.max(this.#nowMs, this.#parts.awakeMs())
     return this.#nowMs
   }
 
-  /** Like `submit`, but for requests of clients, which are refused while too few replicas are in sync. Clients then try
-   *  again. Kafka does the same: its PartitionWriter fails with NOT_ENOUGH_REPLICAS, which
-   *  CoordinatorOperationExceptionHelper converts to COORDINATOR_NOT_AVAILABLE. */
+  /**
+   * Like `submit`, but refuses the write while too few replicas are in sync. It is used for client requests, which the
+   * clients then retry. Kafka does the same: its PartitionWriter fails with NOT_ENOUGH_REPLICAS, which
+   * CoordinatorOperationExceptionHelper converts to COORDINATOR_NOT_AVAILABLE.
+   */
   protected write<T>(decide: () => Decision<R, T>): Promise<Outcome<T>> {
     return this.log.hasTooFewReplicas ? refuse(ErrorCode.COORDINATOR_NOT_AVAILABLE) : this.submit(decide)
   }
@@ -174,8 +181,10 @@ export abstract class Shard<R> {
     this.#timer = { atMs, cancel: () => timer.cancel() }
   }
 
-  /** When a timer runs, requests may have arrived that were not read yet. Deadlines are therefore checked only after all
-   *  sockets have been read once. */
+  /**
+   * When the timer fires, unread requests that would extend a deadline may be waiting in the sockets. Deadlines are
+   * therefore checked only after all sockets have been read once.
+   */
   #onTimer(): void {
     this.#timer = null
     this.#parts.clock.endOfTurn(() => {

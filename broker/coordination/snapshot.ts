@@ -1,9 +1,9 @@
-// A copy of the state of one partition of a coordinator's topic, with which it starts without reading the whole
-// log. The copy is written in parts. The state can change meanwhile, so the parts may show the state at different times
-// after `offset`. This does no harm: after loading, every record since `offset` is applied to the copy, and each record
-// replaces the whole value of its key. The parts may already show the effects of uncommitted records. So the head is
-// written last, when these records are committed. A snapshot is only a cache. It is ignored if it does not match the
-// log exactly.
+// A snapshot is a copy of the state of one partition of a coordinator's topic. It lets the coordinator start without
+// reading the whole log. The copy is written in parts. The state can change meanwhile, so the parts may show the state
+// at different times after `offset`. This does no harm: after loading, every record since `offset` is applied to the
+// copy, and each record replaces the whole value of its key. The parts may already show the effects of uncommitted
+// records. So the snapshot's header is written last, when these records are committed. A snapshot is only a cache. It
+// is ignored if it does not match the log exactly.
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { CoordinatorClock, CoordinatorLog, Snapshots, StoredState } from './ports.ts'
 
@@ -39,8 +39,10 @@ export interface Loaded {
 }
 
 const FORMAT = 3
-/** Older snapshots are ignored. By default, tombstones are kept twice as long, which leaves time for differences
- *  between clocks. */
+/**
+ * Older snapshots are ignored. This is half of the default tombstone retention (delete.retention.ms), which leaves a
+ * margin for clock skew.
+ */
 const MAX_AGE_MS = 12 * 3_600_000
 
 export interface SnapshotPlace {
@@ -73,7 +75,7 @@ export async function readSnapshot(place: SnapshotPlace, state: StoredState): Pr
 }
 
 export interface SnapshotTask {
-  /** The log end offset up to which records are applied, and the epoch of the last of these records. */
+  /** The offset up to which records are applied, and the leader epoch of the last applied record. */
   applied(): { offset: Offset; leaderEpoch: LeaderEpoch }
   isCurrent(): boolean
 }

@@ -249,8 +249,10 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return groupId === '' && !mayBeEmpty && !this.isClosed ? ErrorCode.INVALID_GROUP_ID : this.activeShardOf(groupId)
   }
 
-  /** Like #shardOf, but for requests that only members send. Returns UNKNOWN_MEMBER_ID unless the group is classic
-   *  or of the class `also`. */
+  /**
+   * Like #shardOf, but for requests that only members send. Returns UNKNOWN_MEMBER_ID unless the group is a classic
+   * group or an instance of `also`.
+   */
   #shardWith(groupId: string, also: typeof CommittingGroup = ConsumerGroup): GroupShard | number {
     const shard = this.#shardOf(groupId)
     if (typeof shard === 'number' || shard.group(groupId)) return shard

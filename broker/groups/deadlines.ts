@@ -26,7 +26,7 @@ export class Deadlines<T> {
     this.#latest.set(of, atMs)
     this.#heap.push({ atMs, of })
     this.#rise(this.#heap.length - 1)
-    // At most about half of the entries may be outdated.
+    // Rebuild the heap when more than about half of its entries are stale.
     if (this.#heap.length > 2 * this.#latest.size + 64) this.#rebuild()
   }
 

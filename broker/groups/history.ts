@@ -13,7 +13,10 @@ export interface Cause {
 export const HISTORY_MAX = 32
 const REASON_MAX = 500
 
-/** Returns the entry. A long reason is cut off, because it may contain texts from clients, such as ids. */
+/**
+ * Adds a cause to the history, and returns the new entry. A long reason is truncated, because it may quote strings from
+ * clients, such as ids.
+ */
 export function noteCause(history: Cause[], cause: Cause): Cause {
   const { reason } = cause
   const entry = reason.length > REASON_MAX ? { ...cause, reason: `${reason.slice(0, REASON_MAX)}...` } : cause
@@ -22,7 +25,7 @@ export function noteCause(history: Cause[], cause: Cause): Cause {
   return entry
 }
 
-/** The history as the responses that describe groups have it. */
+/** Converts the history to the form used in the responses that describe groups. */
 export function historyResponse(history: readonly Cause[]): (Omit<Cause, 'to'> & { state: string })[] {
   return history.map(({ to, ...cause }) => ({ ...cause, state: to }))
 }

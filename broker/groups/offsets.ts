@@ -46,7 +46,7 @@ export interface TopicCodes {
 
 /** The first version in which GROUP_ID_NOT_FOUND is a possible response to a commit. */
 const GROUP_ID_NOT_FOUND_SINCE = 9
-/** The same for TxnOffsetCommit (KIP-1319). */
+/** The first version of TxnOffsetCommit that can get GROUP_ID_NOT_FOUND (KIP-1319). */
 const TRANSACTIONAL_NOT_FOUND_SINCE = 6
 
 /** Returns the error code for a commit. Without a generation, a commit may create a "simple" group, which has offsets
@@ -74,8 +74,10 @@ export function checkCommit(
   return group.state === 'CompletingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
-/** Returns the error code for a commit in a transaction. Only a request that names a member is checked against the
- *  group, because older producers do not know their consumer (KIP-447). */
+/**
+ * Returns the error code for a commit in a transaction. Only a request that names a member is checked against the
+ * group, because older producers do not send their consumer's member id (KIP-447).
+ */
 export function checkTransactionalCommit(
   group: ClassicGroup | undefined,
   request: CommitRequest,
@@ -89,15 +91,17 @@ export function checkTransactionalCommit(
   return isTooNew ? ErrorCode.ILLEGAL_GENERATION : errorCode
 }
 
-/** Whether this request sets the offsets of a group that has members, so that these members must be removed (seek.ts).
- *  The last stored generation of an empty group still has members if storing the empty generation has failed. Such a
- *  group also counts as having members. Otherwise the next coordinator would accept commits of these members. */
+/**
+ * Whether this request sets the offsets of a group that has members, so that these members must be removed (seek.ts).
+ * An empty group also counts as having members if its last stored generation lists some, which happens when the write
+ * of the empty generation failed. Otherwise the next coordinator would load these members and accept their commits.
+ */
 export function isSeek(group: ClassicGroup, request: CommitRequest, stored: GroupMetadata | undefined): boolean {
   const hasMembers = group.state !== 'Empty' || (stored !== undefined && stored.members.length > 0)
   return request.removeMembers === true && isFromOutside(request) && hasMembers
 }
 
-/** Whether the request names no member. */
+/** Whether the request comes from outside the group, that is, it names no member. */
 export function isFromOutside({ generationIdOrMemberEpoch, memberId, groupInstanceId }: CommitRequest): boolean {
   return generationIdOrMemberEpoch < 0 && memberId === '' && groupInstanceId === null
 }
@@ -134,7 +138,7 @@ export interface FetchRequest {
     | readonly { readonly name: string; readonly topicId: Uuid; readonly partitionIndexes: readonly number[] }[]
     | null
   readonly requireStable: boolean
-  /** Only members of consumer and streams groups send these. */
+  /** Only members of consumer and streams groups send a member id and a member epoch. */
   readonly memberId?: string | null
   readonly memberEpoch?: number
 }
@@ -176,7 +180,7 @@ export function noOffset(partitionIndex: number, errorCode: number): FetchedPart
 }
 
 function fetchOne(found: CommittedOffset | undefined, topicId: Uuid, partition: number): FetchedPartition {
-  // An offset of an earlier topic with the same name does not apply.
+  // Ignore an offset that was committed for an earlier, deleted topic of the same name.
   if (!found || (found.topicId !== ZERO_UUID && topicId !== ZERO_UUID && found.topicId !== topicId)) {
     return noOffset(partition, ErrorCode.NONE)
   }
@@ -270,9 +274,12 @@ export function offsetsOfDeleted(state: GroupsState, topics: readonly DeletedTop
   return records
 }
 
-/** Returns tombstones for the expired offsets of one group (KIP-211). In an empty group, the retention time begins when
- *  the group became empty. It begins at the commit if the group never had members, or if the group is active and no
- *  longer subscribes to the topic. In consumer and streams groups, it always begins at the commit. */
+/**
+ * Returns tombstones for the expired offsets of one group (KIP-211). In an empty group, the retention time begins when
+ * the group became empty. The retention time begins at the offset's commit instead if the group never had members, or
+ * if the group is active and no longer subscribes to the topic. In consumer and streams groups, it always begins at the
+ * commit.
+ */
 export function expiredOffsets(
   state: GroupsState,
   group: AnyGroup | undefined,
@@ -309,7 +316,7 @@ function expiryBasis(group: ClassicGroup | undefined): 'commit' | 'state' | null
 
 function emptySince(group: ClassicGroup | undefined, value: CommittedOffset): TimestampMs {
   const since = group?.stateTimestampMs ?? -1
-  // While the group is empty, a client that is not a member may commit offsets. Their retention time begins at the
-  // commit.
+  // A client that is not a member may commit offsets after the group has become empty. The retention time of such an
+  // offset begins at its commit.
   return since === -1 ? value.commitTimestamp : Math.max(since, value.commitTimestamp)
 }

@@ -1,5 +1,5 @@
-// The offset commits of open transactions in one partition of __consumer_offsets. The commit marker applies each of
-// them, unless the group's current offset comes from a later record in the log
+// The offset commits of open transactions in one partition of __consumer_offsets. Each offset takes effect with its
+// transaction's commit marker, unless the group's current offset comes from a later record in the log
 // (OffsetMetadataManager.replayEndTransactionMarker). Compaction also keeps the later record, so replaying a compacted
 // log gives the same offsets.
 import type { OffsetRecord } from './records.ts'
@@ -18,7 +18,7 @@ export type OnChange = (revert: () => void) => void
 const NONE: readonly Pending[] = []
 
 export class PendingOffsets {
-  /** The offsets for one partition in one group, in the order of the log, at most one of each producer. */
+  /** The pending offsets for each group and partition, in log order. Each producer has at most one in a list. */
   readonly #byKey = new Map<string, readonly Pending[]>()
   readonly #keysOfProducer = new Map<number, Set<string>>()
   readonly #keysOfGroup = new Map<string, Set<string>>()
@@ -50,7 +50,10 @@ export class PendingOffsets {
     this.#change(key, [...others, { producerId, record, isReplaced: false }], onChange)
   }
 
-  /** Called for a commit outside of a transaction, and for a tombstone. */
+  /**
+   * Called for a non-transactional commit, which supersedes the pending offsets of the same partition, and for a
+   * tombstone, which removes them.
+   */
   replaceBy(record: OffsetRecord, onChange: OnChange): void {
     if (!this.has(record)) return
     const key = keyOf(record)

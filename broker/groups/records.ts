@@ -126,7 +126,10 @@ export function decodeAssigned(key: string, value: string): OffsetsRecord | null
   return orNull(() => decodeOffsetsRecord(Buffer.from(key, 'latin1'), Buffer.from(value, 'latin1')))
 }
 
-/** Returns undefined if the keys do not include that of a group's main record. */
+/**
+ * Finds the type of a group from the keys of its records. Returns undefined if the group's main record (see HEADS) is
+ * not among them.
+ */
 export function groupTypeOf(keys: Iterable<string>): GroupType | undefined {
   for (const key of keys) {
     const type = HEADS.get(key.charCodeAt(1))

@@ -48,12 +48,12 @@ export interface GroupShardParts extends ShardParts, AfterSeekParts {
   readonly surroundings: Surroundings
 }
 
-/** The number of tombstones in one batch. It keeps a batch far below max.message.bytes. */
+/** The maximum number of tombstones in one batch. This limit keeps a batch far below max.message.bytes. */
 const TOMBSTONES_PER_BATCH = 2_000
 /** The shard yields to the event loop after it has processed this many groups, or records of groups. */
 const GROUPS_PER_SLICE = 256
 const RECORDS_PER_SLICE = 1_000
-/** A record without effect, because no topic has an empty name. */
+/** A no-op record: a tombstone for an offset that cannot exist, because no topic has an empty name. */
 const NO_CHANGE = offsetTombstone('', '', 0)
 const CLASSES = { consumer: ConsumerGroup, share: ShareGroup, streams: StreamsGroup }
 
@@ -125,7 +125,7 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   async #seek(groupId: string, { records, response }: Decision<TopicCodes[]>): Promise<Outcome<TopicCodes[]>> {
-    // The new offsets could not be committed now. The request is therefore refused, and the members stay in the group.
+    // With too few in-sync replicas, the new offsets cannot be committed. Refuse the seek before any member is removed.
     if (this.log.hasTooFewReplicas) return refuse(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     if (records.length === 0) return { errorCode: ErrorCode.NONE, response }
     const makeInput = (token: Token): Input => ({ kind: 'seek', token, offsets: records })
@@ -152,15 +152,15 @@ export class GroupShard extends Shard<GroupChange> {
     if (refused !== ErrorCode.NONE) return refuse(refused)
     const newest = (): FetchedTopic[] => fetchOffsets(this.#state, this.#state.offsets.get(groupId), request)
     if (requireStable && this.log.hasReplicatedTransactions) {
-      // A coordinator that was replaced without noticing it has old offsets, with which a transactional program would
-      // process records twice. Such a coordinator cannot commit a record.
+      // Confirm the leadership by committing a no-op record, which a stale coordinator cannot do. A stale coordinator
+      // would otherwise return old offsets, and a transactional application would process records twice.
       if (this.log.hasTooFewReplicas) return refuse(ErrorCode.NOT_COORDINATOR)
       return this.submit(() => ({ records: [NO_CHANGE], response: newest() }), ErrorCode.NOT_COORDINATOR)
     }
     const mustWait = requireStable || (group !== undefined && hasPendingSeek(group))
     if (mustWait && (!this.log.hasTooFewReplicas || this.#state.hasUncommittedMarker(groupId))) {
-      // Consumers before Kafka 3.9 do not expect COORDINATOR_NOT_AVAILABLE in an OffsetFetch response
-      // (GroupCoordinatorService.java, handleOffsetFetchException).
+      // Fail with NOT_COORDINATOR, because consumers before Kafka 3.9 do not expect COORDINATOR_NOT_AVAILABLE in an
+      // OffsetFetch response (GroupCoordinatorService.java, handleOffsetFetchException).
       return this.submit(() => ({ records: [], response: newest() }), ErrorCode.NOT_COORDINATOR)
     }
     if (this.status !== 'active') return refuse(ErrorCode.NOT_COORDINATOR)
@@ -206,7 +206,7 @@ export class GroupShard extends Shard<GroupChange> {
     await this.#appendAll(offsetsOfDeleted(this.#state, topics))
   }
 
-  /** Deletes expired offsets and groups without data. After a few hundred groups, the event loop can do other work. */
+  /** Deletes expired offsets and groups without data. Yields to the event loop every few hundred groups. */
   async expire(): Promise<void> {
     const { clock, settings } = this.#parts
     const retentionMs = settings.offsetsRetentionMs

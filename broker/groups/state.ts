@@ -10,7 +10,7 @@ export type OffsetsByTopic = Map<string, Map<number, CommittedOffset>>
 interface Undo {
   readonly endOffset: Offset
   readonly run: () => void
-  /** For an offset: the value that the record has replaced. */
+  /** If the record is an offset commit: the value that it has replaced. */
   readonly overwrote: Overwritten | null
 }
 
@@ -121,7 +121,7 @@ export class GroupsState {
     }
   }
 
-  /** Offsets of open transactions count too. */
+  /** Whether the group has offsets, including pending offsets of open transactions. */
   hasOffsets(group: string): boolean {
     return this.offsets.has(group) || this.pending.hasGroup(group)
   }

@@ -24,7 +24,7 @@ type PackedOffset = [
 type PackedGroup = [
   group: string,
   metadata: GroupMetadata | null,
-  /** Data format 1 has only the name of the group's type here. */
+  /** Snapshots in data format 1 have a string here: only the name of the group's type, without its records. */
   assigned: [key: string, value: string][] | string | null,
   topics: [topic: string, partitions: PackedOffset[]][]
 ]
@@ -36,7 +36,8 @@ export function storedGroups(state: GroupsState): StoredState {
     clear: () => state.clear(),
     size: () => state.offsetCount + state.assignedCount,
     replay: (records, buffer, at) => replay(state, records, buffer, at),
-    // Transactions that begin after the start of a snapshot are replayed from the log.
+    // A snapshot cannot store pending offsets, so it may start only while there are none. Transactions that begin later
+    // are replayed from the log.
     allowsSnapshot: () => state.pending.isEmpty,
     pack: () => packInChunks(state),
     unpack(chunk) {

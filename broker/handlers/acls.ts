@@ -1,5 +1,5 @@
-// DescribeAcls, CreateAcls and DeleteAcls, versions 1-3. The response to a change is sent when all live brokers apply it.
-// A node without an authorizer returns SECURITY_DISABLED and forwards nothing (AclApis.scala).
+// DescribeAcls, CreateAcls and DeleteAcls, versions 1-3. The response to a change is sent when all live brokers have
+// applied it. A node without an authorizer returns SECURITY_DISABLED and forwards nothing (AclApis.scala).
 
 import { type Acl, filterFault, matchesFilter } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -54,7 +54,7 @@ async function createInSteps(acls: readonly Acl[], controller: Needs['controller
     const decided = await controller.decide((image, rules) => decideCreateAcls(image, step, rules))
     for (const [at, acl] of step.entries()) outcomes.set(acl, decided[at] as Outcome)
   }
-  // Only the last decision waits for the other brokers, because a slow broker would delay every step.
+  // Wait for the other brokers only once, after the last step. Otherwise a slow broker would delay every step.
   return controller.decideAndShow(() => ({ records: [], response: acls.map(each => outcomes.get(each) as Outcome) }))
 }
 

@@ -28,7 +28,7 @@ export async function alter<R extends Named>(
   { listener }: Pick<RequestContext, 'listener'>
 ): Promise<Answers> {
   const settled = resources.map(settle)
-  // Without a wait, changes reach the controller in the order of their requests.
+  // Await only if necessary: an await could let a later request's changes reach the controller before these.
   const here = settled.some(each => each instanceof Promise)
     ? await Promise.all(settled)
     : (settled as (Outcome | null)[])

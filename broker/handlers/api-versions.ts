@@ -1,5 +1,5 @@
 // ApiVersions, versions 0-5: returns the supported versions and the features of the cluster. If the version of the
-// request itself is not supported, dispatch sends the response in version 0 (KIP-511). Version 3 adds the client's
+// request itself is not supported, dispatch.ts sends the response in version 0 (KIP-511). Version 3 adds the client's
 // software and the features. Version 4 also returns features whose lowest level is 0, which older clients cannot handle
 // (KAFKA-17492). In version 5, the client can say which cluster and which broker it expects. If another broker now has
 // the address, the client must start again from its bootstrap servers (KIP-1242).

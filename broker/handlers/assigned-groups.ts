@@ -49,7 +49,7 @@ export async function describeEach<G extends AssignedGroup, T extends object>(
     history: request.includeHistory ? historyResponse(group.history) : [],
     ...kind.describe(group, ofGroup)
   })
-  // A repeated id is described once, so that a small request cannot cause a huge response.
+  // A group id that the request repeats is described only once, so that a small request cannot cause a huge response.
   const groups = [...new Set(request.groupIds)].map(async groupId => ({
     ...(disabled ?? (await services.groups.ask(kind.of, groupId, false, describe))),
     groupId

@@ -1,4 +1,5 @@
-// The topics of OffsetCommit and TxnOffsetCommit: only partitions that exist are passed to the group coordinator.
+// Resolves the topics of OffsetCommit and TxnOffsetCommit. Only partitions that exist are passed to the group
+// coordinator.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
@@ -9,7 +10,7 @@ type Asked = CommitRequest['topics'][number]
 type Partition = Asked['partitions'][number]
 type Response = { readonly topics: TopicCodes[] }
 
-/** `hasIds` tells whether the request names topics by id. `commit` gets them with both name and id. */
+/** `hasIds` tells whether the request names topics by id. `commit` gets each topic with both name and id. */
 export function commitKnownTopics(
   topics: readonly Asked[],
   hasIds: boolean,

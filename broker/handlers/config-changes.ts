@@ -103,7 +103,10 @@ function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number 
   return null
 }
 
-/** Only this broker knows its log.dirs. */
+/**
+ * Validates a change of cordoned.log.dirs. This is done here and not on the controller, because only this broker knows
+ * its log.dirs.
+ */
 function directoriesFault({ resourceName, configs }: ChangedResource, { nodeId, config }: Needs): Outcome | null {
   const change = configs.find(each => each.name === 'cordoned.log.dirs')
   const adds = change?.configOperation === ConfigOperation.SET || change?.configOperation === ConfigOperation.APPEND
@@ -112,7 +115,10 @@ function directoriesFault({ resourceName, configs }: ChangedResource, { nodeId, 
   return fault === null ? null : invalid(fault)
 }
 
-/** Loads the certificates and SASL settings that a change would give this broker. Only this broker has the files. */
+/**
+ * Validates a change by loading the certificates and SASL settings that it would give this broker. The controller
+ * cannot do this, because only this broker has the files.
+ */
 function securityFault(
   { resourceName, configs }: ChangedResource,
   { validateOnly, isLegacy }: Mode,
@@ -127,7 +133,7 @@ function securityFault(
   }
   return security.faultWith(overrides).then(async fault => {
     if (fault !== null) return invalid(fault)
-    // As in Kafka, setting a store's location to its present value reads the file again.
+    // As in Kafka, setting the location of a key store or trust store to its current value reloads the file.
     if (!validateOnly) await security.refresh()
     return null
   })

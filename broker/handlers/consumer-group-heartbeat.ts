@@ -18,7 +18,7 @@ import type { Services } from './services.ts'
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'authorizer' | 'clock' | 'random'>
 
-/** librdkafka joins all patterns of a subscription to one expression. */
+/** The limit is high, because librdkafka joins all patterns of a subscription into one expression. */
 const PATTERN_SIZE_MAX = 10_000
 
 export const onConsumerGroupHeartbeat = handler(consumerGroupHeartbeat, (sent, context, services: Needs) => {

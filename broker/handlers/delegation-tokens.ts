@@ -105,8 +105,10 @@ async function changeExpiry(
   return await services.controller.decideAndShow(image => decide(image, hmac, periodMs, facts))
 }
 
-/** Returns an error code if the caller cannot use tokens. A client that has logged in with a token must not create
- *  further ones, because its access would then never end (KafkaApis.allowTokenRequests). */
+/**
+ * Returns an error code if the caller cannot use tokens. A client that has logged in with a token must not create more
+ * tokens, because its access would then never end (KafkaApis.allowTokenRequests).
+ */
 function factsOf(context: RequestContext, { config, clock }: Needs): TokenFacts | number {
   const secret = config.get('delegation.token.secret.key')
   const isAllowed = context.principal !== ANONYMOUS && context.isDelegated !== true

@@ -36,7 +36,8 @@ export const onDescribeCluster = handler(describeCluster, (request, context, ser
   const { activeControllerId } = controller
   const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
   const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
-  // Clients expect the controller id to be in the list. If it is not, this broker names itself: it forwards requests.
+  // Clients expect the controller id to be in the list of brokers. If the active controller is not in the list, this
+  // broker returns its own id, because it forwards admin requests to the controller.
   const candidates =
     context.listener === 'broker' && activeControllerId >= 0
       ? [activeControllerId, services.nodeId]

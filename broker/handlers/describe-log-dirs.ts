@@ -42,7 +42,9 @@ interface Replica {
   readonly oldestSegmentTimestamp?: number
 }
 
-/** `wanted` is null if all replicas must be described. An empty list of partitions means none, as in Kafka. */
+/**
+ * `wanted` is null if all replicas must be described. An empty list of partitions selects no partitions, as in Kafka.
+ */
 function replicas(
   wanted: ReadonlyMap<string, ReadonlySet<number>> | null,
   includeOldestSegments: boolean,

@@ -76,7 +76,7 @@ function described(
   offline: readonly number[]
 ) {
   return {
-    // Only Metadata returns an error for a partition without a leader (KRaftMetadataCache.java).
+    // A partition without a leader is not an error here. Only Metadata reports it as one (KRaftMetadataCache.java).
     errorCode: ErrorCode.NONE,
     partitionIndex,
     leaderId: isReachable.has(partition.leader) ? partition.leader : -1,

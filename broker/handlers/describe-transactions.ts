@@ -7,7 +7,7 @@ import type { Services } from './services.ts'
 type Needs = Pick<Services, 'transactions'>
 
 export const onDescribeTransactions = handler(describeTransactions, (request, _context, { transactions }: Needs) => ({
-  // An id is described once, so that a small request cannot cause a huge response.
+  // An id that the request repeats is described only once, so that a small request cannot cause a huge response.
   transactionStates: Array.from(new Set(request.transactionalIds), transactionalId => {
     const found = transactions.describe(transactionalId)
     if (typeof found === 'number') return { errorCode: found, transactionalId }

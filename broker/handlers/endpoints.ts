@@ -1,7 +1,7 @@
 // Chooses which address of a broker a client gets. The address belongs to the listener to which the client is
-// connected. With several machines, it is the registered address. A single machine without a configured host returns
-// the local address of the client's connection. There is one exception: clients on the machine that runs the broker's
-// container cannot use this address, so they get localhost.
+// connected. With several machines, it is the registered address. If all brokers run on one machine and have no
+// advertised host, it is the local address of the client's connection. There is one exception: clients on the machine
+// that runs the broker's container cannot use this address, so they get localhost.
 import type { BrokerId } from '../../protocol/types.ts'
 import { isDirectoryOnline, type Partition } from '../../replication/metadata/partition.ts'
 import type { AdvertisedListener } from '../config/config.ts'
@@ -32,7 +32,7 @@ export function endpointOf(brokerId: number, context: Client, services: Needs): 
     const { clientHost, localAddress, localPort } = context
     const isOnContainerHost = services.hostGateway !== null && clientHost === services.hostGateway
     const host = isOnContainerHost ? 'localhost' : localAddress
-    // The advertised port is the port that the container publishes.
+    // A client on the container's host needs the advertised port, which is the port that the container publishes.
     const ownPort = (isOnContainerHost && withoutHost.port) || localPort
     if (isAlone(brokerId, services)) return { nodeId: brokerId, host, port: ownPort, rack }
     if (isOnlyMachine(services)) return { nodeId: brokerId, host, port: registered.port, rack }
@@ -91,7 +91,7 @@ function isAlone(brokerId: BrokerId, { config, metadata, nodeId }: Needs): boole
   return !config.hasOtherNodes && metadata.image.brokers.size === 1 && brokerId === nodeId
 }
 
-/** Whether all brokers of the cluster run under the parent process of this one. */
+/** Whether all brokers of the cluster are children of the same parent process as this broker (moldau.brokers). */
 function isOnlyMachine({ config, metadata }: Needs): boolean {
   if (config.get('moldau.brokers') === '1') return false
   const machine = config.get('moldau.machine')

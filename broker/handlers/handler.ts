@@ -30,8 +30,10 @@ export interface Handler<A extends Api = Api> {
   /** Whether only the active controller can respond (KIP-590). 'whole' means that the request is forwarded unchanged.
    *  'parts' means that the handler itself forwards only what the controller has to decide. */
   readonly forwards: 'no' | 'whole' | 'parts'
-  /** Creates the response to a refused request. Null if the response has an error code for the whole request, because
-   *  this code is then enough. */
+  /**
+   * Creates the response to a refused request. Null if the API's response has a top-level error code and needs nothing
+   * else.
+   */
   readonly refuse: Refuse<A> | null
   /** Only the guards of Fetch, ShareFetch and ShareAcknowledge pass `topicRefusal`. */
   handle(request: RequestOf<A>, context: RequestContext, services: Services, topicRefusal?: TopicRefusal): Answer<A>

@@ -12,7 +12,10 @@ type Needs = Pick<Services, 'transactions'>
 
 const KNOWN_STATES: ReadonlySet<string> = new Set(STATES)
 const OPEN_STATES: ReadonlySet<string> = new Set(['Ongoing', 'PrepareCommit', 'PrepareAbort', 'PrepareEpochFence'])
-/** Transactional ids can be much longer than topic names. */
+/**
+ * The maximum size of a pattern. It is low because the matching time also grows with the length of the text, and
+ * transactional ids can be much longer than topic names.
+ */
 const PATTERN_SIZE_MAX = 1_000
 
 export const onListTransactions = handler(listTransactions, async (request, _context, { transactions }: Needs) => {

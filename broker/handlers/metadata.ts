@@ -32,7 +32,7 @@ export const onMetadata = handler(metadata, (request, context, services: Needs) 
   if (hasUnsupportedIds(request, context)) {
     return {
       errorCode: ErrorCode.INVALID_REQUEST,
-      // In these versions, the response cannot contain null as a name.
+      // In these versions, a topic name in the response must not be null, so the empty string is used.
       topics: request.topics?.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
     }
   }
@@ -123,7 +123,7 @@ function missingCode(asked: Asked, created: ReadonlyMap<string, number>): number
   if (asked.name === null || isById(asked)) return ErrorCode.UNKNOWN_TOPIC_ID
   if (topicNameFault(asked.name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
   const errorCode = created.get(asked.name) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  // The topic has been created, but this broker cannot use it yet. After this error code, every client tries again.
+  // The topic has been created, but this broker cannot use it yet. All clients retry after LEADER_NOT_AVAILABLE.
   return errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
     ? ErrorCode.LEADER_NOT_AVAILABLE
     : errorCode

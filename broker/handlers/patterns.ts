@@ -21,8 +21,10 @@ export function matcherOf(pattern: string, sizeMax: number): ((text: string) => 
   }
 }
 
-/** Estimates the size after counted repetitions are expanded. Compiling `a{1000}` a thousand times over would block the
- *  event loop, so such a pattern is refused before. */
+/**
+ * Estimates the size of a pattern after counted repetitions are expanded. Compiling `a{1000}` a thousand times over
+ * would block the event loop, so such a pattern is refused before it is compiled.
+ */
 function expandedSize(pattern: string): number {
   const groupStarts: number[] = []
   let size = 0

@@ -1,4 +1,5 @@
-// Old versions of the requests about transactions do not know PRODUCER_FENCED (KIP-588).
+// Replaces the error code PRODUCER_FENCED for old versions of the transaction APIs, whose clients do not know it
+// (KIP-588).
 import { ErrorCode } from '../../protocol/errors.ts'
 
 /** Returns the error code for a request of `apiVersion`. `since` is the first version that knows PRODUCER_FENCED. */

@@ -40,7 +40,7 @@ export interface Services extends TransactionServices {
   readonly partitions: Partitions
   readonly catalog: Catalogs
   readonly fetchSessions: FetchSessions
-  /** Examines the fetches that were woken in one iteration of the event loop. */
+  /** Re-examines the waiting fetches that were woken during one iteration of the event loop. */
   readonly wokenFetches: WokenFetches
   readonly security: Security
   readonly authorizer: Authorizer

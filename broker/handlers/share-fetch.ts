@@ -34,7 +34,7 @@ async function answer(
   const epoch = request.shareSessionEpoch
   const session = epoch === OPENING_EPOCH ? sessions.open(member, context.signal) : sessions.resume(member, epoch)
   if ('errorCode' in session) {
-    // Clients repeat a refused request at once.
+    // Delay the error response, because clients retry a refused request without a backoff.
     if (session.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED) await pause(request.maxWaitMs, context, services)
     return session
   }

@@ -1,6 +1,6 @@
 // DescribeShareGroupOffsets, versions 0-1, AlterShareGroupOffsets and DeleteShareGroupOffsets (KIP-932). Version 1 of
-// the first adds the lag: the number of offsets from the start offset on that are neither acknowledged nor archived
-// (KIP-1226).
+// DescribeShareGroupOffsets adds the lag: the number of offsets from the start offset on that are neither acknowledged
+// nor archived (KIP-1226).
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
@@ -50,7 +50,7 @@ export function distinctGroups(groups: readonly AskedGroup[]): AskedGroup[] {
   return [...new Map(groups.map(each => [each.groupId, each])).values()]
 }
 
-/** As in Kafka, an unknown group and an unknown topic have no offsets, and are no errors. */
+/** As in Kafka, an unknown group or topic is not an error; it just has no offsets. */
 async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
   const found =
     disabledFault('share', services) ??

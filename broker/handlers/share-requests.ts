@@ -25,7 +25,7 @@ type Request = RequestOf<typeof shareAcknowledge>
 type Locate = (id: PartitionId) => SharePartition | Outcome
 export type Acknowledged = PartitionId & Outcome
 
-/** The longest text that the records of coordinators can hold. */
+/** The longest string that a coordinator record can store. */
 const GROUP_ID_LENGTH_MAX = 32_767
 
 export function memberOf({ groupId, memberId }: Request, services: Needs): Member | Outcome {

@@ -1,5 +1,6 @@
-// TxnOffsetCommit, versions 0-6: commits offsets of a group in a transaction. Like the first batch of a Produce request,
-// the first commit of a transaction is verified. From version 5 on, it adds the group's partition to the transaction.
+// TxnOffsetCommit, versions 0-6: commits offsets of a group in a transaction. The first commit of a transaction is
+// verified with the transaction coordinator, like the first produced batch. From version 5 on, the first commit also
+// adds the group's partition to the transaction.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { txnOffsetCommit } from '../../protocol/messages/txn-offset-commit.ts'
 import { NO_SEQUENCE } from '../../protocol/records/batch.ts'
@@ -46,7 +47,10 @@ function commit(
   return new Promise(resolve => verification.verify(partition, writer, NO_SEQUENCE, code => resolve(finish(code))))
 }
 
-/** Converts an error of the verification (CoordinatorOperationExceptionHelper.java). */
+/**
+ * Converts an error of the transaction verification to the error code for the client
+ * (CoordinatorOperationExceptionHelper.java).
+ */
 function codeOf(errorCode: number, apiVersion: number): number {
   switch (errorCode) {
     case ErrorCode.TRANSACTION_ABORTABLE:

@@ -11,8 +11,10 @@ type Needs = Pick<Services, 'markerWriter' | 'markerConnections'>
 
 type Marker = RequestOf<typeof writeTxnMarkers>['markers'][number]
 
-/** The most markers, and the most partitions of all markers, that one request writes. A partition takes 4 bytes in the
- *  request, but a batch in its log. Further markers get an error after which a coordinator sends them again. */
+/**
+ * Limits on the markers in one request, and on their total number of partitions. Each partition takes only 4 bytes in
+ * the request, but causes a whole batch to be written. Markers beyond the limits get a retriable error.
+ */
 const MARKERS_MAX = 1_000
 const PARTITIONS_MAX = 100_000
 

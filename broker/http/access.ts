@@ -1,5 +1,5 @@
-// Identifies the caller of an HTTP request, and what it may describe. The users and the ACLs are those of the Kafka
-// listeners.
+// Identifies the caller of an HTTP request, and decides which topics and groups the caller may describe. The users and
+// the ACLs are those of the Kafka listeners.
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { SCRAM } from '../../protocol/scram.ts'
@@ -74,7 +74,7 @@ export class Access {
     })
     config.onChange(changed => {
       if (![...changed].some(key => /sasl\.(jaas\.config|enabled\.mechanisms)$/.test(key))) return
-      // The listeners accept the old passwords until they are refreshed.
+      // Count the change only after the refresh, because the listeners accept the old passwords until then.
       void broker.security.refresh().then(() => this.#jaasChanges++)
     })
   }
@@ -117,7 +117,9 @@ export class Access {
     this.#setCookie(request, response, '', 0)
   }
 
-  /** For filtering lists: a denial is neither logged nor counted. */
+  /**
+   * Whether the caller may describe a resource. It is used to filter lists, so a denial is neither logged nor counted.
+   */
   mayDescribe(caller: Caller, type: 'TOPIC' | 'GROUP' | 'CLUSTER', name: string): boolean {
     const { config, broker } = this.#o
     return broker.assembled?.authorizer.wouldAllow(caller, 'DESCRIBE', type, name) ?? !hasAcls(config)
@@ -141,7 +143,10 @@ export class Access {
     throw new Refusal(401, 'token' in credentials ? 'the token is not valid' : 'the user name or the password is wrong')
   }
 
-  /** The metadata of a starting broker may still contain deleted users and old passwords. */
+  /**
+   * Refuses logins while the broker is starting, because its metadata may still contain deleted users and old
+   * passwords.
+   */
   #requireStarted(): void {
     if (this.#o.broker.readiness !== 'starting') return
     throw new Refusal(503, 'the broker is starting and does not know the users and their rights yet; try again')
@@ -162,26 +167,35 @@ export class Access {
   }
 
   #setCookie(request: FastifyRequest, response: FastifyReply, id: string, lifeMs: number): void {
-    // Behind a proxy that ends TLS, only the origin shows that the browser uses HTTPS.
+    // Behind a proxy that terminates TLS, only the Origin header shows that the browser uses HTTPS.
     const isEncrypted = this.#o.https !== null || request.headers.origin?.startsWith('https:')
     const attributes = `Max-Age=${lifeMs / 1000}; Path=/; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
     response.header('set-cookie', `${cookieName(request)}=${id}; ${attributes}`)
   }
 }
 
-/** A socket that was reset has no address. Its request is refused, because no ACL that denies a host would match it. */
+/**
+ * Returns the client's address. A socket that was reset has none. Its request is refused, because it would bypass every
+ * ACL that denies a host.
+ */
 function addressOf({ socket }: FastifyRequest): string {
   if (socket.remoteAddress === undefined) throw new Refusal(403, 'the connection has ended')
   return plainAddress(socket.remoteAddress)
 }
 
-/** Browsers share cookies between the ports of a host. The port in the name keeps the sessions of its brokers apart. */
+/**
+ * Browsers share cookies between the ports of a host. The cookie's name contains the port, so that brokers on one host
+ * have separate sessions.
+ */
 function cookieName({ headers }: FastifyRequest): string {
   return `moldau-session${/:(\d+)$/.exec(headers.host ?? '')?.[1] ?? ''}`
 }
 
-/** HTTP needs no login from a client that could also use an open Kafka listener. For other machines, an inter-broker
- *  listener beside further ones does not count, because it relies on a private network. */
+/**
+ * Whether a client may use HTTP without a login. It may if it could also use one of the `open` Kafka listeners, which
+ * need no login. For a remote client, the inter-broker listener does not count if the broker has other listeners too,
+ * because it is then assumed to be on a private network.
+ */
 export function admitsAnonymous(
   clientHost: string,
   open: readonly Listener[],

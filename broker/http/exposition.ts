@@ -46,7 +46,7 @@ export function unescaped(value: string): string {
   return value.replace(/\\(.)/g, (_, each: string) => (each === 'n' ? '\n' : each))
 }
 
-/** Number of lines in one piece. */
+/** The number of lines that `metricOf` yields at a time. */
 const LINES_AT_ONCE = 256
 
 /** The lines of one metric, one for each item. They come in pieces, and the caller can pause between two pieces. */

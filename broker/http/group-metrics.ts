@@ -38,7 +38,7 @@ interface Committed extends Position {
  *  reads at most BATCHES_MAX batches, and starts no further read after BATCHES_MS. */
 const BATCHES_MAX = 64
 const BATCHES_MS = 50
-/** The number of consecutive transaction markers that are skipped to find that batch. */
+/** The maximum number of consecutive transaction markers that are skipped in search of a group's next data batch. */
 const MARKERS_MAX = 32
 
 export class GroupMetrics {
@@ -114,8 +114,10 @@ async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSo
   return { id, members: groups.sizeOf(id), offsets }
 }
 
-/** The time of the first record in the batch from which the group continues. Null if the batch cannot be read.
- *  Infinity if only transaction markers are left, because many consumers commit the offset before them. */
+/**
+ * The timestamp of the first record in the next batch that the group will read. Null if the batch cannot be read.
+ * Infinity if only transaction markers are left: many consumers commit the offset before the markers, and have no lag.
+ */
 async function timeOfNext({ partition, offset }: Committed): Promise<number | null> {
   if (partition === undefined) return null
   let from = Math.max(offset, partition.logStartOffset)

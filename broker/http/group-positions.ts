@@ -7,7 +7,10 @@ import { systemClock } from '../runtime/clock.ts'
 
 type Sources = Pick<Services, 'groups' | 'shareState'>
 
-/** Start offsets that take longer are left out, so that /metrics also responds while a coordinator is unavailable. */
+/**
+ * The timeout for reading a share group's start offsets. Late offsets are left out, so that /metrics responds even
+ * while a share coordinator is unavailable.
+ */
 const START_OFFSETS_MS = 2000
 
 export interface Position {
@@ -15,7 +18,7 @@ export interface Position {
   readonly index: number
   /** Negative if the group has no offset. */
   readonly offset: number
-  /** The number of later offsets that a share group has finished. */
+  /** For a share group: the number of offsets after `offset` that are already finished (acknowledged or archived). */
   readonly finished: number
 }
 

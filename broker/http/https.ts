@@ -6,7 +6,7 @@ import type { TlsPeer } from '../net/tls.ts'
 import type { ListenerTls } from '../security/tls/listener-tls.ts'
 
 const HANDSHAKE_MS = 10_000
-/** The value that fastify gives the servers that it creates itself. */
+/** The keep-alive timeout that fastify sets on the servers that it creates itself. */
 const KEEP_ALIVE_MS = 72_000
 
 export class Https {
@@ -30,7 +30,10 @@ export class Https {
     return server
   }
 
-  /** fastify does not close connections with an unfinished handshake, and they would delay the stop of the broker. */
+  /**
+   * Closes all connections. fastify does not close those with an unfinished TLS handshake, which would delay the
+   * broker's shutdown.
+   */
   closeConnections(): void {
     for (const each of this.#connections) each.destroy()
   }
@@ -38,7 +41,8 @@ export class Https {
   /** True if ssl.client.auth of the listener is `required`, and the client has sent no trusted certificate. */
   lacksCertificate(request: IncomingMessage): boolean {
     if (this.#tls.current.clientAuth !== 'required') return false
-    // Node also sets `authorized` for a resumed TLS 1.3 session that never had a client certificate.
+    // Check for the certificate too: Node also sets `authorized` for a resumed TLS 1.3 session that never had a client
+    // certificate.
     const peer = peerOf(request)
     return !peer.authorized || peer.getPeerX509Certificate() === undefined
   }

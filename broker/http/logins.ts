@@ -1,5 +1,6 @@
 // Checks the passwords and tokens of HTTP requests. A password check takes milliseconds in the thread pool that also
-// syncs the logs. So passwords are checked one at a time, few checks may wait, and a success is remembered.
+// syncs the logs. So passwords are checked one at a time, the queue of checks is short, and successful logins are
+// cached.
 import { createHmac, randomBytes } from 'node:crypto'
 import type { Clock } from '../runtime/clock.ts'
 import type { Credentials } from './credentials.ts'
@@ -23,7 +24,10 @@ export interface LoginSources {
 }
 
 export const CHECKS_MAX = 64
-/** A failed check counts until its delay is over, so this also limits how fast one address can guess. */
+/**
+ * The maximum number of concurrent checks for one client address. A failed check occupies its slot until its delayed
+ * response is sent, so this also limits how fast one address can guess passwords.
+ */
 export const CHECKS_OF_ADDRESS_MAX = 4
 export const REMEMBERED_MS = 300_000
 const REMEMBERED_MAX = 1000
@@ -31,7 +35,7 @@ const REMEMBERED_MAX = 1000
 export class Logins {
   readonly counts = { succeeded: 0, failed: 0 }
   readonly #sources: LoginSources
-  /** The keys of the maps are hashes with this secret, so that no password stays in memory. */
+  /** The map keys are HMACs made with this secret, so that no password stays in memory. */
   readonly #secret = randomBytes(32)
   readonly #remembered = new Map<string, { readonly login: Login; readonly untilMs: number }>()
   readonly #checks = new Map<string, { readonly address: string; readonly result: Promise<LoginResult> }>()
@@ -47,7 +51,8 @@ export class Logins {
       .digest('base64')
     const same = this.#checks.get(key)
     if (same !== undefined) return await same.result
-    // This limit comes first. Otherwise an address at its limit could test guesses against remembered passwords.
+    // Apply the per-address limit before looking in the cache. Otherwise an address at its limit could test guesses
+    // against cached passwords.
     const ofAddress = [...this.#checks.values()].filter(each => each.address === address)
     if (ofAddress.length >= CHECKS_OF_ADDRESS_MAX) return await this.#delayed('busy')
     const known = this.#remembered.get(key)
@@ -76,7 +81,7 @@ export class Logins {
   }
 
   async #byPassword(name: string, password: string): Promise<Login | null> {
-    // The version is read first, because the password may change during the check.
+    // Read the password's version before the check, because the password may change during the check.
     const isValid = this.#untilPasswordChanges(name)
     const checking = this.#lastPasswordCheck.then(() => this.#sources.userOfPassword(name, password))
     this.#lastPasswordCheck = Promise.allSettled([checking])

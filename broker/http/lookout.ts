@@ -1,5 +1,5 @@
-// Opens the HTTP listener, and logs what the start of the broker is waiting for. Both begin late, so that they do not
-// slow down an ordinary start.
+// Opens the HTTP listener, and logs what the start of the broker is waiting for. Both are deferred, so that they do not
+// slow down a normal startup.
 import assert from 'node:assert/strict'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -123,7 +123,8 @@ export class Lookout {
     })
     const warning = server && passwordWarning(config, server.host)
     if (warning !== null) logger.warn({ warning }, 'settings')
-    // If the server opens only after the start, its address is printed, and does not have to be logged.
+    // Log the address only while the broker is still starting. If the server opens later, the startup banner shows the
+    // address.
     if (server !== null && outside.readiness === 'starting') {
       logger.info({ host: server.host, port: server.port }, 'http-open')
     }

@@ -51,7 +51,7 @@ export class Metrics {
     this.#measured = measured
   }
 
-  /** The text in pieces. Requests that arrive while the text is being built get the same text. */
+  /** Returns the text of /metrics in pieces. Requests that arrive while the text is being built get the same text. */
   read(): Promise<readonly (string | Buffer)[]> {
     this.#reading ??= this.#read().finally(() => {
       this.#reading = null

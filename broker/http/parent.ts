@@ -4,9 +4,9 @@ import type { Sources } from '../config/sources.ts'
 import type { ProcessLink } from '../runtime/process-link.ts'
 
 export type ParentLink = ProcessLink<{
-  /** Only the parent answers this. */
+  /** Only the parent process answers this request. */
   settings: Pick<Sources, 'file' | 'set'>
-  /** `ready`, or the reason why not. */
+  /** `ready`, or the reason why the broker is not ready. */
   readiness: string
   /** Each piece consists of whole lines. */
   metrics: readonly string[]

@@ -56,19 +56,22 @@ const OF_LED_TOPICS: readonly Metric<LedTopic>[] = [
 
 /** The number of lines in one piece. Writing them takes less than a millisecond. */
 const LINES_AT_ONCE = 2000
-/** The digits of the largest safe integer, and the end of the line. */
+/** The maximum length of a value: the 16 digits of the largest safe integer, plus the newline. */
 const VALUE_BYTES = 17
 const ZERO = 48
 const NEW_LINE = 10
 
-/** Consecutive lines of one metric, and what they were made from. */
+/** Consecutive lines of one metric, with the labels and values from which they were rendered. */
 interface Piece {
   readonly labels: readonly Uint8Array[]
   readonly values: readonly number[]
   readonly bytes: Buffer
 }
 
-/** Most values, such as leaders and start offsets, rarely change. So unchanged pieces of the last text are sent again. */
+/**
+ * Renders the metrics of partitions. Most values, such as leaders and start offsets, rarely change, so unchanged pieces
+ * of the previous response are reused.
+ */
 export class PartitionMetrics {
   readonly #last = new Map<string, readonly Piece[]>()
 
@@ -103,7 +106,7 @@ export class PartitionMetrics {
   }
 }
 
-/** Writes the lines as bytes. Joining strings would take three times as long. All values are whole and not negative. */
+/** Writes the lines as bytes. Joining strings would take three times as long. All values are non-negative integers. */
 function linesOf(name: string, labels: readonly Uint8Array[], values: readonly number[]): Buffer {
   const nameBytes = Buffer.from(name, 'latin1')
   const bytes = Buffer.allocUnsafeSlow(labels.reduce((sum, each) => sum + name.length + each.length + VALUE_BYTES, 0))

@@ -7,8 +7,10 @@ export class Recent {
   #since: readonly number[] = []
   #next: { readonly atMs: number; readonly counts: readonly number[] } | null = null
 
-  /** Returns by how much each of these counts has grown during the last one to two minutes. In a younger process,
-   *  returns the growth since its start. */
+  /**
+   * Returns by how much each of these counts has grown during the last one to two minutes. If the process has not run
+   * that long, returns the growth since its start.
+   */
   growth(counts: readonly number[], nowMs: number): number[] {
     if (this.#next === null || nowMs - this.#next.atMs >= WINDOW_MS) {
       this.#since = this.#next?.counts ?? []
@@ -18,8 +20,11 @@ export class Recent {
   }
 }
 
-/** Estimates the duration below which this share of all durations lies, by interpolation within one bucket. `counts`
- *  has one element more than `boundsMs`: the last element counts all longer durations. Null if all counts are 0. */
+/**
+ * Estimates a quantile of a histogram of durations, by interpolation within one bucket. `share` is from 0 to 1.
+ * `counts` has one element more than `boundsMs`: the last element counts all longer durations. Null if all counts are
+ * 0.
+ */
 export function quantile(share: number, boundsMs: readonly number[], counts: readonly number[]): number | null {
   const total = counts.reduce((sum, count) => sum + count, 0)
   const rank = share * total

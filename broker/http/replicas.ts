@@ -107,7 +107,10 @@ export class Replicas {
 
 const labelsByTopic = new WeakMap<Topic, Uint8Array[]>()
 
-/** Returns the same object for each request, by which partition-metrics.ts recognises unchanged lines. */
+/**
+ * Returns the same object for a partition on every scrape. partition-metrics.ts compares these objects by identity to
+ * recognise unchanged lines.
+ */
 function labelsOf(topic: Topic, index: number): Uint8Array {
   const all = labelsByTopic.get(topic) ?? []
   if (all.length === 0) labelsByTopic.set(topic, all)

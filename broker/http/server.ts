@@ -65,7 +65,7 @@ const PORTS_TO_TRY = 100
 /** Number of bytes of /metrics that are sent before the event loop continues with other work. */
 const SENT_BYTES = 512 * 1024
 
-/** Returns null if the server could not be opened; the reason is in the log. */
+/** Returns null if the server could not be opened; the reason has then been logged. */
 export async function openHttp(options: HttpOptions): Promise<HttpServer | null> {
   const { listener, nextFree, https = null, addRoutes = () => false, logger } = options
   const at = listener.lastIndexOf(':')
@@ -99,7 +99,8 @@ function routes({ broker, measured, access = null, https, parent }: HttpOptions)
   app.addHook('preClose', async () => https?.closeConnections())
   app.setErrorHandler((error, request, response) => {
     if (!(error instanceof Refusal)) throw error
-    // The page of the console sends X-Requested-With. For Basic, the browser would cover its login form with a dialog.
+    // The console's page sends X-Requested-With, and gets a Bearer challenge. With a Basic challenge, the browser would
+    // show its own login dialog on top of the console's login form.
     const scheme = request.headers['x-requested-with'] === undefined ? 'Basic charset="UTF-8",' : 'Bearer'
     if (error.status === 401) response.header('www-authenticate', `${scheme} realm="moldau"`)
     return response.code(error.status).send({ error: error.message, code: error.code })

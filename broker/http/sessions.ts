@@ -5,22 +5,28 @@ import type { Login } from './logins.ts'
 
 export const SESSION_MS = 12 * 3_600_000
 export const SESSIONS_MAX = 1000
-/** Keeps one user from ending the sessions of all others by logging in many times. */
+/**
+ * The maximum number of sessions of one user, so that a user cannot evict the sessions of all other users by logging in
+ * many times.
+ */
 export const SESSIONS_OF_USER_MAX = 20
 
-/** Sessions are stored by the hash of their id, so that the time of a look-up says nothing about an id. */
+/** Sessions are keyed by the hash of their id, so that the timing of a lookup reveals nothing about valid ids. */
 const keyOf = (id: string): string => createHash('sha256').update(id).digest('base64')
 
 export class Sessions {
   readonly #clock: Clock
-  /** The oldest first. */
+  /** Ordered from the oldest session to the newest. */
   readonly #sessions = new Map<string, { readonly login: Login; readonly untilMs: number }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Returns the id of the new session. At a limit, the oldest session ends. */
+  /**
+   * Returns the id of the new session. If there are too many sessions, of this user or in total, the oldest of them is
+   * evicted.
+   */
   begin(login: Login): string {
     const all = [...this.#sessions]
     const own = all.filter(([, each]) => each.login.principal === login.principal)

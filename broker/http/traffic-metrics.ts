@@ -4,7 +4,7 @@ import { type Measures, REQUEST_BUCKETS_MS, RequestTimes, Times, type TopicCount
 import { counter, headOf, histogramLines, metricOf } from './exposition.ts'
 import { quantile, Recent } from './recent.ts'
 
-/** Written exactly as in the queries of common dashboards. */
+/** The quantile labels, spelled exactly as in the queries of common dashboards. */
 const QUANTILES = ['0.50', '0.75', '0.95', '0.98', '0.99', '0.999']
 
 const TOPIC_METRICS: readonly (readonly [name: string, help: string, value: (counts: TopicCounts) => number])[] = [

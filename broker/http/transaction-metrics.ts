@@ -6,7 +6,10 @@ import type { Replicas } from './replicas.ts'
 
 export type TransactionSources = Pick<Services, 'transactions' | 'config' | 'clock'>
 
-/** A transaction counts as late after transaction.max.timeout.ms and this time (ProducerStateManager.java). */
+/**
+ * A transaction counts as late when it is older than transaction.max.timeout.ms plus this time
+ * (ProducerStateManager.java).
+ */
 const LATE_MS = 5 * 60_000
 
 export function* transactionPieces(
@@ -38,7 +41,7 @@ export function* transactionPieces(
     {
       name: 'kafka_cluster_partition_laststableoffsetlag',
       type: 'gauge',
-      help: 'Offsets that open transactions hold back.'
+      help: 'High watermark minus last stable offset.'
     },
     held,
     ({ topicPartition: { topic, partition }, highWatermark, lastStableOffset }) =>

@@ -7,10 +7,15 @@ import { unescaped } from './exposition.ts'
 type Piece = string | Buffer
 type Resource = readonly [type: 'TOPIC' | 'GROUP', name: string]
 
-/** Matches all labels, so that the value of one label is never taken for the beginning of another. */
+/**
+ * Matches every label, not only topics and groups, so that text inside one label's value is never mistaken for another
+ * label.
+ */
 const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g
-/** The lines of one metric for the partitions of one topic, or any other single line. Most of the text has the first
- *  form, which needs only one decision. */
+/**
+ * Matches either all lines of one metric for the partitions of one topic, or any other single line. Most of the text
+ * has the first form, which needs only one authorization check for all its lines.
+ */
 const SECTION =
   /(\w+\{topic="[\w.-]+",partition=")\d+"(?:,node="\d+")?\} \d+\n(?:\1\d+"(?:,node="\d+")?\} \d+\n)*|[^\n]*\n/g
 

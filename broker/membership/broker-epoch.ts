@@ -1,6 +1,6 @@
 // Stores the epoch of this broker's registration across restarts (KIP-966). A broker sends this epoch when it registers
 // again after a crash. The epoch tells the controller that the broker has lost no acknowledged record, so the broker
-// stays an eligible leader. If such a record may be lost, the broker sends -1.
+// stays an eligible leader. If an acknowledged record may have been lost, the broker sends -1.
 import path from 'node:path'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Files } from '../../storage/files/files.ts'
@@ -8,8 +8,10 @@ import type { Files } from '../../storage/files/files.ts'
 export const BROKER_EPOCH_FILE = 'moldau-broker-epoch'
 const UNKNOWN = -1
 
-/** With the flush policy page-cache, a crash of this process may lose acknowledged records. So -1 is stored instead of
- *  the epoch. The policy of the next process makes no difference. */
+/**
+ * Stores the epoch. With the flush policy page-cache, a crash may lose acknowledged records, so -1 is stored instead.
+ * This is decided here and not at the next start, because only the policy of the process that crashed matters.
+ */
 export async function storeBrokerEpoch(
   files: Files,
   directory: string,
@@ -26,10 +28,12 @@ export async function forgetIfSuspect(files: Files, catalog: Catalogs): Promise<
   if (catalog.hadSuspects) await storeBrokerEpoch(files, catalog.directory, UNKNOWN, false)
 }
 
-/** Returns the epoch to send, or -1 if acknowledged records may be lost. Called once all logs are open, because only
- *  then all damaged logs are known. After a clean stop, the epoch is in the file that the stop wrote. After a crash, or
- *  if the stopped process was never registered, the epoch is read from BROKER_EPOCH_FILE. That epoch is valid only with
- *  group commit, which syncs records before they are acknowledged, and only if no sync has failed. */
+/**
+ * Returns the epoch to send, or -1 if acknowledged records may be lost. Called once all logs are open, because damaged
+ * logs are detected when they are opened. After a clean stop, the epoch is in the file that the stop wrote. After a
+ * crash, or if the stopped process was never registered, the epoch is read from BROKER_EPOCH_FILE. That epoch is valid
+ * only with group commit, which syncs records before they are acknowledged, and only if no sync has failed.
+ */
 export async function previousBrokerEpoch(
   files: Files,
   catalog: Catalogs,

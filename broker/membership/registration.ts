@@ -27,8 +27,10 @@ const STOP_MS = 5000
 /** How long a stopping broker waits, after the controlled shutdown, for the metadata that names the new leaders. */
 const READ_END_MS = 1000
 
-/** The requests of a registration to the active controller. Each rejects with ERR_TIMEOUT if no controller answered in
- *  time, and with ERR_CLOSED once the broker stops. */
+/**
+ * The requests that the registration sends to the active controller. Each rejects with ERR_TIMEOUT if no controller
+ * responds in time, and with ERR_CLOSED once the broker stops.
+ */
 export interface RegistrationChannel {
   registerBroker(request: RequestDraft<typeof brokerRegistration>): Promise<ResponseOf<typeof brokerRegistration>>
   heartbeat(
@@ -55,7 +57,7 @@ export interface RegistrationOptions {
   readonly isController: boolean
   readonly rack: string | null
   readonly machine: string | null
-  /** The recent load of clients, by which the controller places new leaders. */
+  /** The recent client load on this broker. The controller uses it to place new leaders. */
   readonly load: () => number
   /** The ids of this broker's log directories. They are read again for each request. */
   readonly directories: Readonly<Record<'registered' | 'offline' | 'cordoned', Uuid[]>>
@@ -172,22 +174,27 @@ export class Registration {
     if (this.#timer !== null) this.#schedule(0)
   }
 
-  /** A stopping broker waits until all others have read the metadata about its shutdown. Therefore this broker sends a
-   *  heartbeat as soon as it has read that metadata. */
+  /**
+   * Watches the metadata. A broker in controlled shutdown waits until all other brokers have read the record of its
+   * shutdown. So this broker sends a heartbeat, which reports its metadata offset, as soon as it has read such a
+   * record.
+   */
   followMetadata(metadata: Pick<MetadataCache, 'image' | 'onChange'>): void {
     const { isController, nodeId } = this.#o
     this.#metadata = metadata
     metadata.onChange(({ brokers, controllers }, delta) => {
-      // This controller was unregistered while it runs (KIP-1312). It registers again, because a feature level can rise
-      // only if every controller is registered.
+      // This node's controller was unregistered although it is running (KIP-1312). It registers again, because a
+      // feature level can rise only if every controller is registered.
       if (isController && delta.controllers.has(nodeId) && !controllers.has(nodeId)) void this.registerController()
       const isStopping = (id: BrokerId) => id !== nodeId && brokers.get(id)?.inControlledShutdown === true
       if ([...delta.brokers].some(isStopping)) this.reportNow()
     })
   }
 
-  /** Hands over all leaderships. Resolves when no other broker depends on this broker any more, and this broker has
-   *  read the metadata with the new leaders. If no controller can be found, the stop continues without it. */
+  /**
+   * Hands over all leaderships. Resolves when no other broker depends on this broker any more, and this broker has read
+   * the metadata with the new leaders. If no controller can be found, the broker stops without a controlled shutdown.
+   */
   async stop(): Promise<void> {
     this.#isStopping = true
     this.#timer?.cancel()
@@ -198,7 +205,7 @@ export class Registration {
     for (let attempt = 0; ; attempt++) {
       const leftMs = untilMs - clock.monotonicMs()
       if (leftMs <= 0) break
-      // Each attempt is short, so that the check for remaining voters runs between two attempts.
+      // Keep each attempt short, so that the loop soon notices if too few voters are running to elect a controller.
       const response = await this.#heartbeat(true, Math.min(leftMs, STOP_MS / 10)).catch(passing)
       if (response !== null && (response.shouldShutDown || response.errorCode !== ErrorCode.NONE)) {
         return response.shouldShutDown ? await this.#readEnd() : undefined
@@ -218,8 +225,8 @@ export class Registration {
    *  the same metadata, so that it can name the new leader to producers that still wait for an acknowledgement. */
   #readEnd(): Promise<void> {
     const metadata = this.#metadata
-    // Without its metadata directory, this broker reports all directories as offline. It cannot read new metadata, so
-    // waiting would be useless.
+    // If all directories are reported offline, the metadata directory has failed. This broker then cannot read new
+    // metadata, so waiting would be useless.
     const { registered, offline } = this.#o.directories
     const isOver = offline.length === registered.length
     if (metadata === null || isOver || !this.#leadsAny(metadata)) return Promise.resolve()
@@ -284,7 +291,7 @@ export class Registration {
     })
   }
 
-  /** Sends a heartbeat and schedules the next one, whatever its outcome. */
+  /** Sends a heartbeat, and schedules the next one whether or not this one succeeds. */
   async #live(): Promise<void> {
     this.#isNews = false
     let isLive = false

@@ -1,9 +1,10 @@
 // Detects dead brokers on the active controller. Every request of a broker renews its session. When a broker's
 // connection ends, the controller tries to connect to the broker's registered address. If that connection is refused,
-// the session ends early; if the address does not respond, the session continues. Sessions do not get shorter while the
-// controller's own process is paused. A broker is unheard until it has contacted this controller. If a dead broker
-// shares an in-sync set only with unheard brokers, its session lasts longer (replication/controller/unheard.ts). The
-// state is not stored: a new controller gives every broker a full session, and checks each address once.
+// the session ends early; if the address does not respond, the session continues. Time in which the controller's own
+// process is paused does not count against a session. A broker is called "unheard" until it has contacted this
+// controller. If a dead broker shares an in-sync set only with unheard brokers, its session lasts longer
+// (replication/controller/unheard.ts). The state is not stored: a new controller gives every broker a full session, and
+// checks each address once.
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
@@ -27,7 +28,10 @@ export interface BrokerSessionsOptions {
   /** The registered address of a broker for other brokers; null if it is unknown. */
   readonly addressOf: (brokerId: BrokerId) => Address | null
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
-  /** Returns true if this broker shares an in-sync set only with unheard brokers. It must not leave the set yet. */
+  /**
+   * Returns true if the other members of one of this broker's in-sync sets have all not contacted this controller yet.
+   * The broker must then stay in the set for now.
+   */
   readonly wouldLeaveUnheard: (brokerId: BrokerId, isUnheard: (brokerId: BrokerId) => boolean) => boolean
   /** Removes the broker from all leaderships and in-sync sets. */
   readonly fence: (brokerId: BrokerId, why: 'silent' | 'gone') => void
@@ -44,7 +48,7 @@ export class BrokerSessions {
   readonly #o: BrokerSessionsOptions
   readonly #sessions: Sessions
   readonly #callers = new Map<BrokerId, Caller | null>()
-  /** Connections that already have a listener for their end. A broker may register several times on one connection. */
+  /** Connections whose close event is already being watched. A broker may register several times on one connection. */
   readonly #watched = new WeakSet<AbortSignal>()
   /** For each broker, a number that changes with each of its requests. If the number changes during a check of the
    *  broker's address, the result of the check is ignored. */
@@ -235,8 +239,9 @@ export class BrokerSessions {
     const { totalMs } = stalls
     if (totalMs > this.#stalledMs) this.#sessions.credit(totalMs - this.#stalledMs)
     this.#stalledMs = totalMs
-    // A fenced broker leaves its in-sync sets, but the last broker of a set stays in the set. The brokers in `#over`
-    // are the most likely to return, because they may have restarted already. So they are fenced last.
+    // A fenced broker is removed from its in-sync sets, except that the last member of a set stays in it. The brokers
+    // in `#over` may have restarted already, so they are the most likely to return. Fence them last, so that they are
+    // the ones that stay.
     const expired = this.#sessions.expired(clock.monotonicMs())
     const isOver = expired.filter(id => this.#over.has(id))
     for (const brokerId of [...expired.filter(id => !isOver.includes(id)), ...isOver]) {

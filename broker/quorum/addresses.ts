@@ -1,5 +1,5 @@
-// The addresses of the controllers. The set of voters has most of them. But a node whose log is behind may not know the
-// leader or may know an old address of it, so requests and responses also carry the leader's address (KIP-853).
+// The addresses of the controllers. Most addresses come from the voter set. But a node whose log is behind may not know
+// the leader or may know an old address of it, so requests and responses also carry the leader's address (KIP-853).
 
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
@@ -44,12 +44,13 @@ export class QuorumAddresses {
     const listed = this.among(voterSet.voters.find(each => each.nodeId === nodeId)?.endpoints ?? [])
     const leader = this.#leader
     if (leader?.leaderId !== nodeId) return listed
-    // An address in the settings is kept, because only that address may be reachable from this node.
+    // With static voters, prefer the configured address to an unconfirmed one that another node has reported, because
+    // the configured address may be the only one that this node can reach.
     const isBetter = leader.leaderEpoch >= epoch && (leader.isConfirmed || voterSet.kraftVersion === 1)
     return isBetter ? leader.address : (listed ?? leader.address)
   }
 
-  /** The endpoint to which this node connects. */
+  /** Chooses, from the endpoints of a controller, the one to which this node connects. */
   among(endpoints: readonly VoterEndpoint[]): Address | null {
     const found = endpoints.find(each => each.name === this.#setup.listenerName) ?? endpoints[0]
     return found ? { host: found.host, port: found.port } : null
@@ -63,7 +64,7 @@ export class QuorumAddresses {
     })
   }
 
-  /** All addresses at which another controller may run, each once. */
+  /** All addresses at which another controller may be running, without duplicates. */
   get all(): Address[] {
     const { voters } = this.#quorum.voterSet
     const { bootstrapServers, configuredVoters } = this.#setup
@@ -81,7 +82,7 @@ export class QuorumAddresses {
     this.note(leadership, nodeEndpoints.find(each => each.nodeId === leadership.leaderId) ?? null, false)
   }
 
-  /** `isConfirmed` means that the leader has responded at this address. */
+  /** Records the leader's address. `isConfirmed` means that the leader has responded at this address. */
   note({ leaderId, leaderEpoch }: Leadership, address: Address | null, isConfirmed: boolean): void {
     const known = this.#leader
     if (address === null || leaderEpoch < (known?.leaderEpoch ?? 0)) return

@@ -19,7 +19,7 @@ export interface AnswersOptions {
   readonly addresses: QuorumAddresses
   readonly cluster: NamedCluster
   readonly take: (input: Input) => void
-  /** The current leader and epoch, for responses that do not need the quorum. */
+  /** The current leader and epoch, for error responses that are sent without consulting the quorum logic. */
   readonly view: () => { readonly epoch: number; readonly leaderId: BrokerId }
 }
 
@@ -53,8 +53,8 @@ export class QuorumAnswers {
         : this.#isMistaken(request.voterId)
           ? this.#refusal(ErrorCode.INVALID_VOTER_KEY)
           : await this.#quorum(token => ({ kind: 'vote-requested', token, ...about }))
-    // If the candidate does not know the id that the cluster has, it could start a new cluster with another id. So it
-    // gets no pre-vote.
+    // Refuse the pre-vote if the candidate has an empty log and does not know the cluster id that other voters have. If
+    // elected, it could start the cluster with a different id.
     const isIgnorant = isPreVote && lastOffset === 0 && request.clusterId === null && cluster.isNamed
     return this.#responseOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
   }

@@ -1,4 +1,4 @@
-// What this node knows about the metadata quorum, for messages to people.
+// What this node knows about the metadata quorum, for messages to the operator.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { VoterAddress } from '../config/config.ts'
 
@@ -10,8 +10,11 @@ export interface QuorumFacts {
   readonly isFresh: boolean
   /** Null if no leader is known. */
   readonly leader: VoterAddress | null
-  /** The last result at each address at which this node searches for the leader. Null for a voter. */
+  /**
+   * For each address at which this node searches for the leader, the result of the last attempt. Null if this node is a
+   * voter.
+   */
   readonly searched: ReadonlyMap<string, string> | null
-  /** Why voters cannot be reached. Voters that responded last time are not included. */
+  /** For each unreachable voter, the reason. Voters that responded to the last request are not included. */
   readonly troubles: ReadonlyMap<BrokerId, string>
 }

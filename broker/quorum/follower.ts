@@ -1,7 +1,7 @@
 // Follows the leader of the metadata quorum: fetches from the synced end of its own log, truncates the log where the
-// leader's differs, and fetches a snapshot if the leader's log begins later. One request at a time. Invariant: the log
-// changes only in a job of the quorum's runner, and only while the quorum follows this leader in this epoch. Otherwise
-// this node could append records of its earlier leader after it has voted for another node.
+// leader's differs, and fetches a snapshot if the leader's log begins later. Only one request is in flight at a time.
+// Invariant: the log changes only in a job of the quorum's runner, and only while the quorum follows this leader in
+// this epoch. Otherwise this node could append records of its earlier leader after it has voted for another node.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -83,7 +83,7 @@ export class QuorumFollower {
   follow(following: Following): void {
     this.#following = following
     this.#loop(following).catch(error => {
-      // Storage has already reported a failed log.
+      // ERR_LOG_OFFLINE is not reported here, because the storage layer has already reported the failed log.
       if (!isFailure(error, 'ERR_LOG_OFFLINE') && !isFailure(error, 'ERR_CLOSED')) this.#o.onFailure(error)
     })
   }
@@ -105,11 +105,13 @@ export class QuorumFollower {
     const { log, peers, quorum, requestTimeoutMs } = this.#o
     const link = peers.fetching(following.leaderId)
     if (link === null) {
-      // The search for a leader also finds its address.
+      // The leader's address is unknown. Report the leader as gone, so that the quorum searches for a leader, which
+      // also yields its address.
       this.#o.runner.take({ kind: 'hinted', leaderId: following.leaderId })
       return false
     }
-    // The leader counts all records below the fetch offset as synced on this node. So everything is synced first.
+    // The leader assumes that all records below the fetch offset are durable on this node, so flush the log before
+    // fetching.
     await log.log.flush()
     if (this.#following !== following) return false
     let response: ResponseOf<typeof fetch>
@@ -220,7 +222,7 @@ export class QuorumFollower {
     const { log, logger, onFetched } = this.#o
     const answered = { kind: 'fetch-answered', from, epoch, highWatermark } as const
     if (records === null || records.length === 0) return [answered]
-    // The records are copied, because the log keeps them in memory and would otherwise keep the whole response.
+    // Copy the records: the log caches them in memory, and a slice would keep the whole response buffer alive.
     const bytes = Buffer.from(records)
     try {
       const batches = [...metadataBatches(bytes)]

@@ -1,10 +1,10 @@
 // A marker file beside meta.properties, which records that the cluster has had other voters than this node. The
-// settings of a cluster's first node need not list them. Without the marker, that node would start a second cluster
-// with the same id after losing its metadata log.
+// settings of a cluster's first node need not list the other voters. Without the marker, that node would start a second
+// cluster with the same id after losing its metadata log.
 import path from 'node:path'
 import type { Files } from '../../storage/files/files.ts'
 
-/** `directory` is that of the metadata log. */
+/** The path of the marker file. `directory` is the directory of the metadata log. */
 export function growthMarkFile(directory: string): string {
   return path.join(path.dirname(directory), 'moldau-other-voters')
 }

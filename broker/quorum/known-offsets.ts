@@ -64,7 +64,7 @@ export class KnownOffsets {
       ...role.replicas.values(),
       ...role.observers.values()
     ]) {
-      // A node without KIP-1166 does not send its high watermark. Its log end offset is used instead.
+      // A node that does not support KIP-1166 does not send its high watermark. Its log end offset is used instead.
       const known = highWatermark < 0 ? logEndOffset : highWatermark
       if (lastFetchMs >= sinceMs && lastFetchMs >= 0 && known < endOffset) return false
     }

@@ -40,13 +40,13 @@ export class LeaderSearch {
     this.#o = o
   }
 
-  /** The last result for each address, in words. */
+  /** For each address, a description of the last result, for messages. */
   get results(): ReadonlyMap<string, string> {
     const texts = this.#o.addresses.all.map(addressText)
     return new Map(texts.map(text => [text, this.#results.get(text) ?? 'no response yet']))
   }
 
-  /** Called when a leader has accepted a fetch. Results from before must not count in a later search. */
+  /** Called when a leader has accepted a fetch. Clears the results, so that they do not affect a later search. */
   forget(): void {
     this.#results.clear()
   }
@@ -76,7 +76,7 @@ export class LeaderSearch {
     if (results.filter(each => each === FOREIGN).length > results.length / 2) onForeign(text)
   }
 
-  /** Passes a reported leader to the quorum, and returns the result in words. */
+  /** Passes a reported leader to the quorum, and returns a description of the result for messages. */
   #take(address: Address, { errorCode, responses, nodeEndpoints }: ResponseOf<typeof fetch>): string {
     const { addresses, nodeId, quorum, runner } = this.#o
     const partition = responses[0]?.partitions[0]
@@ -84,10 +84,12 @@ export class LeaderSearch {
     if (errorCode !== ErrorCode.NONE || !partition) return `it responds with ${errorName(errorCode)}`
     const { leaderId, leaderEpoch: epoch } = partition.currentLeader
     if (epoch < 0) return 'it is not a controller listener'
-    // An epoch without a leader is not passed on, because the election may fail while the previous leader continues.
+    // Do not pass a newer epoch without a leader to the quorum: its election may fail, and the previous leader may then
+    // continue to lead.
     if (leaderId < 0) return 'it knows no leader'
     if (leaderId === nodeId) return `its leader has this node's id, ${nodeId}`
-    // A static voter has this node's id. The leader would mistake this observer's fetches for that voter's.
+    // Ignore this leader if a static voter has this node's id, because the leader would mistake this observer's fetches
+    // for that voter's.
     if (quorum.voterSet.kraftVersion === 0 && nodeEndpoints.some(each => each.nodeId === nodeId)) {
       return `it knows a voter with this node's id, ${nodeId}: change node.id, or set controller.quorum.voters`
     }

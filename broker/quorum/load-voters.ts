@@ -56,7 +56,8 @@ export async function loadVoters(
 ): Promise<LoadedVoters> {
   const { files, log, setup } = o
   const { directory } = log.state
-  // After a loss of metadata, the log may end at an offset at which this node was still the only voter.
+  // True if the cluster has had other voters, and this node has lost its quorum-state file or its log. What remains may
+  // date from when this node was the only voter, and must not be taken as proof that it still is.
   const hasLostPast = (state === null || log.logEndOffset === 0) && (await hasGrowthMark(files, directory))
   const isStatic = batches.length > 0 && batches.every(batch => batch.voters === null)
   const formatted = snapshot || isStatic ? null : await formattedVoters(o)
@@ -96,7 +97,10 @@ async function formattedVoters({
   return voters === null || isLost ? null : dynamicVoters(voters, 0)
 }
 
-/** A cluster's only voter stays a voter when controller.quorum.bootstrap.servers is added to its settings. */
+/**
+ * The static voters from the settings. A node that was its cluster's only voter stays a voter when
+ * controller.quorum.bootstrap.servers is added to its settings.
+ */
 function configuredVoters({ configuredVoters, self }: QuorumSetup, state: QuorumState | null): VoterSet {
   const wasAlone = state?.currentVoters.length === 1 && state.currentVoters[0] === self.nodeId
   return staticVoters(
@@ -104,13 +108,17 @@ function configuredVoters({ configuredVoters, self }: QuorumSetup, state: Quorum
   )
 }
 
-/** Static voters with different lists could elect two leaders. The list of an observer may change. */
+/**
+ * Throws if the configured static voters differ from those in the quorum-state file, because voters with different
+ * lists could elect two leaders. On an observer, the list may change.
+ */
 function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumState, set: VoterSet): void {
   const configured = set.voters.map(voter => voter.nodeId)
   const known = state.currentVoters
   const isSame = known.length === configured.length && configured.every(id => known.includes(id))
   const isObserver = ![...known, ...configured].includes(self.nodeId)
-  // A file of version 1 has no list. It remains if the upgrade to kraft.version 1 was truncated.
+  // A quorum-state file of version 1 lists no voters. It can occur with static voters if the records that upgraded to
+  // kraft.version 1 were truncated from the log.
   if (state.version === 0 ? isSame || isObserver : !isOnlyVoter(set, self)) return
   const named = state.version === 0 ? `the voters [${known}]` : 'voters that change at run time'
   throw new MoldauError(
@@ -131,7 +139,8 @@ export async function loadVote(
   const { files, log, isFormatted, hasLived, logger } = o
   const hasRecords = log.logEndOffset > 0
   if (isAlone || (stored !== null && hasRecords)) return { stored, isFormatted }
-  // Without a list of voters, a node can vote only under the id of its directory, and this directory is new.
+  // The directory is new. A node without a list of voters can vote only under the id of this directory, so it cannot
+  // have cast an earlier vote, and counts as formatted.
   if (!hasRecords && !(await hasLived()))
     return { stored, isFormatted: isFormatted || voters.latest.voters.length === 0 }
   if (stored !== null) await forgetQuorumState(files, log.state.directory)

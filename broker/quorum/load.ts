@@ -1,5 +1,6 @@
 // Loads the metadata from the disk: the newest valid snapshot and the log after it. On a single voter, the whole log is
-// committed. With several voters, the log may end with uncommitted records, and only a leader can say how many.
+// committed. With several voters, the log may end with uncommitted records, and this node learns only from a leader
+// which of them are committed.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { checkFeatures } from '../../replication/controller/features.ts'

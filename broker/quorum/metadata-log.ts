@@ -156,7 +156,10 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#o.clusterId() ?? clusterIdOf(this.cache.image)
   }
 
-  /** The id that a new cluster has to use, because a voter already has it. Null if there is none. */
+  /**
+   * The cluster id that a new cluster has to use, because one of the voters already has that id. Null if no voter has
+   * one.
+   */
   get namedClusterId(): Uuid | null {
     return this.#participant.cluster.forNewCluster
   }
@@ -267,7 +270,8 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const { nodeId } = this.#o
     this.#leadsFrom = this.logEndOffset
     const { endOffset, kraftVersion, voters } = this.voterSet
-    // Nodes that join later find the voters only in the log, because they do not get the formatted snapshot.
+    // The first leader writes the initial voter set to the log, because nodes that join later never get the bootstrap
+    // snapshot that `format` wrote.
     const firstVoters = kraftVersion === 1 && endOffset === 0 ? voters : null
     const change = { leaderId: nodeId, voters: this.voters, grantingVoters, firstVoters }
     this.#append(leaderChangeBatch(change, epoch, nowMs), [], nowMs)
@@ -329,7 +333,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     const { isFresh } = this.quorum
     const told = leaderHighWatermark(this.quorum)
     if (told >= 0 && this.cache.endOffset >= told) this.#isInTime = true
-    // A node that started with an empty directory stores the cluster id only when it may vote.
+    // A node that started with an empty directory stores the cluster id only once it is allowed to vote.
     if (!isFresh) this.#maybeAdopt()
     this.#maybeTellCaughtUp()
   }

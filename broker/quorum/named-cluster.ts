@@ -37,7 +37,7 @@ export class NamedCluster {
     return this.own ?? this.#agreed
   }
 
-  /** True if some voter has a cluster id. A node that does not know this id must not start the cluster. */
+  /** True if some voter has a cluster id. A node that does not know this id must not become the first leader. */
   get isNamed(): boolean {
     return this.own !== null || this.#named.size > 0
   }
@@ -51,8 +51,8 @@ export class NamedCluster {
   hear(voter: BrokerId, clusterId: Uuid | null): void {
     const { voters } = this.#o
     if (this.own !== null || !voters.includes(voter)) return
-    // A voter may lose its id: its directory was replaced, or the voter knew the id only from other voters, which now
-    // report different ones.
+    // A voter that reported a cluster id before may now report none: its directory was replaced, or it knew the id only
+    // from other voters, which now disagree.
     if (clusterId === null) this.#named.delete(voter)
     else this.#named.set(voter, clusterId)
     this.#agreed = this.#named.size === 0 ? null : (this.#heard ?? this.#agreed)

@@ -1,6 +1,7 @@
 // Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader.
 // With controller.quorum.auto.join.enable, an observer removes the voter with its own node id and an earlier directory,
-// and then adds itself. A process joins only once, so that an operator can remove it while it runs.
+// and then adds itself. A process joins only once, so that it does not add itself again after an operator has removed
+// it.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
@@ -65,7 +66,7 @@ export class OwnEntry {
     const { addresses, quorum, setup, onFailure } = this.#o
     const { highWatermark, voterSet } = quorum
     if (this.#isStopped || voterSet === this.#accepted || quorum.isStopping) return
-    // While this node catches up, the voter set in its log may be outdated.
+    // Wait until this node has caught up, because until then the voter set in its log may be stale.
     const told = leaderHighWatermark(quorum)
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
     const entry = findVoter(voterSet.voters, setup.self)
@@ -106,7 +107,7 @@ export class OwnEntry {
     const { addresses, cluster, peers, quorum, requests } = this.#o
     const { nodeId, directoryId, endpoints: listeners, kraftVersions } = addresses.own
     if (quorum.role.kind === 'leader') return requests.change({ kind: 'update', voter: addresses.own })
-    // The response may take seconds, and must not delay requests for votes.
+    // Use a separate connection, because the response may take seconds and must not delay Vote requests.
     const link = peers.newLink(addresses.of(quorum.leaderId))
     this.#link = link
     const key = { clusterId: cluster.own, voterId: nodeId, voterDirectoryId: directoryId }
@@ -120,7 +121,10 @@ export class OwnEntry {
     return link.send(updateRaftVoter, 0, { ...key, ...update })
   }
 
-  /** Whether the voter with this node's id has stopped fetching. A duplicate node.id must not remove a live voter. */
+  /**
+   * Whether the listed voter that has this node's id has stopped fetching. This check keeps a node with a duplicate
+   * node.id from removing a live voter.
+   */
   async #isListedVoterSilent(link: PeerLink): Promise<boolean> {
     const { nodeId, timeouts } = this.#o.quorum
     const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]

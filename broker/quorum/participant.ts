@@ -35,7 +35,7 @@ import type { QuorumSetup } from './setup.ts'
 import { writeQuorumState } from './state-file.ts'
 import { VoterRequests } from './voter-requests.ts'
 
-/** Notifies the metadata log of events, in their order. */
+/** The callbacks through which the metadata log is notified of quorum events, in order. */
 export interface Part {
   /** Called when this node is elected. The metadata log then appends a LeaderChange record, with which the epoch
    *  begins. */
@@ -46,7 +46,7 @@ export interface Part {
   committed(upto: Offset): void
   /** Called when the leader or the epoch that is stored on the disk has changed. */
   viewChanged(): void
-  /** Called when nothing is left to do. All decisions of the quorum are then on the disk. */
+  /** Called when the runner is idle. All decisions of the quorum are then on the disk. */
   settled(): void
 }
 
@@ -127,7 +127,8 @@ export class Participant {
     this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests })
     this.#search = new LeaderSearch({
       ...parts,
-      // Only an observer fails here. A voter detects a wrong cluster id from its Vote responses.
+      // If most controllers report another cluster id, only an observer fails here. A voter detects a wrong cluster id
+      // from its Vote responses.
       onForeign: address => isSelfVoter(quorum) || this.#fail(this.#foreignTo(`the controller at ${address}`))
     })
     this.#follower = new QuorumFollower({
@@ -162,7 +163,7 @@ export class Participant {
   /** Resolves when this node has joined the quorum. A single voter is the leader by then. */
   start(): Promise<void> {
     const { log } = this.#o
-    // The synced end is read when the job runs, not when the sync has ended, because the log may have been truncated in
+    // Read `syncedEndOffset` when the job runs, not when the sync completes, because the log may be truncated in
     // between.
     log.log.onSynced(() => this.runner.run(() => [{ kind: 'synced', syncedEndOffset: log.log.syncedEndOffset }]))
     this.runner.take({ kind: 'started', ...log.end })
@@ -216,7 +217,8 @@ export class Participant {
   #markGrowth(): void {
     const { files, log } = this.#o
     const { isController, voterSet } = this.quorum
-    // A voter set from the settings or from formatting has the end offset 0.
+    // End offset 0 means that the voter set comes from the settings or from `format`, not from the log. Such a set
+    // needs no marker.
     if (this.#isGrowthMarked || !isController || voterSet.endOffset === 0 || isOnlyVoter(voterSet, this.quorum)) return
     this.#isGrowthMarked = true
     this.runner.run(() => writeGrowthMark(files, log.directory).then(() => []))
@@ -292,7 +294,8 @@ export class Participant {
   async #store({ epoch, leaderId, votedId, votedDirectoryId }: Extract<Effect, { kind: 'store' }>): Promise<undefined> {
     const { files, log } = this.#o
     const state = { leaderEpoch: epoch, leaderId, votedId, votedDirectoryId }
-    // quorum-state keeps the static voters until the voter set in the log is durable.
+    // Use the voter set at the synced end of the log, so that quorum-state keeps the static voters until a voter set in
+    // the log is durable.
     await writeQuorumState(files, log.directory, log.voters.at(log.log.syncedEndOffset), state)
   }
 
@@ -309,15 +312,18 @@ export class Participant {
     this.#o.onFailure(error)
   }
 
-  /** Called when a voter has reported another cluster id. If most voters have done so, this node has the wrong
-   *  directory and stops. A report by a single voter proves nothing, because the voter itself may have the wrong
-   *  directory. This applies even to the last leader. */
+  /**
+   * Called when a voter has reported another cluster id. If most voters have done so, this node has the wrong directory
+   * and stops. A report by a single voter proves nothing, because the voter itself may have the wrong directory. That
+   * is true even if the reporting voter was the last leader.
+   */
   #isForeignTo(voter: BrokerId): void {
     const { logger } = this.#o
     if (this.#foreign.has(voter)) return
     this.#foreign.add(voter)
     logger.warn({ voter, clusterId: this.cluster.clusterId }, 'voter-of-another-cluster')
-    // The directory of a new node belongs to no cluster. The node then uses the cluster id of the other voters.
+    // A new node has no cluster id of its own (`own` is null). It does not fail, but adopts the cluster id of the other
+    // voters.
     const isAlone = isSelfVoter(this.quorum) && this.#foreign.size > this.voters.length / 2
     if (isAlone && this.cluster.own !== null) this.#fail(this.#foreignTo(`voter ${voter}`))
   }

@@ -56,7 +56,7 @@ type Send<K extends Effect['kind']> = Extract<Effect, { kind: K }>
 export class QuorumPeers {
   readonly #o: QuorumPeersOptions
   readonly #links = new Map<string, Links>()
-  /** The error with which each voter refused the last request. It is logged once, even if it is repeated. */
+  /** The error with which each voter refused the last request, so that a repeated error is logged only once. */
   readonly #refusals = new Map<BrokerId, string>()
   readonly #troubles = new Map<BrokerId, string>()
   readonly levels = new VoterLevels()
@@ -67,7 +67,7 @@ export class QuorumPeers {
     for (const id of others(o.quorum)) this.#troubles.set(id, 'no response yet')
   }
 
-  /** Why a voter cannot be reached, as text. Voters that responded last time are not included. */
+  /** For each unreachable voter, the reason as text. Voters that responded to the last request are not included. */
   get troubles(): ReadonlyMap<BrokerId, string> {
     return this.#troubles
   }
@@ -129,8 +129,11 @@ export class QuorumPeers {
     return answer && { kind: 'begin-answered', from: to, epoch: answer.leaderEpoch, leaderId: answer.leaderId }
   }
 
-  /** Returns a refusal unless a controller with this node id and directory id responds at the voter's address. Without
-   *  this check, a voter that fetches but accepts no connections would go unnoticed until the next election. */
+  /**
+   * Checks that a controller with the voter's node id and directory id responds at the voter's address, and returns a
+   * refusal if not. Without this check, a voter that fetches but accepts no connections would go unnoticed until the
+   * next election.
+   */
   async checkAddress(voter: Voter, epoch: LeaderEpoch): Promise<Outcome | null> {
     const address = this.#o.addresses.among(voter.endpoints) as Address
     const link = this.newLink(address)
@@ -223,8 +226,10 @@ export class QuorumPeers {
     }
   }
 
-  /** Returns the answer for the only partition in the response. The answer may be that a vote was refused. Returns null
-   *  if the response contains no answer, for example because the voter is starting. */
+  /**
+   * Returns the result for the only partition in the response. A rejected vote is a valid result. Returns null if the
+   * response has no usable result, for example because the voter is starting.
+   */
   #sound<P extends { readonly errorCode: number }>(
     from: BrokerId,
     response: { readonly errorCode: number; readonly topics: readonly { readonly partitions: readonly P[] }[] } | null
@@ -252,7 +257,7 @@ export class QuorumPeers {
   }
 }
 
-/** Error codes of the operating system, in words. */
+/** Readable descriptions of the operating system's error codes. */
 const TROUBLES: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
   ECONNRESET: 'connection reset',
@@ -264,7 +269,7 @@ const TROUBLES: Readonly<Record<string, string>> = {
 }
 
 export function troubleOf({ message, cause }: MoldauError): string {
-  // The request failed because its connection was closed after the time-out of another request.
+  // If the connection was closed because another request timed out, report that timeout.
   if (isFailure(cause, 'ERR_TIMEOUT')) return cause.message
   return TROUBLES[systemCode(cause) ?? ''] ?? message
 }

@@ -77,8 +77,10 @@ export class QuorumLog {
     return { epoch: leaderEpoch, endOffset }
   }
 
-  /** The offset to which this log has to be truncated, so that the leader has all remaining records
-   *  (ReplicatedLog.truncateToEndOffset). */
+  /**
+   * The offset to which this log has to be truncated, so that it keeps only records that the leader has too
+   * (ReplicatedLog.truncateToEndOffset).
+   */
   cutFor({ epoch, endOffset }: SnapshotId): Offset {
     if (epoch === 0) return endOffset
     const own = this.endOf(epoch)

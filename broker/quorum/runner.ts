@@ -127,8 +127,10 @@ export class QuorumRunner {
     this.#o.onFailure(error)
   }
 
-  /** Sets the timer for the next deadline. A deadline usually only moves to a later time. In that case the old timer
-   *  stays and is set again when it fires, because replacing it at each change would cost more. */
+  /**
+   * Sets the timer for the next deadline. A deadline usually only moves to a later time. In that case the old timer
+   * stays and is set again when it fires, because that is cheaper than replacing the timer at each change.
+   */
   #arm(): void {
     const { clock, quorum } = this.#o
     const deadlineMs = nextDeadlineMs(quorum)

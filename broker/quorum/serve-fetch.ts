@@ -147,7 +147,10 @@ export class QuorumServer {
     return leaderFault(this.#o.view(), epoch)
   }
 
-  /** The leader and all static voters. A node without the list of static voters can then see that its id is in use. */
+  /**
+   * The endpoints of the leader and of all static voters. They let a node that has no list of static voters detect that
+   * a voter already uses its node id.
+   */
   #nodeEndpoints() {
     const { addresses, quorum, view } = this.#o
     const { kraftVersion, voters } = quorum.voterSet
@@ -167,7 +170,7 @@ export class QuorumServer {
     const { log, runner } = this.#o
     if (by < 0 || this.#leaderFault(currentLeaderEpoch) !== ErrorCode.NONE) return
     const isOurs = log.validate(fetchOffset, lastFetchedEpoch).kind === 'valid'
-    // A replica without KIP-1166 sends the largest possible number instead of its high watermark.
+    // A replica that does not support KIP-1166 sends the largest possible number instead of its high watermark.
     const known = highWatermark <= log.log.logEndOffset ? highWatermark : -1
     runner.take({ kind: 'fetched', by, directoryId, from: isOurs ? fetchOffset : -1, highWatermark: known })
   }
@@ -194,8 +197,10 @@ export class QuorumServer {
     }
   }
 
-  /** Returns true if the replica does not know the leader's current high watermark. Always false for a replica without
-   *  KIP-1166, because it does not send its high watermark. */
+  /**
+   * Returns true if the replica does not know the leader's current high watermark. Always false for a replica that does
+   * not support KIP-1166, because such a replica does not send its high watermark.
+   */
   #hasNews({ highWatermark }: FetchPartition): boolean {
     return highWatermark < toldHighWatermark(this.#o.quorum)
   }

@@ -10,7 +10,7 @@ export interface QuorumSetup {
   /** The listeners without a configured host. In `self`, they have this machine's host name. */
   readonly hostlessListeners: readonly string[]
   readonly isController: boolean
-  /** The listener of the other controllers to which this node connects. */
+  /** The name of the listener on which this node connects to other controllers. */
   readonly listenerName: string
   /** The voters at kraft.version 0. Empty if the settings have only bootstrap servers. */
   readonly configuredVoters: readonly Voter[]

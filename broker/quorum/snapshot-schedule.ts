@@ -81,8 +81,8 @@ export class SnapshotSchedule {
     const { cache, clock, log, snapshotBytesMax, snapshotIntervalMs } = this.#o
     const covered = this.#isNeeded ? log.log.logStartOffset : this.#endOffset
     if (this.#writing || this.#isHeld || cache.endOffset <= covered) return
-    // During a metadata transaction, the image does not contain the records of the transaction. A snapshot would lack
-    // them.
+    // Write no snapshot during a metadata transaction: the image does not contain the transaction's records yet, so the
+    // snapshot would lack them.
     if (cache.image.isInTransaction) return
     const isDue = this.#isNeeded || clock.monotonicMs() - this.#lastMs >= snapshotIntervalMs()
     if (!isDue && this.#bytesSince < snapshotBytesMax()) return

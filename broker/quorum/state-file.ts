@@ -1,5 +1,5 @@
-// The file quorum-state: epoch, leader and vote of this node in Kafka's format. The version of the file
-// is kraft.version. A vote is on the disk before it is sent, so that this node never votes for two candidates in one
+// The file quorum-state: epoch, leader and vote of this node in Kafka's format. The file's format version equals
+// kraft.version. A vote is on the disk before it is sent, so that this node never votes for two candidates in one
 // epoch.
 import path from 'node:path'
 import { formatQuorumState, parseQuorumState, type QuorumState } from '../../protocol/cluster/quorum-state.ts'

@@ -35,7 +35,10 @@ export interface VoterRequestsOptions {
   readonly append: (voters: readonly Voter[]) => void
 }
 
-/** The longest wait of a request. Other forwarded requests wait behind it on the connection of their broker. */
+/**
+ * The maximum time that a request may wait. It is short, because the forwarding broker's other requests are queued
+ * behind this one on the same connection.
+ */
 export const CHANGE_LIMIT_MS = 5000
 const LISTENERS_MAX = 16
 const NAME_LENGTH_MAX = 255
@@ -108,7 +111,7 @@ export class VoterRequests {
       if (decision.kind !== 'append') return outcomeOf(decision)
       const endOffset = await this.#append(change, period)
       if (endOffset === null) continue
-      // In a later epoch, other records may have been committed at the offset of the change.
+      // Check the epoch too: in a later epoch, different records may have been committed at the offset of the change.
       const isCommitted = (): boolean => quorum.epoch === epoch && quorum.highWatermark >= endOffset
       const hasLost = (): boolean => !view().isLeader || view().epoch !== epoch
       if (awaitsCommit) await this.#until(() => isCommitted() || hasLost(), period.untilMs)
@@ -123,7 +126,10 @@ export class VoterRequests {
     for (const look of this.#waiting) look()
   }
 
-  /** Returns the end offset of the new set, or null if the quorum no longer allows the change. */
+  /**
+   * Appends the new voter set and returns the end offset of its batch, or null if the quorum no longer allows the
+   * change.
+   */
   async #append(change: VoterChange, { sinceMs }: Period): Promise<number | null> {
     const { append, log, quorum, runner } = this.#o
     let endOffset: number | null = null
@@ -138,7 +144,7 @@ export class VoterRequests {
     return endOffset
   }
 
-  /** Returns the decision as soon as it is not 'wait', or at the end of the period. */
+  /** Returns the decision as soon as it is not 'wait', or when the request's deadline has passed. */
   async #decided(change: VoterChange, { sinceMs, untilMs }: Period): Promise<ChangeDecision> {
     const { quorum, view } = this.#o
     const decide = (): ChangeDecision =>
@@ -195,7 +201,7 @@ export class VoterRequests {
   }
 }
 
-/** The monotonic times at which a request has arrived and at which it ends. */
+/** A request's arrival time and its deadline, on the monotonic clock. */
 interface Period {
   readonly sinceMs: number
   readonly untilMs: number

@@ -1,14 +1,16 @@
-// Limits the rate of new connections (KIP-612). Above the rate of its address, a connection is closed after a delay.
-// Above the rate of the broker or the listener, connections wait and are accepted one after the other. As in Kafka, each
-// delay lasts at most one sample.
+// Limits the rate of new connections (KIP-612). A connection that exceeds the limit for its IP address is closed after
+// a delay. Connections that exceed the limit of the broker or the listener wait, and are accepted one after the other.
+// As in Kafka, each delay lasts at most one sample window.
 import { ADDRESS_QUOTA } from '../../replication/controller/client-quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Meters } from './meters.ts'
 import { SampledRate, type Window } from './rates.ts'
 import { CREATION_RATE, type ThrottleCounts } from './throttle-counts.ts'
 
-/** A waiting connection uses a file descriptor. So at most this many wait for each listener, and at most this many wait
- *  to be closed. Further connections are closed at once. */
+/**
+ * A waiting connection uses a file descriptor. So at most this many wait to be accepted on each listener, and at most
+ * this many wait to be closed. Further connections are closed at once.
+ */
 export const WAITING_MAX = 256
 
 /** The limits are new connections per second, or null if there is no limit. */
@@ -26,7 +28,7 @@ type Decide = (isAdmitted: boolean) => void
 interface Queue {
   readonly listener: string
   readonly rate: SampledRate
-  /** Only the first connection has been added to the rates. */
+  /** The connections that wait to be accepted. Only the first of them has been counted in the rates. */
   readonly waiting: Decide[]
 }
 
@@ -49,7 +51,7 @@ export class ConnectionRates {
   }
 
   admit(address: string, listener: string): boolean | Promise<boolean> {
-    // The address is checked first, so that its refused connections do not use up the rate of the broker.
+    // Check the per-address limit first, so that connections which it refuses do not count against the broker's limit.
     const refusalMs = this.#chargeAddress(address, listener)
     if (refusalMs > 0) return this.#refuseAfter(refusalMs)
     const queue = this.#queueOf(listener)

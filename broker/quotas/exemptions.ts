@@ -47,8 +47,10 @@ export function isExempt(api: Api, request: object, context: RequestContext, nee
   return needs.authorizer.wouldAllow(context, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
 }
 
-/** Before its login, every peer is anonymous. With a quota shared by all of them, any client could delay the logins of
- *  brokers. */
+/**
+ * ApiVersions before a SASL login is exempt. Every peer is anonymous at that point, so all peers would share one quota,
+ * and any client could delay the logins of brokers.
+ */
 function isBeforeLogin(api: Api, { principal, listenerName }: RequestContext, { config }: ExemptionNeeds): boolean {
   if (api.key !== apiVersions.key || principal !== ANONYMOUS) return false
   return config.listeners.some(({ name, protocol }) => name === listenerName && usesSasl(protocol))

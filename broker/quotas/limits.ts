@@ -18,7 +18,7 @@ export interface StoredQuota {
 }
 
 const DEFAULT = null
-/** The entity has no part of this type. */
+/** Marks a quota entity that has no user part, or no client id part. */
 const ABSENT = undefined
 type Name = string | typeof DEFAULT | typeof ABSENT
 
@@ -42,8 +42,10 @@ export class Limits {
     return this.#ofClients.size > 0
   }
 
-  /** For users and then for client ids, a name takes precedence over the default, and the default over an entity
-   *  without this part. These are Kafka's eight levels. */
+  /**
+   * Finds a client's limit by Kafka's eight levels of precedence. The user is matched first, then the client id. For
+   * each of them, an exact name takes precedence over the default, and the default over an entity without that part.
+   */
   ofClient(quota: ClientQuota, client: Client): Limit | null {
     const byUser = this.#ofClients.get(quota)
     if (byUser === undefined) return null
@@ -52,7 +54,7 @@ export class Limits {
     for (const name of [user, DEFAULT, ABSENT]) {
       const byClientId = byUser.get(name)
       if (byClientId === undefined) continue
-      // The length keeps the keys distinct, whichever characters the names contain.
+      // The length prefix keeps the keys distinct, whichever characters the names contain.
       const userKey = name === ABSENT ? '' : `${user.length}:${user}`
       const ofClientId = byClientId.get(clientId) ?? byClientId.get(DEFAULT)
       if (ofClientId !== undefined) return { value: ofClientId, sharingKey: `${userKey}/${clientId}` }
@@ -62,7 +64,7 @@ export class Limits {
     return null
   }
 
-  /** New connections per second. The default applies to each address separately. */
+  /** The limit on new connections per second from an address. The default limit applies to each address separately. */
   ofAddress(address: string): number | null {
     if (this.#ofAddresses.size === 0) return null
     return this.#ofAddresses.get(addressKeyOf(address)) ?? this.#ofAddresses.get(DEFAULT) ?? null
@@ -77,7 +79,7 @@ export class Limits {
   }
 }
 
-/** The same for all spellings of an address. */
+/** Returns a key that is the same for all spellings of an IP address. */
 function addressKeyOf(address: string): bigint | string {
   return addressOf(address) ?? address
 }

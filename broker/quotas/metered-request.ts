@@ -1,5 +1,6 @@
 // Charges one request to the quotas of its client: the bytes of a Produce request, the records of a Fetch response, and
-// the time on the event loop. If a quota is exceeded, the connection is muted, and the response tells for how long.
+// the time on the event loop. If a quota is exceeded, the connection is muted, and the response carries the throttle
+// time.
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
@@ -13,7 +14,10 @@ import type { Quotas, RateQuota } from './quotas.ts'
 const PERCENT_PER_MS = 0.1
 
 export interface MeteredContext extends RequestContext {
-  /** Set for a Fetch request with a consumer_byte_rate. If it returns true, the response must contain no records. */
+  /**
+   * Set for a Fetch request whose client has a consumer_byte_rate. If it returns true, the response must contain no
+   * records.
+   */
   isOverQuota?: () => boolean
 }
 
@@ -48,7 +52,7 @@ export class MeteredRequest {
   arrived(request: object, bytes: number, sinceMs: number): void {
     this.#workingSinceMs = sinceMs
     if (this.#api.key !== produce.key) return
-    // As in Kafka, only the byte rate applies to acks=0.
+    // As in Kafka, a request with acks=0 counts only against the byte rate quota, not against request_percentage.
     this.#isTimed = (request as RequestOf<typeof produce>).acks !== 0
     this.#charge('producer_byte_rate', bytes)
   }
@@ -84,9 +88,11 @@ export class MeteredRequest {
     this.#workingSinceMs = this.#clock.monotonicMs()
     const hasRecords = this.#api.key === fetch.key || this.#api.key === shareFetch.key
     if (hasRecords) this.#charge('consumer_byte_rate', recordBytesOf(body))
-    // A throttle time in the body comes from the controller, which cannot mute the client's connection.
+    // A throttle time that is already in the response comes from the controller. The controller cannot mute the
+    // client's connection, so it is muted here.
     mutes.mute(this.#connection, this.#context, body.throttleTimeMs ?? 0)
-    // The Java consumer accepts a response without its partitions only if it has a throttle time.
+    // If the records were withheld, the throttle time must be at least 1 ms: the Java consumer accepts a response
+    // without its partitions only if the response is throttled.
     const throttleTimeMs = Math.max(mutes.remainingMs(this.#connection), this.#isWithheld ? 1 : 0)
     return throttleTimeMs === 0 ? body : { ...body, throttleTimeMs }
   }

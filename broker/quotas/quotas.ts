@@ -1,5 +1,5 @@
-// The quotas of one broker: their limits from the metadata, and what each client has used. Every broker measures by
-// itself, so a client may use its whole quota on each broker.
+// The quotas of one broker: their limits from the metadata, and what each client has used. Every broker measures
+// independently, so a client may use its whole quota on each broker.
 import { CLIENT_QUOTAS, type ClientQuota } from '../../replication/controller/client-quotas.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -82,7 +82,7 @@ export class Quotas {
     return this.#connections.admit(address, listenerName)
   }
 
-  /** Adds to what the client has used, and returns its throttle time. */
+  /** Adds `amount` to the client's usage, and returns the client's throttle time. */
   charge(quota: RateQuota, client: Client, amount: number): number {
     const limit = this.#limits.ofClient(quota, client)
     if (limit === null) return 0
@@ -90,7 +90,8 @@ export class Quotas {
     const rate = this.#rates[quota].of(limit.sharingKey)
     if (amount > 0) rate.add(amount, nowMs)
     const throttleMs = rate.throttleMs(limit.value, nowMs)
-    // A pause of the process counts as request time. The bound keeps it from blocking a client for long (KIP-124).
+    // Cap the throttle time for request_percentage at one sample (KIP-124). A pause of this process counts as request
+    // time, and would otherwise block a client for long.
     return quota === 'request_percentage' ? Math.min(throttleMs, this.#window.sampleMs) : throttleMs
   }
 
@@ -100,8 +101,10 @@ export class Quotas {
     return limit && this.#rates[quota].of(limit.sharingKey).remaining(limit.value, this.#o.clock.monotonicMs())
   }
 
-  /** A strict quota refuses topics while it is exceeded, and throttles only if it has refused one. A permissive quota
-   *  accepts all topics, and throttles afterwards (KIP-599). */
+  /**
+   * A strict quota refuses topics while it is exceeded, and throttles only if it has refused a topic. A permissive
+   * quota accepts all topics, and throttles afterwards (KIP-599).
+   */
   mutationsOf(client: Client, mode: 'strict' | 'permissive'): Mutations {
     const limit = this.#limits.ofClient('controller_mutation_rate', client)
     if (limit === null) return UNLIMITED_MUTATIONS
@@ -132,7 +135,10 @@ export class Quotas {
     return admitted
   }
 
-  /** Unmutes the clients whose quota was raised or removed, because a quota that was far too low can mute for days. */
+  /**
+   * Unmutes the clients whose quota was raised or removed, because a quota that was far too low can mute a connection
+   * for days.
+   */
   #replaceLimits(limits: Limits): void {
     const before = this.#limits
     this.#limits = limits
@@ -147,7 +153,8 @@ export class Quotas {
     const { config, clock } = this.#o
     const ofControllers = new Set(config.listeners.filter(each => each.controller).map(({ name }) => name))
     const exempt = new Set(ofControllers)
-    // If brokers and clients have only one listener, its exemption would leave the setting without any effect.
+    // The inter-broker listener is exempt only if the broker has another listener for clients. Otherwise
+    // max.connection.creation.rate would have no effect at all.
     if (config.listeners.length - ofControllers.size > 1) exempt.add(config.interBrokerListener)
     const limitOf = (rate: number): number | null => (rate === UNLIMITED_RATE ? null : rate)
     return new ConnectionRates({
@@ -157,7 +164,8 @@ export class Quotas {
       addressLimit: (address, listener) => (ofControllers.has(listener) ? null : this.#limits.ofAddress(address)),
       brokerLimit: listener => (exempt.has(listener) ? null : limitOf(config.get(CREATION_RATE))),
       listenerLimit: listener => {
-        // The rate of a listener applies in addition to that of the broker, so it does not default to that rate.
+        // A listener's limit applies in addition to the broker-wide limit, so it does not inherit the broker-wide
+        // value.
         const [ownKey = ''] = namesFor(listener, CREATION_RATE)
         return limitOf(Number(config.textOf(ownKey) ?? UNLIMITED_RATE))
       }

@@ -1,7 +1,7 @@
-// The two ways to measure use against a quota: a rate over recent samples (KIP-13), and a token bucket (KIP-599).
-// The time and the limit are parameters, so a changed quota applies to the use that was already measured.
+// The two ways to measure usage against a quota: a rate over recent samples (KIP-13), and a token bucket (KIP-599). The
+// time and the limit are parameters, so a changed quota applies to the usage that was already measured.
 
-/** Use is remembered for `samples` periods of `sampleMs` each. */
+/** Usage is remembered for `samples` periods of `sampleMs` each. */
 export interface Window {
   readonly samples: number
   readonly sampleMs: number
@@ -16,7 +16,7 @@ interface Sample {
 /** The largest value of the field throttle_time_ms. */
 const THROTTLE_MS_MAX = 2 ** 31 - 1
 
-/** The time in which a rate of `perSecond` covers the excess. */
+/** The time that it takes to work off `excess` at the rate `perSecond`. */
 function throttleMsOf(excess: number, perSecond: number): number {
   return excess > 0 ? Math.min(THROTTLE_MS_MAX, Math.round((excess / perSecond) * 1000)) : 0
 }
@@ -50,7 +50,7 @@ export class SampledRate {
     return (perSecond * this.#spanMs(nowMs)) / 1000 - used
   }
 
-  /** How long the client has to pause, if it also uses the amount `planned`. */
+  /** How long the client has to pause, assuming that it uses the amount `planned` in addition to what was measured. */
   throttleMs(perSecond: number, nowMs: number, planned = 0): number {
     return throttleMsOf(planned - this.remaining(perSecond, nowMs), perSecond)
   }

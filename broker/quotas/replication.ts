@@ -1,7 +1,7 @@
 // Limits the rate at which replicas catch up (KIP-73). A broker has one throttle for what it sends as a leader, and one
-// for what it fetches as a follower. Each has two limits: the operator's, for the replicas that topics list as
-// throttled, and that of `moldau cluster balance`, for the replicas that this command is adding. In-sync replicas are
-// neither limited nor counted, so the traffic of clients cannot use up a limit.
+// for what it fetches as a follower. Each throttle has two limits. One is set by the operator, for the replicas that
+// topics list as throttled. The other is set by `moldau cluster balance`, for the replicas that this command is adding.
+// In-sync replicas are neither limited nor counted, so the traffic of clients cannot use up a limit.
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -9,7 +9,10 @@ import { readList } from '../config/setting.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { TokenBucket } from './rates.ts'
 
-/** One read reserves at most the rate divided by this number, so that partitions alternate and responses stay small. */
+/**
+ * One read reserves at most 1/READS_PER_SECOND of the bytes allowed per second, so that partitions take turns and
+ * responses stay small.
+ */
 const READS_PER_SECOND = 10
 /** A waiting replica is checked again after this time at the latest, because the rate may have been raised. */
 const WAIT_MS_MAX = 250
@@ -76,7 +79,10 @@ export class ReplicationThrottle {
     metadata.onChange(() => this.#configure())
   }
 
-  /** The limit for the replica of this follower, or null if it has none. Of two limits, the lower one applies. */
+  /**
+   * The limit that applies to this follower's replica, or null if it is not throttled. If both limits apply, the lower
+   * one is returned.
+   */
   limitOf({ topic, partition }: TopicPartition, followerId: BrokerId): ByteLimit | null {
     if (!this.isActive) return null
     const registered = this.#o.metadata.image.topicsByName.get(topic)?.partitions[partition]

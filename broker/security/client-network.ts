@@ -32,12 +32,14 @@ export interface Credentials {
 export interface ClientSecurity {
   readonly tls: (() => ClientTls) | null
   readonly credentials: (() => Credentials) | null
-  /** Replaces a failure with the code ERR_AUTHENTICATION. */
+  /** Called with each ERR_AUTHENTICATION failure. Returns the error to report instead. */
   readonly onRefused?: (failure: MoldauError) => MoldauError
 }
 
-/** The client logs in again after this part of its session. It must be above sasl.login.refresh.window.factor, so that
- *  a new token is used. */
+/**
+ * The client logs in again after this fraction of its session lifetime. The fraction must be above
+ * sasl.login.refresh.window.factor, so that the new login uses a new token.
+ */
 const SESSION_PART = 0.85
 
 /** Throws ERR_CONFIG. */
@@ -91,7 +93,8 @@ export function securedNetwork(plain: Network, { tls, credentials, onRefused }: 
       let dueMs = Number.POSITIVE_INFINITY
       return {
         async run(send) {
-          // In TLS 1.3, a client learns that its certificate was refused only when it waits for a response.
+          // Without SASL, send ApiVersions to test the connection: in TLS 1.3, a client learns that its certificate was
+          // refused only when it reads a response.
           if (credentials === null) return void (await send(apiVersions, 0, {}))
           const startMs = clock.monotonicMs()
           dueMs = startMs + ((await logIn(credentials(), send)) || Number.POSITIVE_INFINITY) * SESSION_PART
@@ -106,7 +109,9 @@ export function securedNetwork(plain: Network, { tls, credentials, onRefused }: 
   }
 }
 
-/** After its own login, each connection gets the rights of `caller` (handlers/act-for.ts). */
+/**
+ * Wraps a network so that each connection, after logging in, switches to the rights of `caller` (handlers/act-for.ts).
+ */
 export function actingFor(network: Network, caller: Caller): Network {
   const loginAt = (address: Address): Login => {
     const own = network.loginAt?.(address)

@@ -12,7 +12,8 @@ export function keepSecretsOutOfReports(config: BrokerConfig, logger: Logger): v
   const secrets = [...Object.keys(brokerSettings), ...config.prefixedKeys].filter(
     key => mayBeSecret(key) && config.isGiven(key)
   )
-  // A provider may have taken the value of a file's setting from the environment.
+  // With config providers, even a secret in the settings file counts as exposed, because a provider may have read its
+  // value from the environment.
   const exposed = secrets.find(key => !isInFile(key) || config.get('config.providers').length > 0)
   if (exposed === undefined) return
   report.reportOnFatalError = report.reportOnSignal = report.reportOnUncaughtException = false

@@ -38,7 +38,7 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
   const mechanisms = new Map<string, OfferedMechanism & { readonly module: LoginModule }>()
   let plainUsers: PlainUsers = new Map()
   let validator: TokenValidator | null = null
-  // OAUTHBEARER is the last of MECHANISMS, so no error can follow after its validator has been opened.
+  // OAUTHBEARER comes last in MECHANISMS, so its validator cannot be left open by an error in a later mechanism.
   for (const mechanism of MECHANISMS.filter(each => enabled.includes(each))) {
     const properties = config.propertiesOf(listener.name, mechanism)
     checkBuiltIn(properties, 'sasl.server.callback.handler.class')
@@ -64,7 +64,10 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
   return { mechanisms, plainUsers, validator }
 }
 
-/** For a listener to which this node only connects. Has the login of this node, and accepts no user. */
+/**
+ * The SASL setup for a controller listener that this node connects to but does not serve. It has this node's own login,
+ * and accepts no user.
+ */
 async function outgoingSasl({ name }: Listener, parts: SaslParts): Promise<ListenerSasl> {
   const key = 'sasl.mechanism.controller.protocol'
   const mechanism = parts.config.get(key)
@@ -74,8 +77,10 @@ async function outgoingSasl({ name }: Listener, parts: SaslParts): Promise<Liste
   return { mechanisms: new Map([[mechanism, own]]), plainUsers, validator: null }
 }
 
-/** Controllers must log in to each other before they can read the users from the metadata. So their listener also
- *  knows the account with which this node logs in: the one in `own`. */
+/**
+ * Returns the account lookup for a listener. Controllers must log in to each other before they can read the users from
+ * the metadata. So a controller listener also accepts the account with which this node logs in, which `own` contains.
+ */
 async function accountsOf(
   mechanism: ScramMechanism,
   own: LoginModule | null,
@@ -90,7 +95,10 @@ async function accountsOf(
   }
 }
 
-/** The setting comes first, then the section `listener.KafkaServer` of the file, then `KafkaServer` (JaasContext.java). */
+/**
+ * Finds the login module. sasl.jaas.config takes precedence, then the section `listener.KafkaServer` of the JAAS file,
+ * then the section `KafkaServer` (JaasContext.java).
+ */
 async function moduleOf(listenerName: string, mechanism: string, { config, files }: SaslParts): Promise<LoginModule> {
   const className = loginModuleClass(mechanism)
   const names = namesFor(listenerName, JAAS, mechanism)

@@ -4,7 +4,9 @@ import type { Files } from '../../storage/files/files.ts'
 import { parseSetting } from '../config/setting.ts'
 import { type BrokerKey, brokerSettings, type ValueOf } from '../config/table.ts'
 
-/** Texts by Kafka's names, without a listener's prefix. Clients and brokers use the same names. */
+/**
+ * The values of the settings, keyed by Kafka's names without a listener prefix. Clients and brokers use the same names.
+ */
 export type Properties = ReadonlyMap<string, string>
 
 export type FileReader = Pick<Files, 'readFile'>

@@ -100,8 +100,10 @@ export class SecureListener {
     }
   }
 
-  /** The network for connections to other nodes. A refused login counts as a lost connection, which callers repeat:
-   *  the other node may be waiting for a restart with new settings. */
+  /**
+   * The network for connections to other nodes. A refused login counts as a lost connection, so that callers retry: the
+   * other node may be waiting for a restart with new settings.
+   */
   outgoing(plain: Network): Network {
     const { files, clock, logger } = this.#o
     const { tls } = this
@@ -139,7 +141,8 @@ export class SecureListener {
 
   #saslEndpoint(ready: Promise<unknown>): SaslEndpoint {
     const { config, clock } = this.#o
-    // Larger frames reserve the memory that all clients share. Only Kerberos needs Kafka's default of 512 KiB.
+    // Unless sasl.server.max.receive.size is set, SASL messages are limited to small frames, because larger frames
+    // reserve memory that all clients share. Only Kerberos needs Kafka's default of 512 KiB.
     const configured = config.ofListener(this.listener.name, RECEIVE_SIZE)
     const isGiven = config.isGiven(RECEIVE_SIZE) || configured !== config.get(RECEIVE_SIZE)
     const shared = {

@@ -76,7 +76,10 @@ export class Security {
     this.#metadata = metadata
   }
 
-  /** Applies the dynamic settings, once the metadata is read. Later certificates are compared with those in use. */
+  /**
+   * Applies the dynamic settings once the metadata is loaded. From then on, a new certificate is checked against the
+   * one in use before it may replace it.
+   */
   async loaded(): Promise<void> {
     await this.refresh()
     this.#state = 'serving'
@@ -173,7 +176,10 @@ export class Security {
     )
   }
 
-  /** A node that is only a controller has no other listeners from which its HTTP server could take users. */
+  /**
+   * Whether the HTTP server accepts the users of this listener. A controller listener counts only on a controller-only
+   * node, which has no other listeners.
+   */
   #isForUsers({ controller }: Listener): boolean {
     return !controller || !this.#o.config.isBroker
   }

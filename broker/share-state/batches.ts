@@ -1,5 +1,5 @@
-// Combines the state batches of a share partition. The result does not depend on the order of the writes, so a write that
-// is repeated or arrives late cannot undo a newer one (PersisterStateBatchCombiner.java).
+// Combines the state batches of a share partition. The result does not depend on the order of the writes, so a write
+// that is retried or arrives late cannot undo a newer one (PersisterStateBatchCombiner.java).
 import type { Offset } from '../../protocol/types.ts'
 import type { StateBatch } from './persister.ts'
 
@@ -43,7 +43,7 @@ function inOrder(batches: readonly StateBatch[]): readonly StateBatch[] {
   return overlay(inOrder(batches.slice(0, half)), inOrder(batches.slice(half)), 0)
 }
 
-/** Stands for the end of a list. */
+/** A sentinel for the end of a list. */
 const END: StateBatch = { firstOffset: Infinity, lastOffset: Infinity, deliveryState: 0, deliveryCount: 0 }
 
 function overlay(left: readonly StateBatch[], right: readonly StateBatch[], startOffset: Offset): StateBatch[] {
@@ -72,7 +72,7 @@ function unchangedUntil({ firstOffset, lastOffset }: StateBatch, offset: Offset)
   return firstOffset > offset ? firstOffset - 1 : lastOffset
 }
 
-/** Positive if a record reaches the state of `a` later than that of `b`. */
+/** Compares the states of two batches. Positive if `a` is further along in a record's delivery than `b`. */
 function compare(a: StateBatch, b: StateBatch): number {
   return (
     a.deliveryCount - b.deliveryCount ||

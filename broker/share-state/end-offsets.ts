@@ -33,7 +33,8 @@ export class EndOffsets {
 }
 
 async function ask(link: Link, items: readonly TopicPartition[]): Promise<(Offset | null)[]> {
-  // ListOffsets refuses a partition that is named twice, which happens if several groups are described.
+  // Remove duplicates, which occur if several groups are described. ListOffsets refuses a partition that is named
+  // twice.
   const topics = Array.from(new Set(items.map(({ topic }) => topic)), name => {
     const indexes = new Set(items.filter(({ topic }) => topic === name).map(({ partition }) => partition))
     return { name, partitions: Array.from(indexes, partitionIndex => ({ partitionIndex, timestamp: LATEST })) }

@@ -4,7 +4,7 @@ import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
 import type { SharePartitionKey, StateResult, StateStart, StateWrite } from './persister.ts'
 
-/** `fields` are those of a partition in the request for the operation. */
+/** `fields` are the per-partition fields of the operation's request. */
 export type Operation =
   | { readonly kind: 'initialize'; readonly fields: StateStart }
   | { readonly kind: 'read'; readonly fields: { readonly leaderEpoch: LeaderEpoch } }
@@ -14,7 +14,7 @@ export type Operation =
 /** Has the fields of all five responses. */
 export interface OperationResult extends StateResult, StateWrite {}
 
-/** A success without a state. */
+/** A successful result that carries no state. */
 export const DONE: OperationResult = {
   errorCode: ErrorCode.NONE,
   errorMessage: null,

@@ -1,5 +1,5 @@
-// Implements the Persister. Each share partition has one operation in progress, which is repeated while its coordinator is
-// unavailable. Its later operations wait, so that they take effect in their order.
+// Implements the Persister. Each share partition has at most one operation in flight, which is retried while the
+// coordinator is unavailable. Later operations on the same share partition wait, so that they take effect in order.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -17,14 +17,19 @@ export interface PersisterOptions {
   readonly attempt: (key: SharePartitionKey, operation: Operation) => Promise<OperationResult | null>
 }
 
-/** No attempt begins later than this after the call. That is enough for a silent coordinator to be replaced, and the last
- *  attempt still ends within the 30 s that clients wait for a response. */
+/**
+ * How long after the call an operation is still retried. That is enough for an unresponsive coordinator to be replaced,
+ * and the last attempt still ends within the 30 s that clients wait for a response.
+ */
 export const RETRY_LIMIT_MS = 15_000
-/** The pause between two attempts doubles from the first value to the second one. */
+/** The backoff between attempts starts at PAUSE_MS and doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 5
 const PAUSE_MS_MAX = 250
 
-/** A partition that this broker knows is unknown to the coordinator only until both have the same metadata. */
+/**
+ * The errors that are retried. UNKNOWN_TOPIC_OR_PARTITION is among them: if this broker knows the partition, the
+ * coordinator's metadata is only lagging.
+ */
 const RETRIED: ReadonlySet<number> = new Set([
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -37,7 +42,7 @@ export class OrderedPersister implements Persister {
   readonly #quiet: QuietPeriods
   /** For each share partition with an operation in progress: the result of its last call. */
   readonly #lastCalls = new Map<string, Promise<OperationResult>>()
-  /** Each function ends one pause between two attempts. */
+  /** One function for each backoff in progress. Calling the function ends that backoff early. */
   readonly #pauses = new Set<() => void>()
   #isClosed = false
 

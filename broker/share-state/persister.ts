@@ -20,7 +20,7 @@ export interface StateBatch {
 
 export interface StateStart {
   readonly stateEpoch: number
-  /** With -1, the partition leader chooses the offset by `share.auto.offset.reset`. */
+  /** -1 means that the partition leader chooses the start offset according to `share.auto.offset.reset`. */
   readonly startOffset: Offset
 }
 
@@ -54,10 +54,15 @@ export interface Persister {
   /** Replaces the state. From then on, writes with another state epoch get FENCED_STATE_EPOCH. Has no effect
    *  if the state already has this epoch. */
   initialize(key: SharePartitionKey, start: StateStart): Promise<StateResult>
-  /** From then on, lower leader epochs get FENCED_LEADER_EPOCH. Fails with INVALID_REQUEST if there is no state. */
+  /**
+   * Reads the state and stores the leader epoch, so that later calls with a lower leader epoch get FENCED_LEADER_EPOCH.
+   * Fails with INVALID_REQUEST if there is no state.
+   */
   read(key: SharePartitionKey, leaderEpoch: LeaderEpoch): Promise<ReadResult>
-  /** Where batches overlap, the higher delivery count counts, then the higher state, then the later `notBeforeMs`. Fails
-   *  with INVALID_REQUEST if there is no state. */
+  /**
+   * Merges the write into the stored state. Where batches overlap, the higher delivery count wins, then the higher
+   * state, then the later `notBeforeMs`. Fails with INVALID_REQUEST if there is no state.
+   */
   write(key: SharePartitionKey, write: StateWrite): Promise<StateResult>
   delete(key: SharePartitionKey): Promise<StateResult>
   /** The start offset is -1 if there is no state. */

@@ -45,7 +45,10 @@ export function updated(state: ShareState, update: Omit<StateWrite, 'stateEpoch'
 
 type Progress = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount'>
 
-/** A count is valid only together with its start offset, and for one start offset it can only grow. */
+/**
+ * Merges two values of `deliveryCompleteCount`. The count is relative to its start offset, so the one with the higher
+ * start offset wins. For equal start offsets, the higher count wins, because the count only grows.
+ */
 function completeCountAfter(a: Progress, b: Progress): number {
   if (a.startOffset === b.startOffset) return Math.max(a.deliveryCompleteCount, b.deliveryCompleteCount)
   return (a.startOffset > b.startOffset ? a : b).deliveryCompleteCount
@@ -73,8 +76,10 @@ export function decodeRecord(key: Buffer, value: Buffer | null): ShareRecord | n
   }
 }
 
-/** Returns the state after the record at `offset`. An update record without a state is ignored: its snapshot record was
- *  pruned, so a newer snapshot record or a tombstone follows. */
+/**
+ * Returns the state after the record at `offset`. An update record for a share partition that has no state is ignored:
+ * its snapshot record was pruned, so a newer snapshot record or a tombstone follows.
+ */
 export function replayed(state: ShareState | null, record: ShareRecord, offset: Offset): ShareState | null {
   if (record.value === null) return null
   if (record.type === 'ShareUpdate') return state && updated(state, record.value)

@@ -65,7 +65,7 @@ export class Routing {
     return this.#creation
   }
 
-  /** A request can contain only one group and one kind of operation. */
+  /** Sends one request for each group and kind of operation, because a request cannot mix them. */
   async #send(link: Link, items: readonly Item[]): Promise<(OperationResult | null)[]> {
     const results = new Map<Item, OperationResult>()
     const request = async (alike: Item[]): Promise<void> => {

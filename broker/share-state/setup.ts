@@ -19,7 +19,10 @@ import { OrderedPersister } from './ordered-persister.ts'
 import type { Persister, SharePartitionKey } from './persister.ts'
 import { Routing } from './routing.ts'
 
-/** A running coordinator responds within its write time-out. A connection to it waits this much longer. */
+/**
+ * A request to a share coordinator times out this much later than share.coordinator.write.timeout.ms, within which a
+ * running coordinator responds.
+ */
 const LINK_MARGIN_MS = 2_000
 
 export interface ShareStateOptions {

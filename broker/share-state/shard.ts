@@ -57,7 +57,8 @@ export class ShareStateShard extends Shard<Change> {
     const hasOnlySnapshots = log.logEndOffset - this.#states.oldestNeededOffset <= this.#states.size()
     await this.#changeEach(state => {
       if (Math.abs(clock.nowMs() - state.snapshot.writtenMs) < settings.coldSnapshotMs) return null
-      // The topic was deleted while this partition had no active coordinator.
+      // Write a tombstone if the topic no longer exists. It was then deleted while this partition had no active
+      // coordinator.
       if (!exists(state.key)) return { key: state.key, next: null }
       return hasOnlySnapshots ? null : snapshotOf(state, this.#facts())
     })

@@ -35,8 +35,10 @@ export class ShareStates implements StoredState {
     return this.#all.keys()
   }
 
-  /** The offset of the oldest record that is still needed, also if uncommitted records are reverted. Infinity if no
-   *  record is needed. */
+  /**
+   * The offset of the oldest record that is still needed, even if uncommitted records are reverted. Infinity if no
+   * record is needed.
+   */
   get oldestNeededOffset(): Offset {
     let oldest = Infinity
     for (const { snapshot } of this.#all.values()) oldest = Math.min(oldest, snapshot.offset)
@@ -79,7 +81,10 @@ export class ShareStates implements StoredState {
     return true
   }
 
-  /** After loading, an update record may be applied to a state that already contains it. That changes nothing. */
+  /**
+   * The states may change between chunks, so replay after loading may apply an update record to a state that already
+   * contains it. That is harmless.
+   */
   *pack(): Iterable<Packed[]> {
     let chunk: Packed[] = []
     let bytes = 0

@@ -14,7 +14,10 @@ import type { ShareLogger } from './parts.ts'
 import type { Acquisition, OfferedBatch } from './window/acquire.ts'
 import { notBeforeHeaders } from './window/not-before.ts'
 
-/** Headers are searched in this many decompressed bytes at a time, so that other requests do not wait long. */
+/**
+ * The maximum number of decompressed bytes that one selection searches for not-before headers, so that other requests
+ * do not wait long.
+ */
 const EXAMINED_BYTES_MAX = 1024 * 1024
 /** The size of a read if the size of the records is unknown, or if the previous read had nothing to deliver. */
 const SEARCH_BYTES = 256 * 1024
@@ -30,14 +33,19 @@ export class BatchSelector {
   #bytesPerOffset = 0
   #bytesPerBatch = 0
   #examinedBytes = 0
-  /** The headers of the latest batch, because members with record_limit acquire one batch in many parts. */
+  /**
+   * Caches the not-before times of the latest batch, because members with record_limit acquire one batch in many parts.
+   */
   #latest: Pick<OfferedBatch, 'first' | 'notBefore'> | null = null
 
   constructor(logger: ShareLogger) {
     this.#logger = logger
   }
 
-  /** Estimates how much has to be read. The byte limits of clients are far larger than the records that they ask for. */
+  /**
+   * Estimates how many bytes to read for this many records. The client's byte limit is no guide, because it is far
+   * larger than the records that the client asks for.
+   */
   bytesFor(records: number): number {
     return Math.ceil(records * this.#bytesPerOffset + 1.5 * this.#bytesPerBatch) || SEARCH_BYTES
   }

@@ -9,7 +9,7 @@ import type { Archiving } from './window/status.ts'
 
 /** Limits one read, and the keys and values that are copied from it. */
 const COPY_BYTES = 512 * 1024
-/** Kafka's values of the header, which consumers of dead letters may compare. */
+/** Kafka's exact texts for the header that gives the cause, because consumers of dead letters may compare them. */
 const MESSAGES: Readonly<Record<Archiving['cause'], string>> = {
   rejected: 'Offset rejected by client.',
   exhausted: 'Offset delivery count exceeded the threshold.'
@@ -26,7 +26,10 @@ export interface Source extends TopicPartition {
   readonly groupId: string
 }
 
-/** Reads the original records of the first letters. Returns these letters, which are at least one. */
+/**
+ * Reads the original records for as many of the first dead letters as one read covers. Returns these letters, always at
+ * least one.
+ */
 export async function withOriginals({ log, highWatermark }: Partition, letters: readonly Letter[]): Promise<Letter[]> {
   const from = (letters[0] as Letter).offset
   const below = (end: Offset): Letter[] => letters.filter(({ offset }) => offset < Math.max(end, from + 1))
@@ -75,7 +78,8 @@ export function batchOfLetters(
     records.length = Math.max(1, Math.floor(records.length * Math.min(0.5, maxBytes / batch.length)))
     batch = buildBatch({ records })
   }
-  // The original record may have fitted into its topic only because it was compressed.
+  // Compress the batch if it is too large: the original record may have fit into its own topic only because it was
+  // compressed.
   if (batch.length > maxBytes) batch = buildBatch({ records, compression: 'gzip' })
   return { batch, count: records.length }
 }

@@ -14,7 +14,7 @@ import type { ShareParts } from './parts.ts'
 const ENABLE = 'errors.deadletterqueue.group.enable'
 const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
-/** The last version that names topics. */
+/** The last version of Produce that identifies topics by name. */
 const PRODUCE_VERSION = 12
 const COMMIT_TIMEOUT_MS = 5000
 const LINK_TIMEOUT_MS = COMMIT_TIMEOUT_MS + 2000

@@ -1,5 +1,5 @@
-// Writes the dead letters of one share partition. A record is finished only after its dead letter is committed. After
-// a failure it stays in the window, and the write is repeated without a limit.
+// Writes the dead letters of one share partition. A record is finished only after its dead letter is committed. After a
+// failure the record stays in the window, and the write is retried indefinitely.
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -38,7 +38,7 @@ export class DeadLetters {
     this.#o = options
   }
 
-  /** Starts an attempt if records wait for one. */
+  /** Starts an attempt to write dead letters if any records are waiting for theirs. */
   send(window: Window): void {
     if (this.#isSending || this.#pause !== null) return
     if (window.summary.archiving === 0) window.deadLetterFault = null
@@ -85,7 +85,8 @@ export class DeadLetters {
     const source = { groupId, ...partition.topicPartition }
     const destination = await deadLetterTopics.destination(deadLetterTopic, source.partition)
     if (typeof destination === 'string') return destination
-    // Later records are left to the next attempt, so that this one ends even if members keep rejecting records.
+    // Stop at the current end of the window, so that this attempt ends even if members keep rejecting records. The next
+    // attempt handles later records.
     const { endOffset } = window
     let tooLarge: string | null = null
     for (let from = 0; from < endOffset; ) {
@@ -97,7 +98,7 @@ export class DeadLetters {
       from = (letters[count - 1] as Letter).offset + 1
       if (batch.length > destination.maxBatchBytes) {
         tooLarge ??= `the dead letter of offset ${from - 1} has ${batch.length} bytes; raise max.message.bytes`
-        // Compressing many such letters in one turn of the event loop would delay other requests.
+        // Yield to the event loop, because compressing many oversized letters in one turn would delay other requests.
         await new Promise<void>(resolve => parts.clock.endOfTurn(resolve))
         continue
       }
@@ -109,7 +110,10 @@ export class DeadLetters {
     return tooLarge
   }
 
-  /** The high watermark of a new leader can still be below delivered records, which cannot be read until it rises. */
+  /**
+   * Returns the pending dead letters from `from` up to the high watermark. On a new leader, the high watermark can
+   * still be below records that were already delivered, and these cannot be read until it advances.
+   */
   #lettersFrom(window: Window, from: Offset): Letter[] {
     const letters: Letter[] = []
     window.forEachPart(from, this.#o.partition.highWatermark - 1, (first, last, status) => {

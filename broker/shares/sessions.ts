@@ -32,7 +32,7 @@ export interface Target extends PartitionId {
 }
 
 export interface Session extends Member {
-  /** The partition that has delivered records most recently is the last one. */
+  /** The partitions of the session. The one that has delivered records most recently comes last. */
   readonly targets: Map<string, Target>
   readonly signal: AbortSignal
   nextEpoch: number
@@ -91,7 +91,10 @@ export class ShareSessions {
     return session
   }
 
-  /** Finds the session for a further request. A fetch that waits is answered, because it would delay the response. */
+  /**
+   * Finds the session for a subsequent request. If a fetch of this session is still waiting, it is answered now,
+   * because it would delay the response to the new request.
+   */
   resume(member: Member, epoch: number): Session | Outcome {
     if (epoch === OPENING_EPOCH) return refused(ErrorCode.INVALID_SHARE_SESSION_EPOCH)
     const session = this.#sessions.get(memberKey(member))

@@ -26,7 +26,7 @@ export function shareVersion({ metadata }: Pick<ShareParts, 'metadata'>): number
 export function shareSettings(parts: ShareParts): (groupId: string) => ShareSettings {
   const configOf = groupConfigs(parts.config, parts.metadata)
   const cache = new WeakMap<GroupConfig, ShareSettings>()
-  // One request asks many times for the same group.
+  // Cache the last result, because one request looks up the same group many times.
   let latest: { readonly groupId: string; readonly settings: ShareSettings } | null = null
   const forget = (): void => {
     latest = null
@@ -67,7 +67,7 @@ function settingsOf(config: GroupConfig, version: number): ShareSettings {
 /** Applies share.auto.offset.reset. Rejects with a MoldauError if the log cannot be read. */
 export async function initialOffset(partition: Partition, offsetReset: string, parts: ShareParts): Promise<Offset> {
   if (offsetReset === 'earliest') return partition.logStartOffset
-  // If this wait fails, the group only starts a few records earlier.
+  // A failure of this wait is ignored: the group then just starts a few records earlier.
   await whenAcknowledgedIsCommitted(partition, parts.config.get('request.timeout.ms'), parts)
   const { highWatermark } = partition
   if (offsetReset === 'latest') return highWatermark

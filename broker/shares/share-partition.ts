@@ -22,7 +22,7 @@ import { expire, releaseMember, untilExpiryMs } from './window/expiry.ts'
 import type { Time } from './window/status.ts'
 import { NEVER, type Window } from './window/window.ts'
 
-/** Delays that end within this time of each other are ended together. */
+/** The minimum delay of the timer, so that locks and delays that expire close together are handled together. */
 const TIMER_MS_MIN = 5
 
 export interface SharePartitionOptions extends Omit<DeadLetterOptions, 'onChange'> {
@@ -32,7 +32,10 @@ export interface SharePartitionOptions extends Omit<DeadLetterOptions, 'onChange
 export interface ReadDemand extends Demand {
   readonly maxBytes: number
   readonly context: Pick<RequestContext, 'holds' | 'responseMemory'>
-  /** Asked after the read, because the session may have ended during it. */
+  /**
+   * Whether the records are still wanted. It is called after the read, because the session may have ended during the
+   * read.
+   */
   readonly isWanted: () => boolean
 }
 
@@ -51,20 +54,20 @@ export class SharePartition implements Waiting {
   readonly createdMs: TimestampMs
   /** The fetches that wait, the oldest first. They get records in this order. */
   readonly fetches = new Set<Waiting>()
-  /** Counted up by the periodic check, and set to 0 by each use. */
+  /** Incremented by the periodic check, and reset to 0 whenever the share partition is used. */
   idleChecks = 0
   /** Only one fetch reads from the disk at a time, because a second one would read the same records. */
   isReading = false
   readonly #o: SharePartitionOptions
   readonly #leaderEpoch: LeaderEpoch
   readonly #selector: BatchSelector
-  /** The settings at the latest call of `expire`. With null, the next `look` calls it in any case. */
+  /** The settings that were in effect at the latest call of `expire`. Null forces the next `look` to call `expire`. */
   #appliedSettings: ShareSettings | null = null
   #timer: Timer | null = null
   #timerEndMs = NEVER
   #isWoken = false
   #readsWithoutDelivery = 0
-  /** Offsets in which the log had no batch. They are read again when the log has grown. */
+  /** A range of offsets in which the last read found no batch. It is read again only when the log has grown. */
   #empty: { readonly from: Offset; readonly upto: Offset } | null = null
 
   constructor(o: SharePartitionOptions) {
@@ -110,7 +113,10 @@ export class SharePartition implements Waiting {
     return this.#nextOffset() !== NEVER
   }
 
-  /** The bytes that wait for a delivery, counted up to `enough`. A repeated delivery does not wait for more bytes. */
+  /**
+   * The number of bytes available for delivery, counted up to `enough`. Returns `enough` for a redelivery, which should
+   * not wait for more bytes.
+   */
   waitingBytes(enough: number): number {
     const from = this.#nextOffset()
     if (from === NEVER) return 0
@@ -184,7 +190,10 @@ export class SharePartition implements Waiting {
     for (const fetch of this.fetches) fetch.endWait()
   }
 
-  /** Does everything that a change of the window, the log, the settings or the time requires. */
+  /**
+   * Brings the share partition up to date after a change of the window, the log, the settings or the time: expires
+   * locks and delays, serves waiting fetches, stores changes, and writes dead letters.
+   */
   look(): void {
     if (!this.isCurrent) this.stored.close(NOT_LEADER)
     const { window } = this.stored
@@ -197,7 +206,8 @@ export class SharePartition implements Waiting {
     }
     this.#appliedSettings = settings
     this.#followLogStart(window)
-    // After a read without a delivery, the next `look` continues. So a long search does not block other requests.
+    // Stop after a read that delivers nothing, and continue in the next `look`, so that a long search for deliverable
+    // records does not block other requests.
     const readsWithoutDelivery = this.#readsWithoutDelivery
     for (const fetch of this.fetches) {
       if (this.isReading || this.#readsWithoutDelivery > readsWithoutDelivery || !this.hasRecords) break
@@ -225,7 +235,8 @@ export class SharePartition implements Waiting {
   #deliver(from: Offset, read: ReadResult, demand: ReadDemand, settings: ShareSettings): Delivery | null {
     const { window } = this.stored
     const { log } = this.partition
-    // Retention may have deleted the segment during the read, and its index of aborted transactions with it.
+    // Discard the read if `from` is now below the log start offset: retention may have deleted the segment during the
+    // read, together with its index of aborted transactions.
     if (window === null || !this.isCurrent || from < log.logStartOffset || !demand.isWanted()) return null
     const aborted = settings.isReadCommitted ? new AbortFinder(abortedBetween(log.state, from, read.endOffset)) : null
     const acquisition = new Acquisition(window, from, demand, settings, this.time)
@@ -233,7 +244,7 @@ export class SharePartition implements Waiting {
     return acquisition.count === 0 ? null : { records, bytes, acquisition }
   }
 
-  /** An earlier timer is kept, so that not every request has to set one. */
+  /** Sets the timer, unless it is already due to fire earlier. So most requests do not have to replace it. */
   #setTimer(afterMs: number): void {
     const { dataClock } = this.#o.parts
     const endMs = dataClock.monotonicMs() + afterMs

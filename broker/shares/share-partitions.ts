@@ -40,7 +40,10 @@ export class SharePartitions {
     for (const group of this.#groups.values()) yield* group.values()
   }
 
-  /** This broker must lead the partition. A new share partition is not loaded until it is verified. */
+  /**
+   * Returns the share partition, and creates it if necessary. This broker must lead the partition. The state of a new
+   * share partition is loaded by the first call of `stored.verify`.
+   */
   open(groupId: string, partition: Partition): SharePartition {
     const known = this.#groups.get(groupId)?.get(partition)
     if (known?.isCurrent) {
@@ -51,13 +54,14 @@ export class SharePartitions {
     return this.#create(groupId, partition)
   }
 
-  /** Ends the locks of a member, also in partitions that its session has forgotten. */
+  /** Releases a member's locks in all partitions, including those that were removed from its session. */
   release(groupId: string, memberId: string): void {
     for (const each of this.#groups.get(groupId)?.values() ?? []) each.release(memberId)
   }
 
   async describe(groupId: string, partition: Partition): Promise<Description> {
-    // Loading a share partition without a start offset would choose one, which only a fetch may do.
+    // Read the summary first. Loading a share partition that has no start offset would choose one, and only a fetch may
+    // do that.
     const key = { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition }
     const { errorCode, startOffset } = await this.#parts.persister.summary(key)
     if (errorCode !== ErrorCode.NONE || startOffset < 0) return { errorCode }
@@ -101,7 +105,10 @@ export class SharePartitions {
     return share
   }
 
-  /** New settings, topics or leaders may end a delay, or allow a dead letter that has failed. */
+  /**
+   * Re-examines all share partitions, because new settings, topics or leaders may end a delay, or let a failed dead
+   * letter write succeed.
+   */
   #reconfigure(): void {
     for (const each of this.all()) {
       each.deadLetters.endPause()
@@ -118,7 +125,10 @@ export class SharePartitions {
   }
 }
 
-/** The group coordinator does not inform leaders about a reset or a deletion, so they look for it. */
+/**
+ * The periodic check: closes an idle share partition, and otherwise compares it with its stored state. The comparison
+ * is needed because the group coordinator does not tell partition leaders when offsets are reset or deleted.
+ */
 function check(share: SharePartition): void {
   const { acquired = 0, changing = 0, archiving = 0 } = share.stored.window?.summary ?? {}
   const isInUse = share.fetches.size + acquired + changing + archiving > 0

@@ -14,10 +14,14 @@ import { type AcquireResult, type Delivery, SharePartition } from './share-parti
 import { OUTDATED, UNAVAILABLE } from './stored-window.ts'
 
 export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
-/** Even with a shorter MaxWaitMs, a fetch may take this long to load its partitions and to pass undeliverable records. */
+/**
+ * Even with a shorter MaxWaitMs, a fetch may take this long to load its partitions and to skip undeliverable records.
+ */
 const PREPARATION_MS = 1000
-/** A member that has not fetched for this long may have left its group for a reset, and kept its session. Its partitions
- *  are then compared with their stored state again. */
+/**
+ * A member that has not fetched for this long may have left its group, so that the offsets could be reset, while it
+ * kept its share session. Its partitions are then compared with their stored state again.
+ */
 const ABSENCE_MS = 1000
 
 export type Fetched = Map<Target, Delivery | Outcome>
@@ -57,7 +61,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
 
   begin(hasAcknowledged: boolean): this {
     const { session, arrivedMs } = this.#plan
-    // Storing an acknowledgement would have shown a reset.
+    // No comparison is needed if the request had acknowledgements, because storing them would have detected a reset.
     if (!hasAcknowledged && arrivedMs - session.fetchedMs >= ABSENCE_MS) {
       for (const target of session.targets.values()) if (target.verification === DONE) target.share = null
     }
@@ -108,18 +112,23 @@ export class SharePoll extends Later<Fetched> implements Waiting {
         this.#watched.add(found)
         if (found.hasRecords) ready.push([target, found])
       } else {
-        // The Java consumer would pass COORDINATOR_NOT_AVAILABLE to the application, although the next fetch may work.
+        // Hide COORDINATOR_NOT_AVAILABLE: the Java consumer would pass it to the application, although the next fetch
+        // may succeed.
         const outcome = found === UNAVAILABLE ? DONE : found
         this.#fetched.set(target, outcome)
-        // An error that the client already knows does not end the wait, or the client would fetch without a pause.
+        // An error that the previous response already reported does not end the wait. Otherwise the client would fetch
+        // in a tight loop.
         if (outcome !== DONE && outcome.errorCode !== target.reportedError) this.#isOver = true
       }
     }
     return ready
   }
 
-  /** Offsets are reset or deleted only while a group has no members. So each session compares a share partition with its
-   *  stored state before its first delivery. Returns null while this is in progress. */
+  /**
+   * Returns the share partition once this session has compared it with its stored state, or null while the comparison
+   * is in progress. Offsets are reset or deleted only while a group has no members, so a comparison before a session's
+   * first delivery detects every reset.
+   */
   #verified(target: Target): SharePartition | Outcome | null {
     const { verification } = target
     if (target.share !== null && verification !== DONE) {
@@ -149,7 +158,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     for (let index = firstIndex; index < ready.length && this.#recordsLeft > 0; index++) {
       const [target, share] = ready[index] as [Target, SharePartition]
       if (share.isReading || !share.hasRecords) continue
-      // The quota is checked before records are locked, because a locked record has used up a delivery.
+      // Check the quota before locking records, because locking a record increments its delivery count.
       if (context.isOverQuota?.()) {
         this.#isOver = true
         break
@@ -169,7 +178,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
           this.#isSuspended = false
           this.#take(target, read)
           this.#readFrom(ready, index + 1)
-          // Events during the read were ignored.
+          // Look again, because wake-ups during the read were ignored.
           if (!this.#isAnswered) this.wake()
         }
         result.then(proceed).catch(error => this.#abort(error))
@@ -224,7 +233,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   #end(): void {
     const { parts, context, session } = this.#plan
     this.#isAnswered = true
-    // A comparison that outlasts its fetch is not repeated, or a member that fetches rarely would never get a record.
+    // If a comparison with the stored state is still running, make sure that the next fetch does not start another one.
+    // Otherwise a member that fetches rarely would never get a record.
     session.fetchedMs = this.#isVerifying ? Number.POSITIVE_INFINITY : parts.clock.monotonicMs()
     if (session.fetch === this) session.fetch = null
     if (this.#deadline !== null) parts.partitions.deadlines.cancel(this.#deadline)

@@ -13,7 +13,7 @@ import { beginWrite, endWrite, restore } from './window/stored.ts'
 import type { Window } from './window/window.ts'
 
 export const NOT_LEADER = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-/** The share partition has to be loaded again. */
+/** The outcome if the stored state was reset or deleted. The share partition then has to be loaded again. */
 export const OUTDATED = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the offsets of the group were reset or deleted')
 export const UNAVAILABLE = refused(ErrorCode.COORDINATOR_NOT_AVAILABLE, 'the share coordinator is not available')
 const NO_STATE = refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'the group has no state for this partition')
@@ -41,7 +41,7 @@ export class StoredWindow {
   /** The start offset and the end of the batches that the coordinator has confirmed. */
   #storedStart: Offset = -1
   #storedEnd: Offset = -1
-  /** The highest start offset that was sent. A failed write may have stored it. */
+  /** The highest start offset that was sent to the coordinator. It may be stored even if the write failed. */
   #sentStart: Offset = -1
   #awaitingRead: Callback[] = []
   #awaitingWrite: Callback[] = []
@@ -51,7 +51,9 @@ export class StoredWindow {
     this.#o = options
   }
 
-  /** False if the next leader could deliver records again that are before the start of the window. */
+  /**
+   * Whether the window's start offset is stored. If not, the next leader could redeliver records that are before it.
+   */
   get isStartStored(): boolean {
     return this.window?.startOffset === this.#storedStart
   }
@@ -119,12 +121,14 @@ export class StoredWindow {
     const state = await this.#o.persister.read(this.#o.key, this.#o.leaderEpoch)
     if (state.errorCode !== ErrorCode.NONE || this.#closedWith !== null) return this.#outcomeOf(state)
     if (this.window === null) return await this.#load(state)
-    // A group that was deleted and created again can have the same state epoch as before.
+    // The state epoch alone does not show every reset, because a group that was deleted and recreated can have the same
+    // state epoch as before. So the start offset and the batches are compared too.
     const { stateEpoch, startOffset, stateBatches } = state
     const hasSameStart = startOffset >= this.#storedStart && startOffset <= this.#sentStart
     const hasLostBatches = stateBatches.length === 0 && this.#storedEnd > startOffset
     if (stateEpoch !== this.#stateEpoch || !hasSameStart || hasLostBatches) return OUTDATED
-    // A write that has failed is repeated now that the coordinator responds again.
+    // The stored start offset is behind if a write has failed. Retry the write, now that the coordinator responds
+    // again.
     if (startOffset < this.window.startOffset) void this.write()
     return DONE
   }

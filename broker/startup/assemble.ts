@@ -66,7 +66,10 @@ export interface Running {
   readonly stalls: Stalls
 }
 
-/** No replica is assigned to this id. A controller must not open the replicas that it had as a broker. */
+/**
+ * A broker id to which no replica is assigned. A controller-only node uses it, so that it does not open the replicas
+ * that it had when it was also a broker.
+ */
 const NO_BROKER = -2
 
 export async function assemble(

@@ -1,5 +1,5 @@
 // Creates the topics of `moldau.topics` and `moldau.topics.file` when a broker has started. A topic that exists is not
-// changed; its differences are logged.
+// changed; if it differs from the setting, the differences are logged.
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'

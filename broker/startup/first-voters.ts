@@ -14,7 +14,10 @@ export interface FirstVoterFlags {
 }
 
 const INITIAL = '--initial-controllers'
-/** The last character of an id has only two significant bits. Other characters would change when the id is encoded. */
+/**
+ * The last base64 character of a 16-byte id has only two significant bits, so it must be A, Q, g or w. Any other
+ * character would change when the id is decoded and encoded again.
+ */
 const WITH_DIRECTORY = /^(.*):([\w-]{21}[AQgw])$/
 
 /** Returns null if the directory gets no voters. Throws ERR_CONFIG. */

@@ -38,7 +38,7 @@ export class Gate {
 
   readonly onFrame: OnFrame = (frame, connection) => {
     if (this.#next !== null) return this.#next(frame, connection)
-    // The frame may be in pooled memory, which is valid only during this call.
+    // Copy the frame, because it may be in pooled memory that is valid only during this call.
     const kept = Buffer.from(frame)
     return this.opening.then(async next => {
       const response = next(kept, connection)

@@ -56,8 +56,8 @@ export async function openCatalog({
     markPlaces: [path.dirname(path.resolve(config.dataDirectory)), tmpdir()],
     bootstrapCheckpoint: () => bootstrapCheckpoint(clock.nowMs()),
     onEvent: (level, event, data) => {
-      // Kafka writes no clean-shutdown file in a directory without partitions. checkData has reported unclean
-      // shutdowns.
+      // Suppress `unclean-start` on data from Kafka. It can be a false alarm, because Kafka writes no clean-shutdown
+      // file in a directory without partitions, and checkData has already reported real unclean shutdowns.
       if (!isMovingIn || event !== 'unclean-start') logger[level](data, event)
     },
     onOffline

@@ -19,7 +19,7 @@ import { wholeBytes } from '../../storage/log/scan.ts'
 const READ_BYTES = 16 * 1024 * 1024
 
 export interface StoredMetadata {
-  /** Its features include kraft.version. */
+  /** The metadata. The features in this image include kraft.version. */
   readonly image: MetadataImage
   /** One line for each kind of unknown record. */
   readonly unknown: Set<string>
@@ -78,7 +78,8 @@ function applyBatch({ image, unknown }: StoredMetadata, bytes: Buffer, at: numbe
       image.apply(decodeMetadataRecord(value))
     } catch (error) {
       if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) unknown.add(error.message)
-      // A record may refer to something that an unknown record has created.
+      // Ignore other failures after an unknown record, because this record may refer to something that the unknown
+      // record has created.
       else if (unknown.size === 0 || !isFailure(error)) throw error
     }
   }

@@ -42,11 +42,13 @@ export async function addPartitions(
       exists(name, index) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     )
   }
-  // The metadata changes before the shard resigns. A topic that is newer than the change of the leader may be unknown to
-  // the next coordinator, which would take it for deleted and write no marker.
+  // Check the coordinator against the metadata, because the shard resigns only some time after the metadata names a new
+  // leader. In that gap, the shard could add a topic that was created after the leader change. The new coordinator
+  // might not know that topic yet, would treat it as deleted, and would write no marker to it.
   if (id !== '' && coordinatorOf(id, parts) !== config.nodeId)
     return resultOf(addition, () => ErrorCode.NOT_COORDINATOR)
-  // The connection of a leader is shared by many producers, so its requests are held for a shorter time.
+  // A request from a partition leader waits at most this long for the markers of the previous transaction. The limit is
+  // shorter than for producers, because many producers share the leader's connection.
   const holdMs = config.get('add.partitions.to.txn.retry.backoff.max.ms')
   const request = { producerId, producerEpoch, topics, clientVersion: sender === 'leader' ? EPOCH_PER_TRANSACTION : 0 }
   const { errorCode, response } = verifyOnly

@@ -1,6 +1,7 @@
 // Recognises markers that arrive late. After a time-out, a coordinator closes its connection and sends the marker again
 // on a new one. The first request may still arrive after that. Before transaction version 2, consecutive transactions
-// have the same producer epoch, so the late marker would end a part of the producer's next transaction.
+// have the same producer epoch, so the late marker would commit or abort the records that the producer's next
+// transaction has written so far.
 import type { RequestContext } from '../net/request-context.ts'
 
 /** The client id of the connections on which a coordinator sends markers (controller/links.ts). */
@@ -15,7 +16,10 @@ export class MarkerConnections {
     this.#isBroker = isBroker
   }
 
-  /** Called for each WriteTxnMarkers request. The result tells whether the request may still be performed. */
+  /**
+   * Called for each WriteTxnMarkers request. The returned function tells whether the request may still be performed: it
+   * returns false once the same coordinator has used a newer connection.
+   */
   note({ clientId, connectionId }: Pick<RequestContext, 'clientId' | 'connectionId'>): () => boolean {
     const brokerId = Number(COORDINATOR.exec(clientId ?? '')?.[1])
     if (!this.#isBroker(brokerId)) return () => true

@@ -54,7 +54,7 @@ export class MarkerSender {
     this.#calls.close()
   }
 
-  /** Leaves out the partitions of deleted topics. */
+  /** Groups the partitions by leader, and leaves out those of deleted topics. */
   #byLeader(partitions: PartitionSet): Map<BrokerId, MarkerTopics> {
     const byLeader = new Map<BrokerId, { name: string; partitionIndexes: number[] }[]>()
     for (const [name, indexes] of partitions) {
@@ -79,8 +79,11 @@ export class MarkerSender {
   }
 }
 
-/** After INVALID_PRODUCER_EPOCH, no later attempt could succeed. Either this coordinator has been replaced and cannot
- *  commit the completion, or the transaction was ended in that partition by a marker of an admin tool. */
+/**
+ * Whether the marker needs no retry. INVALID_PRODUCER_EPOCH counts as done, because no retry could succeed: either this
+ * coordinator has been replaced, and so cannot complete the transaction anyway, or an admin tool has ended the
+ * transaction in that partition with its own marker.
+ */
 function isDone(errorCode: number | undefined): boolean {
   return errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
 }

@@ -1,6 +1,6 @@
 // Appends transaction markers to partitions that this broker leads (KafkaApis.handleWriteTxnMarkersRequest). A marker
-// counts as written when it is committed. It is accepted below the disk reserve too, so a full disk keeps no transaction
-// open.
+// counts as written when it is committed. Markers are accepted even when free space is below the disk reserve, so that
+// a full disk does not keep transactions open.
 import { buildMarker, type Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
@@ -86,7 +86,7 @@ export class MarkerWriter {
       return
     }
     try {
-      // Copied, because each log writes its own offset into the batch.
+      // Append a copy, because each log writes its own offset into the batch.
       partition.whenCommitted(partition.append(Buffer.from(batch)), { done })
     } catch (error) {
       if (!isFailure(error)) throw error

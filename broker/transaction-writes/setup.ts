@@ -17,7 +17,10 @@ import { MarkerSender } from './marker-sender.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { Verification } from './verification.ts'
 
-/** A running broker responds within COMMIT_TIMEOUT_MS. A silent one has lost its leaderships after this time. */
+/**
+ * The timeout of requests to other brokers. A running broker responds within COMMIT_TIMEOUT_MS, and an unresponsive
+ * broker will have lost its leaderships by the time a request times out.
+ */
 const LINK_TIMEOUT_MS = COMMIT_TIMEOUT_MS + 2_000
 
 export interface TransactionOptions

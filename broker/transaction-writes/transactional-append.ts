@@ -10,7 +10,10 @@ import type { Verification } from './verification.ts'
 const ABORTABLE_SINCE = 11
 /** From this version of Produce on, the leader adds the partition to the transaction. */
 const ADDS_SINCE = 12
-/** These become NOT_ENOUGH_REPLICAS, after which every client sends the batch again to the same broker. */
+/**
+ * Temporary errors of the verification. They are converted to NOT_ENOUGH_REPLICAS, after which every client retries the
+ * batch on the same broker.
+ */
 const TEMPORARY: ReadonlySet<number> = new Set([
   ErrorCode.NETWORK_EXCEPTION,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -38,7 +41,7 @@ export function appendInTransaction(
       errorCode === ErrorCode.NONE ? appendNow(partition, bytes) : refusal(errorCode, apiVersion)
     const known = verification.check(partition, writer)
     if (known !== null) return finish(known, batch)
-    // Copied, because the memory of the request is reused after its handler has returned.
+    // Copy the batch, because the request's memory is reused after its handler has returned.
     const copy = Buffer.from(batch)
     return new Promise((resolve, reject) => {
       verification.verify(partition, writer, baseSequence(copy, 0), errorCode => {

@@ -15,7 +15,10 @@ export interface Writer extends Producer {
   readonly verifyOnly: boolean
 }
 
-/** With NONE, the write is allowed. It must be appended before this function returns, or a marker could come first. */
+/**
+ * Receives the result of a verification. With NONE, the write is allowed, and the callback must append it before
+ * returning. Otherwise a marker could be appended first.
+ */
 export type Verdict = (errorCode: number) => void
 
 export interface VerificationOptions {
@@ -31,7 +34,10 @@ interface Pending {
   readonly writes: { readonly sequence: number; readonly done: Verdict }[]
 }
 
-/** The number of remembered first batches that were refused. Each one is needed until its producer has tried again. */
+/**
+ * The maximum number of entries in `#refused`. An entry is needed only until its producer has retried the refused
+ * batch.
+ */
 const REFUSED_MAX = 50_000
 
 export class Verification {
@@ -56,7 +62,8 @@ export class Verification {
     if (asked !== undefined) return null
     const isOpen = state?.producerEpoch === writer.producerEpoch && state.currentTxnFirstOffset >= 0
     if (isOpen || (writer.verifyOnly && !this.#o.isEnabled())) return ErrorCode.NONE
-    // Such an id cannot be encoded, which would fail the other producers in the same request to the coordinator.
+    // Refuse an id that is too long to encode here. Otherwise it would fail the whole request to the coordinator,
+    // including the other producers in it.
     return isIdTooLong(writer.transactionalId) ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : null
   }
 
@@ -74,20 +81,25 @@ export class Verification {
     all.set(writer.producerId, pending)
     this.#o.ask(writer, partition.topicPartition, errorCode => {
       if (all.get(writer.producerId) !== pending) return
-      // Another leader may have appended the marker.
+      // The result is valid only if this broker has been the leader throughout. Otherwise another leader may have
+      // appended the transaction's marker meanwhile.
       const hasLed = partition.isLeader && partition.leaderEpoch === pending.leaderEpoch
       const answer = errorCode === ErrorCode.PRODUCER_FENCED ? ErrorCode.INVALID_PRODUCER_EPOCH : errorCode
       this.#settle(partition, pending, hasLed ? answer : ErrorCode.NOT_LEADER_OR_FOLLOWER)
     })
   }
 
-  /** Called before a marker is appended. A response that is under way may be about the transaction that it ends. */
+  /**
+   * Called before a marker is appended. Fails a pending verification for the transaction that the marker ends, because
+   * the coordinator's response would be stale.
+   */
   onMarker(partition: Partition, { producerId, producerEpoch, transactionVersion }: Marker): void {
     const pending = this.#pending.get(partition)?.get(producerId)
     if (pending === undefined) return
     const epoch = pending.writer.producerEpoch
     if (epoch < producerEpoch) this.#settle(partition, pending, ErrorCode.INVALID_PRODUCER_EPOCH)
-    // In version 2, writes with the epoch of the marker belong to the next transaction.
+    // In transaction version 2, a write with the marker's epoch belongs to the next transaction, so its verification
+    // continues.
     else if (epoch === producerEpoch && transactionVersion < EPOCH_PER_TRANSACTION) {
       this.#settle(partition, pending, ErrorCode.INVALID_TXN_STATE)
     }

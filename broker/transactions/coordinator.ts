@@ -69,7 +69,8 @@ export class TransactionCoordinator extends Coordinator<TransactionShard> {
   ): Promise<number> {
     const shards = this.activeShards()
     if (typeof shards === 'number') return shards
-    // Tools take a transaction that is in no list for a hanging one, so an incomplete list must be an error.
+    // Return an error instead of an incomplete list, because admin tools treat a transaction that no coordinator lists
+    // as hanging.
     const isComplete = this.#parts.ledPartitions().every(index => this.shards.get(index)?.status === 'active')
     if (!isComplete) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     const nowMs = this.#parts.clock.nowMs()

@@ -5,14 +5,17 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
 import { isPrepared, NO_PARTITIONS, type PartitionSet, type Producer, type Transaction } from './transaction.ts'
 
-/** The highest epoch that a client gets. The next one, the largest int16, is needed for the markers that fence it. */
+/**
+ * The highest epoch that a client gets. The next epoch, the largest int16, is reserved for the markers that fence a
+ * producer with this epoch.
+ */
 export const LAST_EPOCH = 32_766
 
 export interface Facts {
   readonly nowMs: TimestampMs
   /** The finalised transaction.version. */
   readonly level: number
-  /** An unused producer id. It is null unless the previous attempt has asked for one. */
+  /** An unused producer id. It is null unless the previous decision for this request was 'needs-producer-id'. */
   readonly freshProducerId: number | null
 }
 
@@ -26,7 +29,9 @@ export type Decision =
 
 export interface InitRequest {
   readonly timeoutMs: number
-  /** The producer that wants a new epoch for itself (KIP-360). Null for a producer that starts. */
+  /**
+   * The id and epoch of a running producer that asks for a new epoch (KIP-360). Null for a producer that is starting.
+   */
   readonly expected: Producer | null
 }
 
@@ -69,7 +74,8 @@ export function decideInit(current: Transaction | undefined, request: InitReques
   if (expected !== null && expected.producerId !== producerId && !isBeforeRotation(current, expected)) return FENCED
   if (isPrepared(current)) return wait(current)
   if (expected !== null && !isSame(current, expected)) {
-    // A producer with an old epoch must not abort the transaction of its successor.
+    // The previous epoch is accepted as a retry only if no transaction is ongoing. Otherwise a producer with an old
+    // epoch could abort the transaction of its successor.
     const isRepeated = expected.producerEpoch === lastEpoch && current.state !== 'Ongoing'
     return isRepeated ? empty(producerId, producerEpoch, previousProducerId, lastEpoch) : FENCED
   }
@@ -83,8 +89,10 @@ export function decideInit(current: Transaction | undefined, request: InitReques
   return empty(freshProducerId, 0, expected === null ? -1 : producerId, last)
 }
 
-/** Aborts an ongoing transaction without its producer. The markers get the next epoch, so that partitions refuse
- *  further records of that producer. */
+/**
+ * Aborts an ongoing transaction on the coordinator's own initiative. The markers get the next epoch, so that partitions
+ * refuse further records from the transaction's producer.
+ */
 export function decideFence(current: Transaction, facts: Facts): Decision {
   if (facts.level >= EPOCH_PER_TRANSACTION) return prepareWithNextEpoch(current, false, facts)
   return accept({ ...prepare(current, false, facts), producerEpoch: current.producerEpoch + 1, lastEpoch: -1 })
@@ -124,22 +132,25 @@ export function decideEnd(current: Transaction | undefined, request: EndRequest,
   if (request.producerEpoch !== current.producerEpoch) return FENCED
   if (current.state === 'Ongoing') return accept(prepare(current, request.commits, facts))
   const repeated = decideRepeatedEnd(current, request.commits)
-  // The request may be about a later transaction of this epoch, if this coordinator was replaced without noticing it.
-  // The state is written again, because such a coordinator cannot commit a record.
+  // The request looks like a retry. But if this coordinator is stale (replaced without noticing), the request may be
+  // about a later transaction with the same epoch. Writing the state again confirms the leadership, because a stale
+  // coordinator cannot commit a record.
   return repeated.kind === 'accept' ? accept({ ...current }) : repeated
 }
 
 function decideEndWithNextEpoch(current: Transaction, request: EndRequest, facts: Facts): Decision {
   const { state } = current
   const isRotated = isBeforeRotation(current, request) && current.producerEpoch === 0
-  // EndTxn is answered before the markers are written, so this producer may end its next transaction already.
+  // EndTxn is answered before the markers are written, so the producer may already be ending its next transaction. That
+  // request waits until the previous transaction is complete.
   if (isPrepared(current) && isSame(nextProducerOf(current), request)) return wait(current)
   if (request.producerId !== current.producerId && !isRotated) return UNKNOWN_PRODUCER
   if (isRotated || request.producerEpoch === current.producerEpoch - 1) {
     return state === 'Ongoing' || state === 'Empty' ? FENCED : decideRepeatedEnd(current, request.commits)
   }
   if (request.producerEpoch !== current.producerEpoch || request.producerEpoch > LAST_EPOCH) return FENCED
-  // An abort is always possible, because a producer cannot know whether a failed write has begun a transaction.
+  // Without an ongoing transaction, a commit is refused but an abort is accepted, because a producer cannot know
+  // whether a failed write has begun a transaction.
   if (state !== 'Ongoing' && request.commits) return WRONG_STATE
   return prepareWithNextEpoch(current, request.commits, facts)
 }
@@ -196,7 +207,10 @@ function isSame(one: Producer, other: Producer): boolean {
   return one.producerId === other.producerId && one.producerEpoch === other.producerEpoch
 }
 
-/** Whether the request has the last epoch of the previous producer id. */
+/**
+ * Whether the request uses the previous producer id with its last epoch, that is, the id and epoch from before the
+ * epochs ran out.
+ */
 function isBeforeRotation({ previousProducerId }: Transaction, { producerId, producerEpoch }: Producer): boolean {
   return producerId >= 0 && producerId === previousProducerId && producerEpoch >= LAST_EPOCH
 }

@@ -9,7 +9,10 @@ const ID_BYTES_MAX = 32_767
 const ID_BYTES = 240
 const TOPIC_BYTES = 400
 const PARTITION_BYTES = 24
-/** New ids may fill this share of the memory. The rest is kept for the transactions of known ids. */
+/**
+ * New transactional ids may use up to this fraction of the memory limit. The rest is reserved for the transactions of
+ * existing ids.
+ */
 const SHARE_OF_IDS = 0.9
 
 export interface MemoryUse {

@@ -15,17 +15,19 @@ import { encodeRecord, isOpen, isPrepared, type Transaction, type TransactionRec
 
 export type Decide = (current: Transaction | undefined, facts: Facts) => Decision
 
-/** The pause between two attempts to write markers doubles from the first value to the second one. */
+/** The backoff between attempts to write markers starts at RETRY_MS and doubles up to RETRY_MS_MAX. */
 const RETRY_MS = 10
 const RETRY_MS_MAX = 250
-/** No request is held for a transaction whose markers have taken this long. A partition is then unavailable, and a held
- *  request would only delay the later responses on its connection. */
+/**
+ * Requests stop waiting for a transaction's markers once the markers have been pending for this long. Such a delay
+ * means that a partition is unavailable, and a waiting request would only delay the later responses on its connection.
+ */
 export const HOLD_MS_MAX = 2_000
 
 /** A prepared transaction whose markers this broker is writing. */
 interface Ending {
   readonly sinceMs: number
-  /** Continues the held requests, in the order of their arrival. */
+  /** The callbacks that resume the requests waiting for these markers, in arrival order. */
   readonly held: Set<() => void>
 }
 
@@ -61,7 +63,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
       const decision = decide(current, { nowMs: parts.clock.nowMs(), level: parts.level(), freshProducerId })
       if (decision.kind === 'accept') return await this.#store(id, decision.next)
       if (decision.kind === 'refuse') {
-        // The refusal may depend on a record that is not committed yet.
+        // Wait until all appended records are committed before refusing, because the refusal may depend on one of them.
         const { errorCode } = await this.submit(() => ({ records: [], response: null }))
         return refuse(errorCode === ErrorCode.NONE ? decision.errorCode : errorCode)
       }
@@ -104,7 +106,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
       return refuse(ErrorCode.POLICY_VIOLATION)
     }
     const outcome = this.submit(() => ({ records: [{ id, value: next }], response: next }))
-    // If the append has failed, the state has not changed.
+    // Continue only if the append has succeeded; a failed append leaves the state unchanged.
     if (this.state.all.get(id) === next) this.#continue(id, next)
     return outcome
   }
@@ -117,7 +119,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
       void this.#end(id, transaction)
     } else if (transaction.state === 'Ongoing' && !this.#timeouts.has(id)) {
       const nowMs = this.awakeMs()
-      // The start may come from the clock of an earlier coordinator, and lie in the future.
+      // The start time may come from an earlier coordinator's clock, and so may be in the future.
       const ageMs = Math.max(0, clock.nowMs() - transaction.startMs)
       this.#timeouts.set(id, nowMs + transaction.timeoutMs - ageMs)
       this.#checkAtMs = Math.min(this.#checkAtMs, nowMs + settings.timeoutCheckIntervalMs)
@@ -131,7 +133,8 @@ export class TransactionShard extends Shard<TransactionRecord> {
     const { leadership } = this
     const ending: Ending = { sinceMs: this.awakeMs(), held: new Set() }
     this.#endings.set(id, ending)
-    // Until the decision is committed, the next coordinator could make the opposite one.
+    // Send no marker until the decision is committed, because until then the next coordinator could decide the
+    // opposite.
     if (!(await this.whenCommitted())) return
     const { producerId, producerEpoch, clientVersion: transactionVersion } = prepared
     const commits = prepared.state === 'PrepareCommit'
@@ -207,7 +210,8 @@ export class TransactionShard extends Shard<TransactionRecord> {
   }
 
   async #timeOut(id: string, nowMs: number): Promise<void> {
-    // The producer may end the transaction while this decision waits for a producer id.
+    // Check the timeout again each time the decision runs, because the producer may end the transaction while the abort
+    // waits for a new producer id.
     const decide: Decide = (current, facts) =>
       current !== undefined && (this.#timeouts.get(id) ?? Infinity) <= nowMs
         ? decideFence(current, facts)

@@ -8,7 +8,7 @@ import { bytesOf, type MemoryUse } from './limits.ts'
 import { decodeRecord, encodeRecord, isOpen, type Transaction, type TransactionRecord } from './transaction.ts'
 
 const CHUNK_BYTES = 256 * 1024
-/** Snapshots contain records of this transaction.version, which have all fields. */
+/** The transaction.version whose record format is used in snapshots. Records of this version have all fields. */
 const SNAPSHOT_LEVEL = 1
 
 type Packed = readonly [key: Buffer, value: Buffer | null]
@@ -37,7 +37,7 @@ export class TransactionsState implements StoredState {
     return this.#open
   }
 
-  /** The value of an id without the changes that may still be reverted. */
+  /** The committed value of an id: changes that may still be reverted are left out. */
   committedValue(id: string): Transaction | null {
     const undo = this.#undo.find(each => each.id === id)
     return undo ? undo.value : (this.#all.get(id) ?? null)

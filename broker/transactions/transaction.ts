@@ -4,7 +4,10 @@ import { decodeTransactionRecord, encodeTransactionRecord } from '../../protocol
 import { isFailure } from '../../protocol/failure.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
 
-/** The index is the number of the state in the log. Kafka has the last two only in memory, and moldau not at all. */
+/**
+ * The transaction states, indexed by their number in the log. The last two are never stored: Kafka uses them only in
+ * memory, and moldau does not use them.
+ */
 export const STATES = [
   'Empty',
   'Ongoing',
@@ -28,11 +31,14 @@ export interface Producer {
 
 export interface Transaction extends Producer {
   readonly state: TransactionState
-  /** The producer id whose epochs ran out, or -1. It identifies a repeated request. */
+  /** The producer id whose epochs ran out, or -1. It is kept to recognise a retried request that still has this id. */
   readonly previousProducerId: number
   /** The producer id that replaces the current one when the markers are written, or -1. */
   readonly nextProducerId: number
-  /** The epoch with which InitProducerId counts as repeated, or -1. It is not stored in the log. */
+  /**
+   * The producer's previous epoch, or -1. An InitProducerId request with this epoch is a retry. It is not stored in the
+   * log.
+   */
   readonly lastEpoch: number
   readonly timeoutMs: number
   readonly partitions: PartitionSet

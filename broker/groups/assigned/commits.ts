@@ -1,5 +1,5 @@
-// Which members of consumer and streams groups may commit and fetch offsets (ConsumerGroup.java), and how the offsets
-// of a running group are set from outside.
+// Decides which members of consumer and streams groups may commit and fetch offsets (ConsumerGroup.java). Also
+// implements the seek, in which an administrator sets the offsets of a group that has members.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from '../offsets.ts'
 import type { GroupRecord } from '../records.ts'
@@ -16,13 +16,14 @@ export function checkMemberCommit(group: AssignedGroup, request: CommitRequest, 
   const { generationIdOrMemberEpoch: epoch, memberId } = request
   if (epoch < 0 && group.size === 0) return ErrorCode.NONE
   const current = group.currents.get(memberId)
-  // After STALE_MEMBER_EPOCH, a client may repeat its commit in the next epoch. That would undo a seek.
+  // A member that a seek has fenced gets UNKNOWN_MEMBER_ID. With STALE_MEMBER_EPOCH, its client might retry the commit
+  // in the next epoch, and overwrite the offsets that the seek has set.
   if (!current || current.state === MemberState.MUST_REJOIN) return ErrorCode.UNKNOWN_MEMBER_ID
   if (apiVersion < MEMBER_EPOCHS_SINCE && group.classicSessionMs(memberId) === null)
     return ErrorCode.UNSUPPORTED_VERSION
   if (epoch < 0 || epoch > current.memberEpoch) return staleCode(group, memberId)
   if (epoch === current.memberEpoch) return ErrorCode.NONE
-  // An older epoch is accepted for partitions that the member has owned ever since (KIP-1251).
+  // Accept an older member epoch if the member has owned all of the partitions since that epoch (KIP-1251).
   const isOwner = request.topics.every(topic =>
     topic.partitions.every(each => epoch >= (group.ownedSince(memberId, topic, each.partitionIndex) ?? Infinity))
   )

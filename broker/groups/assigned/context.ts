@@ -1,4 +1,4 @@
-// What an operation on a group gets from the broker, and how it refuses a request.
+// The context that an operation on a group gets from the broker, and the Refusal with which it rejects a request.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -32,7 +32,8 @@ export class Refusal {
 
   constructor(errorCode: number, errorMessage: string | null = null) {
     this.errorCode = errorCode
-    // A message may contain texts from a request, which together can be too long for a string of the protocol.
+    // Truncate the message: it may quote strings from the request, and so exceed the maximum length of a protocol
+    // string.
     this.errorMessage = errorMessage?.slice(0, MESSAGE_MAX) ?? null
   }
 }
@@ -41,7 +42,7 @@ export function invalid(message: string): Refusal {
   return new Refusal(ErrorCode.INVALID_REQUEST, message)
 }
 
-/** A promise only if the response has to wait until records are committed. */
+/** The result of an operation. It is a promise only if the response has to wait until records are committed. */
 export type Result<T> = T | Refusal | Promise<T | Refusal>
 
 /** Converts a refusal to a response. */
@@ -55,18 +56,22 @@ export interface Context {
   readonly config: GroupConfig
   readonly broker: Pick<BrokerConfig, 'get'>
   readonly topics: Topics
-  /** Further records for the batch of this operation. */
+  /** Records to append in the same batch as the operation's own changes, for example committed offsets. */
   readonly records: GroupRecord[]
-  /** Work that begins when the batch is appended. While it runs, its name is in `runningJobs` of the group. */
+  /**
+   * Jobs to start once the operation's batch is appended. While a job runs, its name is in the group's `runningJobs`.
+   */
   readonly jobs: { readonly name: string; readonly work: (job: Job) => Promise<void> }[]
 }
 
-/** Lets asynchronous work run further operations on its group. They are refused if the group has been deleted, or if
- *  this broker has lost the leadership. */
+/**
+ * The handle through which a background job runs operations on its group. These operations are refused if the group has
+ * been deleted, or if this broker has lost the leadership.
+ */
 export interface Job {
   readonly persister: Persister
-  /** The result arrives when all changes of the group are committed. */
+  /** Runs an operation. Its result is returned when all changes of the group are committed. */
   run<T>(operation: (context: Context) => T): Result<T>
-  /** Resolves when the event loop has done its other work. */
+  /** Yields to the event loop. */
   pause(): Promise<void>
 }

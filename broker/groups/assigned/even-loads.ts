@@ -1,9 +1,10 @@
-// Computes how further partitions or tasks are divided among members that already have different loads.
+// Computes how to divide additional partitions or tasks among members so that their loads become as even as possible. A
+// member's load is the number of partitions or tasks that it has.
 
 export interface EvenLoads {
-  /** Every member with a lower load is raised to this one. */
+  /** Every member whose load is below this level gets enough to reach it. */
   readonly level: number
-  /** This many members at the level get one more. */
+  /** The number of members that end up at `level` + 1, because the division leaves a remainder. */
   readonly extras: number
 }
 
@@ -12,7 +13,7 @@ export function evenLoads(loads: readonly number[], further: number): EvenLoads 
   const sorted = Int32Array.from(loads).sort()
   let sum = further
   let members = 0
-  // A member takes part if the members with lower loads can be raised to its load.
+  // Include members, least loaded first, as long as there is enough to raise all included members to the same load.
   for (const load of sorted) {
     if (load * members > sum) break
     sum += load

@@ -1,4 +1,4 @@
-// What consumer, share and streams groups have in common. The group epoch grows when a new assignment is needed. The
+// The base class of consumer, share and streams groups. The group epoch grows when a new assignment is needed. The
 // assignment epoch is the group epoch for which the target assignment was computed. A member's epoch is the assignment
 // epoch that the member has reached (KIP-848). The tables are stored in the log; all other fields are only in memory.
 import type { OffsetsRecord } from '../../../protocol/cluster/offsets.ts'
@@ -10,13 +10,21 @@ import type { GroupType } from '../records.ts'
 import { type Context, type Job, Refusal, type Topic } from './context.ts'
 import { type Change, count, createTable, type RecordType, type Table, type ValueOf, type Watcher } from './table.ts'
 
-/** The numbers of consumer groups in MemberState.java. MUST_REJOIN is Kafka's UNKNOWN, which also fences the member. */
+/**
+ * Member states, numbered as for consumer groups in MemberState.java. MUST_REJOIN is Kafka's UNKNOWN, a state in which
+ * Kafka also fences the member.
+ */
 export const MemberState = { STABLE: 0, UNREVOKED: 1, UNRELEASED: 2, MUST_REJOIN: 127 } as const
 
 export const JOIN_EPOCH = 0
-/** The epoch of a static member that has left and whose partitions are kept for its successor. */
+/**
+ * The epoch of a static member that has left temporarily. Its partitions are kept for the next member that joins with
+ * the same instance id.
+ */
 export const AWAY_EPOCH = -2
-/** A member that joins before the first assignment gets this epoch, because 0 means that it has not joined. */
+/**
+ * A member that joins before the first assignment gets this epoch, because epoch 0 means that a member has not joined.
+ */
 const FIRST_EPOCH = 1
 
 export interface Identity {
@@ -31,7 +39,9 @@ export interface Progress {
   readonly state: number
 }
 
-/** Something that a member must do within its rebalance time-out, unless its epoch changes. */
+/**
+ * An action that a member must complete within its rebalance timeout. It is cancelled if the member's epoch changes.
+ */
 export interface Duty {
   readonly what: 'revoke' | 'rejoin' | 'sync'
   readonly memberEpoch: number
@@ -47,17 +57,20 @@ export abstract class AssignedGroup {
   abstract readonly currents: Table<Progress>
 
   readonly groupId: string
-  /** The changes of the running operation, and its reasons for a new group epoch. */
+  /** The changes that the running operation has made, and the reasons why it has raised the group epoch. */
   readonly journal: Change[] = []
   readonly reasons: string[] = []
   readonly history: Cause[] = []
   readonly runningJobs = new Set<string>()
   /** Instance id -> member id. */
   readonly instances = new Map<string, string>()
-  /** The end of each session, on the monotonic clock. It may contain members that were removed. */
+  /**
+   * Member id -> the time at which its session expires, on the monotonic clock. The map may still contain removed
+   * members.
+   */
   readonly sessions = new Map<string, number>()
   readonly duties = new Map<string, Duty>()
-  /** No session or duty ends before this time. */
+  /** No session and no rebalance timeout (`duties`) expires before this time. */
   checkAtMs = Infinity
   /** When the last removal of a member happened, on the monotonic clock. */
   lastRemovalMs = -Infinity
@@ -65,10 +78,13 @@ export abstract class AssignedGroup {
   assignFromMs = -Infinity
   /** The log end offset after the group's last record. */
   endOffset: Offset = 0
-  /** The `version` of the topics that the metadata hash reflects. It is -1 after the subscribed topics have changed. */
+  /**
+   * The `Topics.version` from which the metadata hash was computed. It is reset to -1 when the subscribed topics
+   * change.
+   */
   topicsVersion = -1
   readonly #tables = new Map<RecordType, Table<unknown>>()
-  /** The number of members that have their whole target, by member epoch. */
+  /** Member epoch -> the number of members in that epoch that have reached their whole target assignment. */
   readonly #stableCounts = new Map<number, number>()
 
   constructor(groupId: string) {
@@ -101,7 +117,10 @@ export abstract class AssignedGroup {
     return this.#stableCounts.get(this.assignmentEpoch) === this.size ? 'Stable' : 'Reconciling'
   }
 
-  /** Asks for a new assignment. Several reasons in one operation raise the group epoch only once. */
+  /**
+   * Raises the group epoch, so that a new assignment is computed. Several calls in one operation raise the epoch only
+   * once.
+   */
   bump(reason: string, metadataHash = this.head.get('')?.metadataHash ?? 0n): void {
     const isRaised = this.reasons.length > 0 && this.epoch > this.assignmentEpoch
     this.reasons.push(reason)
@@ -130,8 +149,10 @@ export abstract class AssignedGroup {
     return null
   }
 
-  /** Called before the first operation if the group id belongs to a classic group. Throws unless this group may replace
-   *  it. `classic` is null if that group has only offsets. */
+  /**
+   * Called before the first operation if the group id belongs to a classic group. Throws unless this group may replace
+   * the classic group. `classic` is null if the classic group has only offsets.
+   */
   replace(_classic: ClassicGroup | null, _context: Context): void {
     throw ofOtherType(this.groupId, this.type)
   }
@@ -145,7 +166,10 @@ export abstract class AssignedGroup {
   /** Called before DeleteGroups erases the empty group. An error code prevents the deletion. */
   beforeDeletion?(job: Job): Promise<number>
 
-  /** Subclasses create their tables in the order head, members, targetHead, targets, currents. */
+  /**
+   * Creates a table. Subclasses must create theirs in the order head, members, targetHead, targets, currents, because
+   * `erase` depends on this order.
+   */
   protected table<T extends RecordType>(type: T, ...watchers: Watcher<ValueOf<T>>[]): Table<ValueOf<T>> {
     const table = createTable(type, this.journal, watchers)
     this.#tables.set(type, table)
@@ -163,13 +187,16 @@ export abstract class AssignedGroup {
   }
 }
 
-/** A group in which each partition has one owner, which commits its offsets: a consumer group or a streams group. */
+/**
+ * A group in which each partition has one owner, and the owner commits the partition's offsets: a consumer group or a
+ * streams group.
+ */
 export abstract class CommittingGroup extends AssignedGroup {
   /** The member epoch in which the member got the partition, or undefined if the member does not own it (KIP-1251). */
   abstract ownedSince(memberId: string, topic: Pick<Topic, 'name' | 'topicId'>, partition: number): number | undefined
   /** Notes that the member has given up everything that it had to revoke. */
   abstract endRevocation(memberId: string): void
-  /** Moves everything that is assigned to the member to what it has to revoke. */
+  /** Marks the member's whole assignment as pending revocation. */
   abstract revokeAll(memberId: string): void
 
   isSubscribedTo(topic: string): boolean {

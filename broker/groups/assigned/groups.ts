@@ -39,7 +39,7 @@ export interface AssignedGroupsOwner {
 
 export type Operation<G, T> = (group: G, context: Context) => T
 
-/** The pause before expired members are removed again, after their tombstones could not be appended. */
+/** If the tombstones of expired members could not be appended, their removal is retried after this delay. */
 const RETRY_MS = 1_000
 const STATE_REASONS: Readonly<Record<string, string>> = {
   Empty: 'the last member has left',
@@ -65,7 +65,10 @@ export class AssignedGroups {
     return this.#deadlines.earliestMs
   }
 
-  /** Restores a group from records below `endOffset`, which may not be committed yet. It is inactive until `start`. */
+  /**
+   * Restores a group from records below `endOffset`, which may not be committed yet. The group is inactive until
+   * `start` is called.
+   */
   add(group: AssignedGroup, records: ReadonlyMap<string, string>, endOffset: Offset): void {
     for (const [key, value] of records) {
       const record = decodeAssigned(key, value)
@@ -88,7 +91,7 @@ export class AssignedGroups {
     this.#groups.clear()
   }
 
-  /** Runs an operation on the group with this id, which must be of this class. */
+  /** Runs an operation on the group with this id. The group must be an instance of the class `of`. */
   ask<G extends AssignedGroup, T>(
     of: GroupClass<G>,
     groupId: string,

@@ -22,7 +22,7 @@ export interface Heartbeat {
   readonly instanceId?: string | null
 }
 
-/** The checks that need no group. */
+/** Validates the heartbeat as far as is possible without looking at the group. */
 export function heartbeatFault({ groupId, memberId, memberEpoch, rackId, instanceId }: Heartbeat): Refusal | null {
   if (memberId.trim() === '') return invalid('the member id is empty')
   if (groupId.trim() === '') return invalid('the group id is empty')
@@ -32,8 +32,10 @@ export function heartbeatFault({ groupId, memberId, memberEpoch, rackId, instanc
   return memberEpoch === AWAY_EPOCH && !instanceId ? invalid('only a static member can leave with epoch -2') : null
 }
 
-/** Throws unless the sender is a member or may become one. A heartbeat with the member's previous epoch means that the
- *  last response was lost. It is accepted if `ownsOnlyAssigned` returns true. */
+/**
+ * Throws unless the sender is a member or may become one. A heartbeat with the member's previous epoch means that the
+ * last response was lost. Such a heartbeat is accepted if `ownsOnlyAssigned` returns true.
+ */
 export function admit(
   group: AssignedGroup,
   context: Context,
@@ -60,7 +62,8 @@ function join(group: AssignedGroup, context: Context, memberId: string, instance
   const holder = group.instances.get(instanceId ?? '')
   if (holder === undefined) checkRoom(group, context, memberId)
   else if (holder !== memberId) {
-    // A static member of the classic protocol stops without leaving.
+    // The instance id can be taken over if its holder has left, or if the holder uses the classic protocol, whose
+    // static members shut down without sending a leave request.
     if (group.currents.get(holder)?.memberEpoch !== AWAY_EPOCH && group.classicSessionMs(holder) === null) {
       const message = `the instance id ${instanceId} belongs to member ${holder}, which has not left`
       throw new Refusal(ErrorCode.UNRELEASED_INSTANCE_ID, message)
@@ -75,7 +78,10 @@ export function checkRoom(group: AssignedGroup, { broker }: Context, memberId: s
   throw new Refusal(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: ${key}=${broker.get(key)}`)
 }
 
-/** Gives everything that a static member had to its successor. No other member is affected. */
+/**
+ * Moves the record, target and assignment of a static member from its old member id to its new one. No other member is
+ * affected.
+ */
 export function takeOver(group: AssignedGroup, oldId: string, newId: string): void {
   if (group.members.get(newId)) throw invalid(`member ${newId} cannot take the instance id of member ${oldId}`)
   const member = group.members.get(oldId) as Identity
@@ -85,11 +91,11 @@ export function takeOver(group: AssignedGroup, oldId: string, newId: string): vo
   group.members.set(newId, member)
   if (target) group.targets.set(newId, target)
   group.currents.set(newId, { ...current, memberEpoch: JOIN_EPOCH, previousMemberEpoch: JOIN_EPOCH })
-  // The assignment that is being computed has a target only for the old id.
+  // The assignment that is being computed has a target only for the old id, so another assignment is needed.
   if (group.runningJobs.has(ASSIGNING)) group.bump(`static member ${member.instanceId} returned during an assignment`)
 }
 
-/** Throws if the member is unknown, or if the instance id is not the member's. */
+/** Throws if the member is unknown, or if the member has a different instance id. */
 export function memberOf(group: AssignedGroup, memberId: string, instanceId: string | null): Progress {
   const found = findMember(group, memberId, instanceId)
   if (found instanceof Refusal) throw found
@@ -108,7 +114,7 @@ function findMember(group: AssignedGroup, memberId: string, instanceId: string |
   )
 }
 
-/** Handles a heartbeat with a negative epoch. */
+/** Handles a heartbeat with a negative epoch, with which a member leaves the group. */
 export function leave(
   group: AssignedGroup,
   context: Context,
@@ -137,7 +143,7 @@ export function leaveGroup(group: AssignedGroup, context: Context, leaving: read
   return { errorCode: ErrorCode.NONE, members }
 }
 
-/** `reasons` says for each member id what has happened to the member. */
+/** Removes the members in `reasons`, which maps each member id to the reason for its removal. */
 export function removeMembers(group: AssignedGroup, context: Context, reasons: ReadonlyMap<string, string>): void {
   if (reasons.size === 0) return
   for (const [memberId, reason] of reasons) {
@@ -147,12 +153,14 @@ export function removeMembers(group: AssignedGroup, context: Context, reasons: R
   }
   followTopics(group, context)
   group.lastRemovalMs = group.size === 0 ? -Infinity : context.now.monotonicMs
-  // With the time 0, the next member that joins gets its assignment at once.
+  // Reset the assignment timestamp, so that the next member to join does not wait for the assignment interval.
   if (group.size === 0) group.targetHead.set('', { assignmentEpoch: group.epoch, assignmentTimestamp: 0 })
   group.membersRemoved(context)
 }
 
-/** Member ids of these protocols are random, so the name includes the instance id or the client id. */
+/**
+ * Names a member in messages. Member ids of these protocols are random, so the instance id or the client id is added.
+ */
 export function nameOf(group: AssignedGroup, memberId: string): string {
   const member = group.members.get(memberId)
   const label = member?.instanceId ?? member?.clientId

@@ -1,6 +1,6 @@
 // Sets of partitions or tasks, an index of their owners, and the next step of a member towards its target.
 
-/** Partitions of a topic, or tasks of a subtopology, as records and messages have them. */
+/** Partitions of a topic, or tasks of a subtopology, in the form used in records and messages. */
 export type Entry = ({ readonly topicId: string } | { readonly subtopologyId: string }) & {
   readonly partitions: readonly number[]
   readonly assignmentEpochs?: readonly number[] | null
@@ -11,7 +11,7 @@ export type Owned = Map<string, Map<number, number>>
 
 const idOf = (entry: Entry): string => ('topicId' in entry ? entry.topicId : entry.subtopologyId)
 
-/** `epoch` applies to entries without epochs. */
+/** Converts entries to a map. `epoch` is the assignment epoch for entries that have no `assignmentEpochs`. */
 export function ownedOf(entries: readonly Entry[], epoch = 0): Owned {
   const owned: Owned = new Map()
   for (const entry of entries) {
@@ -50,12 +50,12 @@ export function ownsOnly(reported: readonly Entry[] | null, assigned: readonly E
 }
 
 export interface Step {
-  /** What the member has and keeps, and what it has and must give up. */
+  /** The member's current partitions, split into those that it keeps and those that it must revoke. */
   readonly kept: Owned
   readonly revoked: Owned
-  /** What the member keeps, and the free part of the rest of its target. */
+  /** The partitions that the member keeps, plus the partitions of its target that no other member has. */
   readonly reached: Owned
-  /** True if another member still has a part of the target. */
+  /** True if another member still has a partition of this member's target. */
   readonly isWaiting: boolean
 }
 
@@ -97,7 +97,7 @@ export class Owners {
     return this.of(id, partition).every(owner => owner.memberId === memberId)
   }
 
-  /** `epoch` applies to entries without epochs. */
+  /** `epoch` is the assignment epoch for entries that have no `assignmentEpochs`. */
   add(memberId: string, entries: readonly Entry[], epoch: number): void {
     for (const entry of entries) {
       const id = idOf(entry)

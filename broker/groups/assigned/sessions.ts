@@ -1,13 +1,18 @@
-// The time limits of members, and the interval of their heartbeats.
+// The session and rebalance timeouts of members, and the interval of their heartbeats.
 import type { Context } from './context.ts'
 import { type AssignedGroup, type Duty, MemberState, type Progress } from './group.ts'
 import { removeMembers } from './members.ts'
 import { untilAssignmentMs } from './target.ts'
 
-/** A member that leaves is often the beginning of a rolling restart. For this long, the others ask for news more often. */
+/**
+ * For this long after a member is removed, the remaining members send heartbeats more often. The removal is often the
+ * start of a rolling restart, so more assignment changes are likely.
+ */
 const AFTER_REMOVAL_MS = 60_000
 const AFTER_REMOVAL_FACTOR = 5
-/** Limits the size of the batch with the tombstones. The remaining members are removed by the next check. */
+/**
+ * Limits the size of the tombstone batch for expired members. Members that do not fit are removed by the next check.
+ */
 const REMOVAL_BYTES_MAX = 256 * 1024
 const TOMBSTONES_PER_MEMBER = 3
 const TOMBSTONE_BYTES = 20
@@ -28,7 +33,7 @@ export function renewSession(group: AssignedGroup, context: Context, memberId: s
   else group.duties.delete(memberId)
 }
 
-/** Starts the member's rebalance time-out, unless it is already running for the same duty. */
+/** Starts the member's rebalance timeout for the action `what`, unless it is already running for that action. */
 export function expect(group: AssignedGroup, { now }: Context, memberId: string, what: Duty['what']): void {
   const { memberEpoch } = group.currents.get(memberId) as Progress
   const running = group.duties.get(memberId)
@@ -38,7 +43,10 @@ export function expect(group: AssignedGroup, { now }: Context, memberId: string,
   group.checkAtMs = Math.min(group.checkAtMs, atMs)
 }
 
-/** Removes the members whose time is over. Their limits stay until the next check, because the append may fail. */
+/**
+ * Removes the members whose session or rebalance timeout has expired. Their deadlines are kept until the next check, so
+ * that the removal is retried if the append fails.
+ */
 export function expireMembers(group: AssignedGroup, context: Context): void {
   const late = new Map<string, string>()
   let bytes = 0
@@ -63,8 +71,10 @@ export function expireMembers(group: AssignedGroup, context: Context): void {
   removeMembers(group, context, late)
 }
 
-/** A member learns of a change only from its next heartbeat, so the interval is shorter while a change is expected.
- *  `isWaiting` is true if the caller expects a change for a reason of its own protocol. */
+/**
+ * A member learns of a change only from its next heartbeat, so the interval is shorter while a change is expected.
+ * `isWaiting` is true if the caller expects a change for a reason that is specific to the group type.
+ */
 export function heartbeatIntervalMs(
   group: AssignedGroup,
   context: Context,
@@ -74,7 +84,7 @@ export function heartbeatIntervalMs(
   const usualMs = context.config.get(`${group.type}.heartbeat.interval.ms`)
   const shortestMs = context.broker.get('moldau.group.rebalance.heartbeat.interval.ms')
   if (shortestMs === 0) return usualMs
-  // One millisecond for each member limits a group to about 1,000 heartbeats a second.
+  // An interval of at least 1 ms per member limits a group to about 1,000 heartbeats a second.
   const shortMs = Math.max(shortestMs, group.size)
   const current = group.currents.get(memberId) as Progress
   if (isWaiting || group.stateOf(current) === MemberState.UNRELEASED) return Math.min(usualMs, shortMs)

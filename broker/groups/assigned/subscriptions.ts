@@ -7,7 +7,7 @@ import type { Watcher } from './table.ts'
 export interface Subscription {
   readonly key: string
   readonly names: ReadonlySet<string>
-  /** Empty if there is none. */
+  /** Empty if the subscription has no regular expression. */
   readonly regex: string
   members: number
 }
@@ -56,7 +56,7 @@ export class Subscriptions {
   }
 }
 
-/** The form in which the names of a subscription are stored. */
+/** Returns the topic names of a subscription in the form in which they are stored. */
 export function sortedNames(names: Iterable<string>): string[] {
   return [...new Set(names)].sort()
 }

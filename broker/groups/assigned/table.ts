@@ -1,5 +1,6 @@
-// The records of one type that belong to a group, by member id or regular expression. A type of which a group has only
-// one record uses the id ''. Each change is noted in a journal, from which it is appended to the log or reverted.
+// A table holds a group's records of one type, keyed by member id or regular expression. If a group has only one record
+// of a type, its key is ''. Each change is noted in a journal, which is later either appended to the log or used to
+// revert the changes.
 import type { OffsetsRecord } from '../../../protocol/cluster/offsets.ts'
 
 export type RecordType = OffsetsRecord['type']
@@ -55,7 +56,10 @@ export function lastChanges(journal: readonly Change[]): Change[] {
   return [...changes.values()]
 }
 
-/** Compares two values of one schema, in the fields that `b` has. isDeepStrictEqual is too slow for large groups. */
+/**
+ * Compares two values of the same schema, looking only at the fields that `b` has. isDeepStrictEqual is too slow for
+ * large groups.
+ */
 export function isSame(a: unknown, b: unknown): boolean {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
@@ -65,7 +69,7 @@ export function isSame(a: unknown, b: unknown): boolean {
   return true
 }
 
-/** Changes a counter in an index, and removes the counter at zero. */
+/** Changes a counter in an index, and removes the counter when it reaches zero. */
 export function count<K>(counts: Map<K, number>, key: K, by: number): void {
   const sum = (counts.get(key) ?? 0) + by
   if (sum === 0) counts.delete(key)

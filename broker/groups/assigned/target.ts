@@ -1,26 +1,33 @@
-// Decides when a group needs a new target assignment, and computes and stores it. A small group gets it within the
-// heartbeat. For a large group, a job continues the work in slices, and members keep their old target meanwhile.
+// Decides when a group needs a new target assignment, and computes and stores it. For a small group, this is done while
+// the heartbeat is handled. For a large group, a background job continues the work in slices, and members keep their
+// old target meanwhile.
 import { type Context, Refusal } from './context.ts'
 import type { AssignedGroup } from './group.ts'
 import type { Table } from './table.ts'
 
-/** A computation that can be interrupted. It yields the work done since the last yield; one unit is one partition that
- *  it has looked at. Slices are limited by work and not by time, so that the simulator can repeat them. */
+/**
+ * A computation that can be paused. Each yield reports the units of work done since the previous yield; one unit is one
+ * partition examined. Slices are limited by work units and not by time, so that simulator runs are deterministic.
+ */
 export type Work<T> = Generator<number, T>
 
 export const ASSIGNING = 'assigning'
 const WORK_PER_SLICE = 20_000
-/** The work for comparing the target of one member, and for writing it. */
+/** The cost, in work units, of comparing one member's target and of writing it. */
 const WORK_TO_COMPARE = 30
 const WORK_TO_WRITE = 130
-/** Keeps the batch of a slice far below max.message.bytes. A record is about as long as its JSON. */
+/**
+ * Writing a record costs one work unit per this many characters of its JSON, which is about as long as the encoded
+ * record. This keeps the batch of one slice far below max.message.bytes.
+ */
 const CHARACTERS_PER_WORK = 10
 
 /** Asks for a new assignment if a subscribed topic was created or deleted, or has got more partitions. */
 export function followTopics(group: AssignedGroup, { topics }: Context): void {
   if (group.topicsVersion === topics.version) return
   group.topicsVersion = topics.version
-  // A sum does not depend on the order of the topics. Racks are left out, because no assignor uses them.
+  // The hashes are summed, so that the order of the topics does not matter. Racks are not hashed, because no assignor
+  // uses them.
   let sum = 0
   for (const name of group.subscribedTopics()) {
     const topic = topics.byName.get(name)
@@ -44,7 +51,7 @@ function hashOf(text: string): number {
   return hash >>> 0
 }
 
-/** How long the next assignment has to wait. Changes that come in that time share one assignment. */
+/** How long the next assignment has to wait. All changes during that time are handled by one assignment. */
 export function untilAssignmentMs(group: AssignedGroup, { now, config }: Context): number {
   const ageMs = now.wallMs - (group.targetHead.get('')?.assignmentTimestamp ?? 0)
   // The age is negative if the clock of the previous coordinator was ahead.
@@ -52,8 +59,11 @@ export function untilAssignmentMs(group: AssignedGroup, { now, config }: Context
   return Math.ceil(Math.max(0, restMs, group.assignFromMs - now.monotonicMs))
 }
 
-/** `assign` must copy what it needs from the group before it returns, because the group changes between slices. It must
- *  accept old targets that overlap: a coordinator may have stored only a part of the last assignment. */
+/**
+ * `assign` must copy what it needs from the group before it returns, because the group changes between slices. It must
+ * also cope with previous targets that overlap, because a coordinator may have stored only a part of the last
+ * assignment.
+ */
 export function assignIfDue<T>(
   group: AssignedGroup & { readonly targets: Table<T> },
   context: Context,
@@ -65,7 +75,8 @@ export function assignIfDue<T>(
   const work = store(group, assign())
   /** Returns true when nothing is left to do. */
   const slice = ({ now }: Context): boolean => {
-    // The last member has left meanwhile, or a seek has raised the epochs.
+    // This assignment is obsolete if the assignment epoch has advanced meanwhile: the last member has left, or an
+    // administrator has set the offsets (a seek).
     if (group.assignmentEpoch >= epoch) return true
     for (let done = 0; done < WORK_PER_SLICE; ) {
       const step = work.next()

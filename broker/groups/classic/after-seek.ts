@@ -9,8 +9,11 @@ import type { CoordinatorClock } from '../../coordination/ports.ts'
 import { type GroupMetadata, isSeekGeneration } from '../records.ts'
 import type { GroupsState } from '../state.ts'
 
-/** The default heartbeat interval of kafkajs and other clients is 3 seconds. kafkajs sends no heartbeat earlier, and
- *  measures from the response to the previous one, which may arrive shortly after the seek. */
+/**
+ * How long after a seek the fetches are ended. It is slightly more than the default heartbeat interval of kafkajs and
+ * other clients (3 seconds), because kafkajs sends no heartbeat before that interval has passed. kafkajs measures the
+ * interval from the previous heartbeat response, which may arrive shortly after the seek.
+ */
 const AFTER_MS = 3_250
 
 export interface AfterSeekParts {
@@ -40,7 +43,7 @@ export class AfterSeek {
   #schedule(groupId: string, value: GroupMetadata): void {
     const timer = this.#parts.clock.after(AFTER_MS, () => {
       this.#timers.delete(timer)
-      // When all members have joined again, another generation is stored.
+      // If a newer generation is stored, the members have joined again, and no fetch needs to be ended.
       if (this.#state.metadata.get(groupId) !== value) return
       for (const { topic, partition } of this.#state.offsetsOf(groupId)) this.#parts.endFetches(topic, partition)
     })

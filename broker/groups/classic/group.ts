@@ -79,8 +79,10 @@ export interface ClassicGroup {
   readonly members: Map<string, Member>
   /** groupInstanceId -> memberId. */
   readonly instances: Map<string, string>
-  /** Member ids that the error MEMBER_ID_REQUIRED has assigned, but that have not joined yet -> the time at which they
-   *  expire (KIP-394). */
+  /**
+   * Member ids that were handed out with MEMBER_ID_REQUIRED and have not joined yet, each with the time at which it
+   * expires (KIP-394).
+   */
   readonly pendingJoins: Map<string, number>
   /** Members of this generation whose SyncGroup has not arrived yet. */
   readonly pendingSyncs: Set<string>
@@ -139,8 +141,10 @@ export function createGroup(groupId: string, wallMs: number): ClassicGroup {
   }
 }
 
-/** Restores a group from its last stored generation. Its members do not expire before the group has handled the input
- *  `loaded`. */
+/**
+ * Restores a group from its last stored generation. Its members do not expire before `step` has handled the group's
+ * `loaded` input.
+ */
 export function groupFrom(groupId: string, stored: GroupMetadata): ClassicGroup {
   const group = createGroup(groupId, stored.currentStateTimestamp)
   group.generationId = stored.generation
@@ -223,8 +227,10 @@ export function supportsProtocols(group: ClassicGroup, protocolType: string, pro
   return protocols.some(protocol => (group.supportCounts.get(protocol.name) ?? 0) === group.members.size)
 }
 
-/** Each member votes for the first of its protocols that all members support. The protocol with the most votes wins. If
- *  several have the same number of votes, the first of them in the leader's list wins. */
+/**
+ * Each member votes for the first of its protocols that all members support. The protocol with the most votes wins. If
+ * several have the same number of votes, the one that comes first in the leader's list wins.
+ */
 export function selectProtocol(group: ClassicGroup): string {
   const votes = new Map<string, number>()
   const leader = group.members.get(group.leaderId ?? '')

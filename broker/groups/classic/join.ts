@@ -57,7 +57,7 @@ export function onJoin(context: StepContext, input: Join): void {
   else joinWithId(context, input)
 }
 
-/** If a group has group.max.size members, only these members may join again (KIP-389). */
+/** If a group has reached group.max.size, only its existing members may join (KIP-389). */
 function hasRoom(context: StepContext, memberId: string): boolean {
   const { group, settings } = context
   const member = group.members.get(memberId)
@@ -141,9 +141,11 @@ function joinWithId(context: StepContext, input: Join): void {
   }
 }
 
-/** Returns NONE if the group has this member. If another member uses the instance id, returns FENCED_INSTANCE_ID, which
- *  ends the client. A member that a seek (seek.ts) has removed gets UNKNOWN_MEMBER_ID instead. Its client must not end,
- *  because it may already have joined again with a new id. */
+/**
+ * Returns NONE if the group has this member. If another member uses the instance id, returns FENCED_INSTANCE_ID, which
+ * is fatal for the client. A member that a seek (seek.ts) has removed gets UNKNOWN_MEMBER_ID instead. Its client must
+ * not get a fatal error, because it may already have joined again with a new id.
+ */
 export function checkMember(group: ClassicGroup, memberId: string, groupInstanceId: string | null): number {
   if (groupInstanceId !== null) {
     const holder = group.instances.get(groupInstanceId)

@@ -62,7 +62,10 @@ export class LiveGroups {
     for (const group of [...this.#groups.values()]) this.#start(group)
   }
 
-  /** Called when a consumer or streams group has replaced this classic group, or when a consumer group has become it. */
+  /**
+   * Called when a consumer or streams group has replaced this classic group, or when a consumer group was converted to
+   * a classic group.
+   */
   reload(groupId: string): void {
     const old = this.#groups.get(groupId)
     if (old) this.#resign(old, ErrorCode.REBALANCE_IN_PROGRESS)
@@ -117,7 +120,7 @@ export class LiveGroups {
   }
 
   #start(group: ClassicGroup): void {
-    // Only a consumer group that has become classic stores members without a leader.
+    // A stored generation has members but no leader only if a consumer group was downgraded to a classic group.
     const isDowngraded = group.members.size > 0 && this.#owner.stored(group.groupId)?.leader === null
     this.run(group, { kind: 'loaded', isDowngraded })
   }

@@ -96,7 +96,7 @@ export function syncArrived(context: StepContext, memberId: string): void {
   if (group.pendingSyncs.size === 0) group.syncDeadlineMs = Infinity
 }
 
-/** Tells the members that wait for their assignment that this generation gets none. */
+/** Fails the waiting SyncGroup requests, because this generation will get no assignment. */
 export function dropAssignments(context: StepContext, errorCode: number): void {
   for (const member of context.group.members.values()) {
     member.assignment = NO_ASSIGNMENT

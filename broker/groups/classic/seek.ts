@@ -1,20 +1,23 @@
-// Sets the offsets of a group that has members: an OffsetCommit with `removeMembers`, which only moldau knows. The
-// members are removed with UNKNOWN_MEMBER_ID, so that every client joins again and fetches its offsets.
-// (FENCED_INSTANCE_ID would end the clients of static members.) The new offsets and a generation without members are
-// stored in one batch. So every coordinator that knows the new offsets refuses commits of the removed members.
+// A seek sets the offsets of a group that has members. The request is an OffsetCommit with `removeMembers`, a field
+// that exists only in moldau. The members are removed with UNKNOWN_MEMBER_ID, so that every client joins again and
+// fetches its offsets. (FENCED_INSTANCE_ID would be fatal for the clients of static members.) The new offsets and a
+// generation without members are stored in one batch. So every coordinator that knows the new offsets refuses commits
+// of the removed members.
 //
-// Until members have joined again, the group is in PreparingRebalance, not Empty: an empty group accepts commits without
-// a member id, also from a client that has just lost its membership.
+// Until members have joined again, the group is in PreparingRebalance, not Empty: an empty group accepts commits
+// without a member id, even from a client that has just lost its membership.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type ClassicGroup, checkBy } from './group.ts'
 import { completeJoinIfReady, stopSyncWait } from './rebalance.ts'
 import { answer, changeState, evict, type Input, type StepContext, store } from './step-context.ts'
 
-/** How long the group waits after a seek for the removed members to join again. If none of them has joined by then, the
- *  group waits for the first one. A member that joins later causes another rebalance. Members learn of their removal
- *  from their next heartbeat, by default after at most 3 seconds, or a little later in an idle kafkajs client
- *  (after-seek.ts). In a cluster, a kafkajs client often joins only after 5 seconds: for each broker without one of its
- *  partitions it pauses for that long, and it joins after the last pause. */
+/**
+ * How long the group waits after a seek for the removed members to join again. If none of them has joined by then, the
+ * group waits for the first one. A member that joins later causes another rebalance. Members learn of their removal
+ * from their next heartbeat, by default after at most 3 seconds, or a little later in an idle kafkajs client
+ * (after-seek.ts). In a cluster, a kafkajs client often joins only after 5 seconds: it pauses for 5 seconds for each
+ * broker that has none of its partitions, and joins only when the last pause has ended.
+ */
 const RETURN_MS = 6_000
 /** How long a group without members stays in PreparingRebalance after a seek: the default session time-out of Java
  *  consumers. */
@@ -41,8 +44,10 @@ export function endsWithSeek(group: ClassicGroup): boolean {
   return group.state === 'Empty' && group.protocolName !== null
 }
 
-/** Called for a group that was loaded after a seek. The number of removed members is not stored, so the group waits
- *  until the time limit. */
+/**
+ * Called for a group that was loaded after a seek. The number of removed members is not stored, so the group cannot
+ * tell when all have joined again, and waits for the full timeout.
+ */
 export function onLoadedAfterSeek(context: StepContext): void {
   const { group, now } = context
   const ageMs = Math.max(0, now.wallMs - group.stateTimestampMs)

@@ -76,7 +76,7 @@ export type Input =
   | { readonly kind: 'leave'; readonly token: Token; readonly members: readonly LeavingMember[] }
   /** Sets offsets although the group has members (seek.ts). */
   | { readonly kind: 'seek'; readonly token: Token; readonly offsets: readonly GroupRecord[] }
-  /** A member has committed offsets. This renews the member's session. */
+  /** A member has committed offsets, which renews its session. */
   | { readonly kind: 'committed-offsets'; readonly memberId: string }
   | { readonly kind: 'ticked' }
   | { readonly kind: 'stored'; readonly ticket: number }

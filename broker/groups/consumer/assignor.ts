@@ -15,11 +15,14 @@ export interface Assignee {
 /** Members with the same subscription. */
 export interface Cohort {
   readonly members: Assignee[]
-  /** The subscribed topics that exist. It is read once, during the assignment. */
+  /** The subscribed topics that exist. This iterable is consumed once, during the assignment. */
   readonly topics: Iterable<readonly [topicId: Uuid, partitionCount: number]>
 }
 
-/** Topics with the same subscribers. An assignor fills `owners` with the index in `members` for each partition. */
+/**
+ * Topics with the same subscribers. For each partition, the assignor sets `owners[partition]` to the owner's index in
+ * `members`.
+ */
 export interface Pool {
   readonly members: Assignee[]
   readonly topics: { readonly topicId: Uuid; readonly owners: Int32Array }[]
@@ -28,7 +31,8 @@ export interface Pool {
 export const NO_OWNER = -1
 
 export function cohortsOf(group: ConsumerState, { byName }: Topics): Cohort[] {
-  // If a topic changes before it is read, the group epoch grows, and another assignment follows.
+  // Topics are looked up lazily, during the assignment. If a topic changes before it is looked up, the group epoch is
+  // raised anyway, and another assignment follows.
   function* existing(subscription: Subscription): Cohort['topics'] {
     for (const name of group.topicsOf(subscription)) {
       const topic = byName.get(name)
@@ -44,7 +48,7 @@ export function cohortsOf(group: ConsumerState, { byName }: Topics): Cohort[] {
   return [...cohorts.values()]
 }
 
-/** Pools with fewer members come first. */
+/** Groups the topics into pools. Pools with fewer members come first in the result. */
 export function* poolsOf(cohorts: readonly Cohort[]): Work<Pool[]> {
   const topics = new Map<Uuid, { readonly partitionCount: number; readonly subscribers: number[] }>()
   for (const [index, cohort] of cohorts.entries()) {

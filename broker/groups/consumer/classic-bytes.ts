@@ -21,7 +21,8 @@ export function readMember(joined: Joined, topics: Topics): { member: Member; ow
   const bytes = protocols[0]?.metadata
   const names = bytes && subscribedTopicsOf(bytes)
   if (!names) return null
-  // Some assignors of kafkajs write the fields of version 0 under a higher version number.
+  // Decoding may fail for a valid member: some kafkajs assignors write only the fields of version 0 under a higher
+  // version number. Such a member has no rack and claims no partitions.
   const subscription = orNull(() => decodeSubscription(bytes).subscription)
   const supportedProtocols = protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) }))
   return {
@@ -40,7 +41,7 @@ export function readMember(joined: Joined, topics: Topics): { member: Member; ow
   }
 }
 
-/** Leaves out deleted topics. */
+/** Replaces topic names with topic ids, and leaves out deleted topics. */
 export function withIds(
   entries: readonly { topic: string; partitions: number[] }[],
   { byName }: Topics
@@ -51,7 +52,7 @@ export function withIds(
   })
 }
 
-/** The assignment has the version of the member's subscription. */
+/** Encodes an assignment for a classic member, in the same version as the member's subscription. */
 export function assignmentBytes(member: Member, entries: readonly TopicPartitions[], topics: Topics): Buffer {
   const version = member.classicMemberMetadata?.supportedProtocols[0]?.metadata.readInt16BE(0) ?? 0
   const assignedPartitions = withNames(entries, topics).map(({ topicName, partitions }) => ({

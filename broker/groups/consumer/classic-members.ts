@@ -40,8 +40,8 @@ export function classicJoin(
   const holder = group.instances.get(instanceId ?? '')
   if (holder === undefined) checkRoom(group, context, memberId)
   if (request.memberId !== '') {
-    // An unknown id usually comes from MEMBER_ID_REQUIRED. If the sender claims partitions, it is a removed member, which
-    // must learn that it has lost them.
+    // An unknown member id is usually one that was handed out with MEMBER_ID_REQUIRED, and may join. But a sender that
+    // claims partitions is a removed member. `memberOf` refuses it, so that it learns that it has lost the partitions.
     if (instanceId !== null || read.owned.length > 0) memberOf(group, memberId, instanceId)
   } else if (holder !== undefined) takeOver(group, holder, memberId)
   else if (instanceId === null && client.apiVersion >= REQUIRES_MEMBER_ID_SINCE) {
@@ -82,7 +82,8 @@ export function classicSync(group: ConsumerState, context: Context, request: Syn
     throw new Refusal(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   }
   renewSession(group, context, memberId)
-  // A member that has to revoke partitions needs this response to learn which ones.
+  // A member with an outdated epoch must join again, unless it has partitions to revoke: it needs this response to
+  // learn which ones.
   if (current.memberEpoch < group.assignmentEpoch && current.state !== MemberState.UNREVOKED) {
     expect(group, context, memberId, 'rejoin')
     throw new Refusal(ErrorCode.REBALANCE_IN_PROGRESS)
@@ -96,7 +97,8 @@ export function classicHeartbeat(group: ConsumerState, context: Context, request
   const { memberId } = request
   const { memberEpoch, state, assignedPartitions } = currentOf(group, request)
   renewSession(group, context, memberId)
-  // A classic member may have replaced the last static member of the consumer protocol.
+  // The group may now have only classic members, if a classic member has taken over the instance id of the last member
+  // that used the consumer protocol.
   if (downgradeIfDue(group, context)) return { errorCode: ErrorCode.REBALANCE_IN_PROGRESS }
   updateTarget(group, context)
   const canAdvance = (): boolean => {

@@ -7,7 +7,7 @@ import type { ConsumerState } from './state.ts'
 
 type Described = NonNullable<ResponseDraft<typeof consumerGroupDescribe>['groups']>[number]
 
-/** KIP-1099. */
+/** The protocol that a member uses (KIP-1099). */
 const MemberType = { CLASSIC: 0, CONSUMER: 1 } as const
 
 export function describeConsumers(group: ConsumerState, context: Context): Described {

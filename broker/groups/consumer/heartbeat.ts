@@ -17,7 +17,7 @@ import type { ConsumerState, Member } from './state.ts'
 export type ConsumerRequest = RequestOf<typeof consumerGroupHeartbeat>
 export type ConsumerResponse = ResponseDraft<typeof consumerGroupHeartbeat>
 
-/** The checks that need no group. */
+/** Validates the heartbeat as far as is possible without looking at the group. */
 export function consumerFault(request: ConsumerRequest, assignors: readonly string[]): Refusal | null {
   const fault = heartbeatFault(request)
   if (fault) return fault
@@ -56,7 +56,7 @@ export function consumerHeartbeat(
   }
 }
 
-/** Clients send all fields when they join, and after a request has failed. */
+/** Whether the heartbeat has all fields. Clients send all fields when they join, and after a request has failed. */
 function isComplete(request: ConsumerRequest): boolean {
   const hasSubscription = request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null
   return hasSubscription && request.rebalanceTimeoutMs !== -1 && request.topicPartitions !== null
@@ -64,7 +64,8 @@ function isComplete(request: ConsumerRequest): boolean {
 
 function memberFrom(request: ConsumerRequest, { clientId, clientHost }: Client, stored: Member | undefined): Member {
   const { subscribedTopicNames: names, rebalanceTimeoutMs } = request
-  // A static member that restarts with other settings does not inherit those of its predecessor.
+  // A joining member starts from the defaults, so a static member that restarts does not inherit the fields of its
+  // previous member record.
   const old = request.memberEpoch === JOIN_EPOCH ? undefined : stored
   return {
     instanceId: request.instanceId ?? old?.instanceId ?? null,

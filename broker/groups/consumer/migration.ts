@@ -1,5 +1,6 @@
 // Converts a running classic group to a consumer group when the first member of the consumer protocol joins, and back
-// when the last one is gone. The records of both types are in one batch, and the members keep their partitions.
+// when the last one is gone. The tombstones of the old group and the records of the new one are written in one batch,
+// and the members keep their partitions.
 import { decodeAssignment } from '../../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type Context, Refusal } from '../assigned/context.ts'
@@ -45,13 +46,14 @@ export function upgrade(group: ConsumerState, context: Context, classic: Classic
     claims.set(memberId, read.owned)
     renewSession(group, context, memberId)
   }
-  // During a cooperative rebalance, a member still uses partitions that are in no assignment (KIP-429).
+  // During a cooperative rebalance, a member may still use partitions that are missing from every stored assignment
+  // (KIP-429). So each member also gets the partitions that it claims to own.
   for (const [memberId, owned] of claims) give(group, memberId, [...group.heldBy(memberId), ...owned])
   group.targetHead.set('', { assignmentEpoch: epoch, assignmentTimestamp: 0 })
   group.bump('the classic group became a consumer group')
 }
 
-/** Makes the member the owner of those of the partitions that no other member has. */
+/** Assigns the `wanted` partitions to the member, except those that another member already has. */
 function give(group: ConsumerState, memberId: string, wanted: readonly TopicPartitions[]): void {
   const { epoch, owners } = group
   const { reached } = stepTowards(new Map(), ownedOf(wanted, epoch), (id, each) => owners.isFreeFor(memberId, id, each))
@@ -83,8 +85,8 @@ export function downgradeIfDue(group: ConsumerState, context: Context): boolean 
       member.classicMemberMetadata?.supportedProtocols.find(({ name }) => name === protocol)?.metadata ?? NO_ASSIGNMENT,
     assignment: assignmentBytes(member, group.heldBy(memberId), context.topics)
   }))
-  // A batch that is too large would also prevent the removal of the member that has left. Each member has three
-  // tombstones and its entry in the classic record.
+  // Do not downgrade if the batch might be too large: a failed append would also undo the removal of the member that
+  // has left. Each member adds four items to the batch: three tombstones and its entry in the classic group record.
   const sizeOf = ({ memberId, clientId, subscription, assignment }: (typeof members)[number]): number =>
     4 * (RECORD_BYTES + Buffer.byteLength(group.groupId + memberId + clientId)) +
     subscription.length +
@@ -93,8 +95,8 @@ export function downgradeIfDue(group: ConsumerState, context: Context): boolean 
     group.tooLargeInEpoch = group.epoch
     return false
   }
-  // With the latest member epoch as the generation, members can commit before they join again. A generation without a
-  // leader makes every coordinator that loads it begin a rebalance.
+  // The highest member epoch becomes the generation, so that members can commit offsets before they join again. The
+  // generation is stored without a leader, which makes any coordinator that loads it begin a rebalance.
   const generation = [...group.currents.all.values()].reduce((most, each) => Math.max(most, each.memberEpoch), 1)
   const value = {
     protocolType: 'consumer',

@@ -1,5 +1,5 @@
-// The assignor "range": each subscriber of a topic gets consecutive partitions. Topics with the same subscribers and the
-// same number of partitions are divided in the same way, as joins need it (RangeAssignor.java).
+// The assignor "range": each subscriber of a topic gets consecutive partitions. Topics with the same subscribers and
+// the same number of partitions are divided in the same way, as stream joins require (RangeAssignor.java).
 import type { Work } from '../assigned/target.ts'
 import { type Assignee, type Cohort, poolsOf, targetsOf } from './assignor.ts'
 import type { Target } from './state.ts'
@@ -23,7 +23,10 @@ export function* assignRanges(cohorts: readonly Cohort[]): Work<Map<string, Targ
   return yield* targetsOf(cohorts, pools)
 }
 
-/** A static member keeps its place when it restarts with another member id. */
+/**
+ * Sorts static members first, by instance id, so that a static member keeps its partitions when it restarts with a new
+ * member id.
+ */
 function staticFirst(a: Assignee, b: Assignee): number {
   if ((a.instanceId === null) !== (b.instanceId === null)) return a.instanceId === null ? 1 : -1
   return (a.instanceId ?? a.memberId) < (b.instanceId ?? b.memberId) ? -1 : 1

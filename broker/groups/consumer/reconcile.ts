@@ -1,5 +1,5 @@
 // Stores what a member reports, and moves the member towards its target (CurrentAssignmentBuilder.java). A member first
-// revokes what it loses, and gets a partition only when no other member has it.
+// revokes the partitions that are not in its target, and gets a partition only when no other member has it.
 import type { Context } from '../assigned/context.ts'
 import { JOIN_EPOCH, MemberState, type TopicPartitions } from '../assigned/group.ts'
 import { nameOf } from '../assigned/members.ts'
@@ -28,7 +28,8 @@ export function updateMember(group: ConsumerState, context: Context, memberId: s
   if (!group.members.set(memberId, member)) return false
   const after = group.subscriptions.of(memberId) as Subscription
   if (before === undefined) {
-    // A member without topics needs no assignment yet. The resolution of its regular expression asks for one.
+    // A member that subscribes only to an unresolved regular expression needs no assignment yet. The group epoch is
+    // raised when the expression has been resolved.
     if (after.names.size > 0 || group.regexes.get(after.regex)) group.bump(`${nameOf(group, memberId)} joined`)
   } else if (before !== after) {
     dropUnusedRegexes(group)
@@ -48,9 +49,12 @@ export function updateTarget(group: ConsumerState, context: Context): void {
 
 export interface Report {
   readonly memberId: string
-  /** The epoch that the member knows. It stays acceptable, however many responses are lost. */
+  /**
+   * The epoch in the member's request. It is stored as the previous epoch, so it is still accepted however many
+   * responses are lost.
+   */
   readonly memberEpoch: number
-  /** The partitions that the member owns; null if it has not said. */
+  /** The partitions that the member owns; null if the request does not report them. */
   readonly topicPartitions: readonly TopicPartitions[] | null
 }
 
@@ -80,7 +84,7 @@ export function reconcile(
         partitionsPendingRevocation: []
       }
   if (isSame(current, next)) return current
-  // A further revocation gets a time-out of its own.
+  // Cancel the running rebalance timeout, so that the next revocation starts a new one.
   group.duties.delete(memberId)
   group.currents.set(memberId, { ...next, previousMemberEpoch })
   return group.currents.get(memberId) as Current
@@ -89,7 +93,7 @@ export function reconcile(
 export function nextStep(group: ConsumerState, { topics }: Context, memberId: string): Step {
   const { assignedPartitions, memberEpoch } = group.currents.get(memberId) ?? NEW
   const subscribed = group.topicsOf(group.subscriptions.of(memberId) as Subscription)
-  // The target may be older than the subscription.
+  // The target may be older than the subscription, so leave out topics that the member no longer subscribes to.
   const target = (group.targets.get(memberId)?.topicPartitions ?? []).filter(({ topicId }) =>
     subscribed.has(topics.byId.get(topicId)?.name ?? '')
   )

@@ -5,11 +5,16 @@ import { isSame } from '../assigned/table.ts'
 import { followTopics } from '../assigned/target.ts'
 import type { ConsumerState } from './state.ts'
 
-/** Returns the matching topics that the sender of the heartbeat may describe, and the offset of the metadata. */
+/**
+ * Returns the matching topics that the sender of the heartbeat may describe. `version` is the metadata offset at which
+ * they were matched.
+ */
 export type Resolver = (regex: string) => Promise<{ readonly topics: string[]; readonly version: number }>
 
-/** After topics or ACLs have changed, an expression is resolved again. The pause between two resolutions grows with
- *  their cost, up to Kafka's 10 seconds. */
+/**
+ * After topics or ACLs have changed, an expression is resolved again. The minimum delay between two resolutions grows
+ * with the number of topics, up to Kafka's 10 seconds.
+ */
 const PAUSE_PER_TOPIC_MS = 10
 const PAUSE_MAX_MS = 10_000
 
@@ -36,7 +41,7 @@ export function resolveIfDue(group: ConsumerState, context: Context, memberId: s
         }
         group.resolutions.set(regex, { atMs: later.now.monotonicMs, namesVersion })
       })
-      // The next attempt has to wait for the pause.
+      // The result could not be stored. Record the attempt, so that it is retried only after the minimum delay.
       if (result instanceof Refusal) group.resolutions.set(regex, { atMs: context.now.monotonicMs, namesVersion: -1 })
     }
   })

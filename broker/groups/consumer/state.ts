@@ -1,4 +1,4 @@
-// The records of a consumer group (KIP-848), and the indexes that follow from them.
+// The records of a consumer group (KIP-848), and the indexes derived from them.
 import type { Context, Topic } from '../assigned/context.ts'
 import { CommittingGroup } from '../assigned/group.ts'
 import { entriesOf, Owners, ownedOf } from '../assigned/ownership.ts'
@@ -16,7 +16,7 @@ export abstract class ConsumerState extends CommittingGroup {
   /** The number of classic members, and how many of them support each protocol. */
   classicCount = 0
   readonly protocolCounts = new Map<string, number>()
-  /** For each regular expression, when this coordinator last resolved it, and the `namesVersion` of the topics then. */
+  /** For each regular expression: when this coordinator last resolved it, and `Topics.namesVersion` at that time. */
   readonly resolutions = new Map<string, { readonly atMs: number; readonly namesVersion: number }>()
   /** The group epoch in which the group was found too large to become a classic group. */
   tooLargeInEpoch = -1
@@ -65,7 +65,9 @@ export abstract class ConsumerState extends CommittingGroup {
     return matched ? new Set([...names, ...matched]) : names
   }
 
-  /** The assignor that most members have named. Among those with equal votes, the broker's list decides. */
+  /**
+   * The assignor that most members have requested. A tie goes to the one that comes first in group.consumer.assignors.
+   */
   assignorName({ broker }: Context): string {
     const votesOf = (name: string): number => this.#votes.get(name) ?? 0
     return broker.get('group.consumer.assignors').reduce((best, name) => (votesOf(name) > votesOf(best) ? name : best))

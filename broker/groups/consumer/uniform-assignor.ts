@@ -1,21 +1,28 @@
-// The assignor "uniform": members get equal numbers of partitions, as far as their subscriptions allow, and keep as many
-// of their partitions as possible. It first computes only numbers, and then moves each partition at most once.
+// The assignor "uniform": members get equal numbers of partitions, as far as their subscriptions allow, and keep as
+// many of their partitions as possible. It first computes how many partitions each member gets (its quota), and then
+// moves each partition at most once.
 import { evenLoads } from '../assigned/even-loads.ts'
 import type { Work } from '../assigned/target.ts'
 import { type Assignee, type Cohort, NO_OWNER, type Pool, poolsOf, targetsOf } from './assignor.ts'
 import type { Target } from './state.ts'
 
-/** As in UniformHeterogeneousAssignmentBuilder.java. Equal subscriptions need only one round. */
+/**
+ * The maximum number of balancing rounds, as in UniformHeterogeneousAssignmentBuilder.java. If all members have the
+ * same subscription, one round is enough.
+ */
 const ROUNDS_MAX = 16
 
-/** The part of a pool that one member has. */
+/** One member's share of the partitions of a pool. */
 interface Share {
   readonly index: number
-  /** The member's quotas in all pools together. */
+  /** The sum of the member's quotas in all pools. */
   readonly total: { load: number }
   held: number
   quota: number
-  /** The partitions to revoke from the topics seen so far, multiplied by `held` to avoid fractions. */
+  /**
+   * How many partitions the member still has to give up from the topics visited so far, multiplied by `held` to avoid
+   * fractions.
+   */
   excess: number
 }
 
@@ -83,7 +90,10 @@ function balance({ topics }: Pool, shares: readonly Share[]): boolean {
   return hasChanged
 }
 
-/** A member gives up the same fraction of each topic, and not whole topics. As in Kafka, it keeps its lowest partitions. */
+/**
+ * Takes partitions from members that are above their quota. A member gives up the same fraction of each topic, not
+ * whole topics. As in Kafka, it keeps its lowest-numbered partitions.
+ */
 function* revokeExcess({ topics }: Pool, shares: readonly Share[]): Work<void> {
   for (const { owners } of topics) {
     for (const index of owners) {

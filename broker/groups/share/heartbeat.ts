@@ -19,7 +19,7 @@ type Request = RequestOf<typeof shareGroupHeartbeat>
 /** The length of a UUID as text. ShareFetch refuses longer member ids. */
 export const MEMBER_ID_MAX = 36
 
-/** The checks that need no group. */
+/** Validates the heartbeat as far as is possible without looking at the group. */
 export function shareFault(request: Request): Refusal | null {
   const { memberId, memberEpoch, subscribedTopicNames } = request
   if (memberId.length > MEMBER_ID_MAX) return invalid(`the member id has more than ${MEMBER_ID_MAX} characters`)
@@ -77,10 +77,10 @@ function takeTarget(group: ShareGroupState, { topics }: Context, { memberId, mem
   const target = group.targets.get(memberId)?.topicPartitions ?? []
   const current = {
     memberEpoch: group.assignmentEpoch,
-    // The epoch that the member knows stays acceptable, however many responses are lost.
+    // Store the epoch in the member's request, so that it is still accepted however many responses are lost.
     previousMemberEpoch: memberEpoch,
     state: MemberState.STABLE,
-    // The target may be older than the subscription.
+    // The target may be older than the subscription, so leave out topics that the member no longer subscribes to.
     assignedPartitions: target.filter(({ topicId }) => names?.has(topics.byId.get(topicId)?.name ?? ''))
   }
   group.currents.set(memberId, current)

@@ -14,7 +14,7 @@ type Alter = typeof alterShareGroupOffsets
 type Delete = typeof deleteShareGroupOffsets
 type AskedStart = RequestOf<Alter>['topics'][number]['partitions'][number]
 
-/** The result of an operation whose response comes from a job. */
+/** The result of an operation that has started a background job. The job produces the response. */
 export interface Begun<T> {
   readonly response: Promise<T>
 }
@@ -27,7 +27,7 @@ export function alterOffsets(
   context: Context,
   request: RequestOf<Alter>
 ): Begun<ResponseDraft<Alter>> {
-  // This writes the first record of a new group.
+  // If the group is new, `followTopics` writes its first record and so creates it.
   followTopics(group, context)
   const starts = new Map<Topic, Map<number, Offset>>()
   const checked = request.topics.map(({ topicName, partitions }) => {

@@ -1,5 +1,6 @@
-// Creates and deletes the states of a group's partitions at the share coordinator. The group first commits what it is
-// about to do, so after a failure it still lists every state that may exist, and assigns no partition without a state.
+// Creates and deletes the states of a group's partitions at the share coordinator. Before each call, the group
+// coordinator commits a record that lists the affected partitions. So after a failure, the group still lists every
+// state that may exist, and assigns no partition that lacks a state.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { StateResult } from '../../share-state/persister.ts'
@@ -12,13 +13,15 @@ export interface TopicStart {
   readonly offsets: ReadonlyMap<number, Offset>
 }
 
-/** An error of each topic for which the work has failed. */
+/** Topic id -> the error, for each topic whose initialization or deletion has failed. */
 export type Failures = Map<Uuid, StateResult>
 
 const INITIALIZING = 'initializing'
 /** With this start offset, the partition leader applies share.auto.offset.reset. */
 export const BY_RESET_POLICY = -1
-/** Limits the work in one turn of the event loop. */
+/**
+ * The maximum number of concurrent calls to the share coordinator. It limits the work in one turn of the event loop.
+ */
 const CALLS_AT_ONCE = 256
 
 /** Starts to initialize the subscribed partitions that have no state. Returns true while there are such partitions. */
@@ -31,7 +34,8 @@ export function initializeIfDue(group: ShareGroupState, context: Context): boole
     return false
   }
   const work = async (job: Job): Promise<void> => {
-    // An earlier AlterShareGroupOffsets may have initialized the partitions meanwhile.
+    // Look for missing states again: an AlterShareGroupOffsets request that was queued before this job may have
+    // initialized the partitions meanwhile.
     const starts = await job.run(later => missingStarts(group, later))
     if (!(starts instanceof Refusal)) await initialize(group, job, starts, 'subscription')
   }
@@ -39,7 +43,10 @@ export function initializeIfDue(group: ShareGroupState, context: Context): boole
   return true
 }
 
-/** A partition that was added to a known topic starts at offset 0, so that the group misses none of its records. */
+/**
+ * Returns the start offsets for the subscribed partitions that have no state. A partition that was added to an already
+ * initialized topic starts at offset 0, so that the group misses none of its records.
+ */
 function missingStarts(group: ShareGroupState, { topics }: Context): TopicStart[] {
   return [...group.subscribedTopics()].flatMap(name => {
     const topic = topics.byName.get(name)
@@ -51,7 +58,10 @@ function missingStarts(group: ShareGroupState, { topics }: Context): TopicStart[
   })
 }
 
-/** A reset needs an empty group. For a subscription, a start offset that an interrupted attempt has stored is kept. */
+/**
+ * Initializes the states of these partitions. With the cause 'reset', the group must be empty. With the cause
+ * 'subscription', a partition keeps the start offset that an interrupted earlier attempt has stored.
+ */
 export async function initialize(
   group: ShareGroupState,
   job: Job,
@@ -98,7 +108,10 @@ export async function initialize(
   })
 }
 
-/** Raises the group epoch, also above `floor`. The next assignment does not wait for the assignment interval. */
+/**
+ * Raises the group epoch, to a value that is also above `floor`. The next assignment does not wait for the assignment
+ * interval.
+ */
 function raiseEpoch(group: ShareGroupState, reason: string, floor = 0): void {
   if (group.epoch < floor) group.head.set('', { metadataHash: 0n, ...group.head.get(''), epoch: floor })
   group.bump(reason)
@@ -114,7 +127,7 @@ export async function deleteStates(
 ): Promise<Failures | Refusal> {
   const topics = await job.run(context => {
     requireEmpty(group)
-    // The share coordinator deletes the states of a deleted topic by itself.
+    // Skip deleted topics: the share coordinator deletes their states by itself.
     const existing = [...topicIds].flatMap(topicId => context.topics.byId.get(topicId) ?? [])
     group.listAsDeleting(existing.map(({ topicId, name }) => ({ topicId, topicName: name })))
     return existing
@@ -136,7 +149,7 @@ async function finishDeletion(group: ShareGroupState, job: Job, topics: readonly
   })
 }
 
-/** Adds the errors of the calls to `failures`, and skips the topics that are in it. */
+/** Runs `call` for each key, and adds errors to `failures`. Skips the keys of topics that are already in `failures`. */
 async function callForEach<K extends { readonly topicId: Uuid }>(
   job: Job,
   keys: readonly K[],

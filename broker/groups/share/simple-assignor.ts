@@ -1,6 +1,7 @@
-// The assignor "simple" of share groups. Topics with the same subscribers are assigned together: each of their partitions
-// gets the same number of members, which is the lowest at which every member has a partition. The members' numbers of
-// these partitions differ by at most one, and members keep their partitions where this balance allows it.
+// The assignor "simple" of share groups. Topics with the same subscribers are assigned together. Each of their
+// partitions gets the same number of members: the smallest number with which every member has a partition. The
+// partition counts of any two members differ by at most one, and members keep their partitions where this balance
+// allows it.
 import type { Uuid } from '../../../protocol/types.ts'
 import type { Topics } from '../assigned/context.ts'
 import { entriesOf, type Owned, put } from '../assigned/ownership.ts'
@@ -89,7 +90,7 @@ function memberOf(
 function sharePartitions(members: readonly Member[], partitions: readonly Partition[]): Pair[] {
   const wanted = Math.ceil(members.length / partitions.length)
   const withOnePartition = new Set(members)
-  // A member with one previous partition has no other one to keep, so it chooses first.
+  // Members with fewer previous partitions choose first, because they have fewer ways to keep one.
   const ordered = members.toSorted((a, b) => a.previous.length - b.previous.length)
   return [...spread(ordered, partitions)].flatMap(([partition, own]) => {
     if (own.length < wanted) {

@@ -1,5 +1,5 @@
-// The records of a share group (KIP-932). Beside its members, the group lists the partitions for which the share
-// coordinator has a state, or may have one.
+// The records of a share group (KIP-932). In addition to its members, the group lists the partitions for which the
+// share coordinator has a state, or may have one.
 import type { Uuid } from '../../../protocol/types.ts'
 import { AssignedGroup } from '../assigned/group.ts'
 import { Subscriptions } from '../assigned/subscriptions.ts'
@@ -19,7 +19,7 @@ export abstract class ShareGroupState extends AssignedGroup {
   })
   /** The partitions that may be assigned, by topic id. The map is replaced, never changed. */
   initialized: ReadonlyMap<Uuid, readonly number[]> = new Map()
-  /** The `version` of the topics at which all subscribed partitions were initialized, or -1. */
+  /** The `Topics.version` at which all subscribed partitions were last found to be initialized, or -1. */
   initializedVersion = -1
   #lastWork: Promise<unknown> = Promise.resolve()
 
@@ -33,7 +33,7 @@ export abstract class ShareGroupState extends AssignedGroup {
   readonly targets = this.table('ShareGroupTargetAssignmentMember')
   readonly currents = this.table('ShareGroupCurrentMemberAssignment')
 
-  /** A member takes its target at once, so a share group has no states in between. */
+  /** A member takes its target at once, so a share group is either Empty or Stable, and never reconciling. */
   override get state(): string {
     return this.size === 0 ? 'Empty' : 'Stable'
   }
@@ -57,7 +57,10 @@ export abstract class ShareGroupState extends AssignedGroup {
     return new Set([...this.subscriptions.all].flatMap(({ names }) => [...names]))
   }
 
-  /** Puts partitions into one of two lists, and removes them from the other one. */
+  /**
+   * Moves partitions to the initializing list or the initialized list, and removes them from the other of these two
+   * lists.
+   */
   listAs(list: 'initializingTopics' | 'initializedTopics', topics: readonly ListedTopic[]): void {
     const { lists } = this
     this.#lists.set('', {
@@ -93,7 +96,7 @@ export abstract class ShareGroupState extends AssignedGroup {
   }
 }
 
-/** Returns the list with or without the partitions of `topics`. */
+/** Returns a copy of the list with the partitions of `topics` added (`isAdded`) or removed. */
 function changed(list: readonly ListedTopic[], topics: readonly ListedTopic[], isAdded: boolean): ListedTopic[] {
   const byId = new Map(list.map(each => [each.topicId, each]))
   for (const { topicId, topicName, partitions } of topics) {

@@ -1,5 +1,5 @@
-// The records of a streams group (KIP-1071), and the indexes that follow from them. A task is one partition of all
-// inputs of a subtopology. One member runs it (active), and others may keep a copy of its state (standby).
+// The records of a streams group (KIP-1071), and the indexes derived from them. A task is one partition of all inputs
+// of a subtopology. One member runs it (active), and others may keep a copy of its state (standby).
 import type { Context, Topic, Topics } from '../assigned/context.ts'
 import { CommittingGroup, MemberState, type Progress } from '../assigned/group.ts'
 import { entriesOf, Owners, ownedOf } from '../assigned/ownership.ts'
@@ -28,7 +28,7 @@ export interface TaskOffset {
   readonly offset: number
 }
 
-/** How far a member's local state has come, and where the changelogs end. */
+/** The changelog offsets that a member's local state has reached, and the end offsets of these changelogs. */
 export interface Offsets {
   readonly taskOffsets: readonly TaskOffset[]
   readonly taskEndOffsets: readonly TaskOffset[]
@@ -41,13 +41,13 @@ export class StreamsGroup extends CommittingGroup {
   readonly activeOwners = new Owners()
   /** The members that have a task in any role. */
   readonly holders = new Owners()
-  /** It has an entry for each member that has sent a heartbeat to this coordinator. */
+  /** The task offsets by member id. Each member that has sent a heartbeat to this coordinator has an entry. */
   readonly offsets = new Map<string, Offsets>()
-  /** Grows when an endpoint for interactive queries or its tasks change. */
+  /** Incremented when an endpoint for interactive queries changes, or the tasks behind it. */
   endpointEpoch = 0
   /** The member that has asked all members to shut down. It is forgotten when all members have left. */
   shutdownBy: string | null = null
-  /** When internal topics were last requested, on the monotonic clock, and why that failed. */
+  /** When the creation of internal topics was last attempted, on the monotonic clock, and the error if it failed. */
   creation: { readonly atMs: number; readonly failure: string | null } = { atMs: -Infinity, failure: null }
   #layout: (Layout & { readonly version: number }) | null = null
   #topics: ReadonlySet<string> = new Set()
@@ -96,7 +96,10 @@ export class StreamsGroup extends CommittingGroup {
     return state === MemberState.MUST_REJOIN ? state : state - STATE_BASE
   }
 
-  /** An application changes to this protocol while it is stopped, and keeps its offsets. */
+  /**
+   * A streams group may replace a classic group only if that group is empty. So an application switches protocols while
+   * it is stopped, and keeps its offsets.
+   */
   override replace(classic: ClassicGroup | null, context: Context): void {
     if (classic && classic.members.size > 0) super.replace(classic, context)
   }

@@ -19,7 +19,7 @@ import { type Topology, topologyFault } from './topology.ts'
 export type StreamsRequest = RequestOf<typeof streamsGroupHeartbeat>
 export type StreamsResponse = ResponseDraft<typeof streamsGroupHeartbeat>
 
-/** The checks that need no group. */
+/** Validates the heartbeat as far as is possible without looking at the group. */
 export function streamsFault(request: StreamsRequest): Refusal | null {
   const fault = heartbeatFault(request)
   if (fault) return fault
@@ -64,14 +64,17 @@ export function streamsHeartbeat(
   const isCreating = createMissingTopics(group, context, createTopics)
   const current = reconcile(group, request)
   renewSession(group, context, memberId)
-  // A member that reports other tasks than it should have may have missed a response.
+  // Also send the tasks if the member reports different ones than it was assigned, because it may have missed a
+  // response.
   const needsTasks =
     request.memberEpoch === JOIN_EPOCH ||
     ROLES.some(role => !isSame(before[role], current[role]) || differs(request[role], current[role]))
-  // The epoch of the endpoints is not stored, so that of another coordinator says nothing.
+  // The endpoint epoch is not stored in the log, so an epoch that the member got from another coordinator is
+  // meaningless here. A nonzero epoch is trusted only if the member has sent this coordinator a heartbeat before.
   const knowsEndpoints =
     request.endpointInformationEpoch === group.endpointEpoch && (reported !== undefined || group.endpointEpoch === 0)
-  // Kafka Streams gives up if source topics are missing for two intervals, so the interval is not shortened then.
+  // Kafka Streams gives up if source topics are missing for two heartbeat intervals. So the interval is not shortened
+  // while a problem with the topics blocks the assignment.
   const isBlocked = group.layout(topics).problem !== null && !isCreating
   return {
     memberId,
@@ -90,7 +93,10 @@ export function streamsHeartbeat(
   }
 }
 
-/** A member may still have a task that has ceased to exist, because a topic was created again with fewer partitions. */
+/**
+ * Throws if the request names a task that the topology does not have. Such a task is tolerated while a member still
+ * holds it, which happens after a topic is recreated with fewer partitions.
+ */
 function checkTasks(group: StreamsGroup, { topics }: Context, request: StreamsRequest): void {
   const { problem, subtopologies } = group.layout(topics)
   if (problem !== null) return
@@ -101,7 +107,7 @@ function checkTasks(group: StreamsGroup, { topics }: Context, request: StreamsRe
   }
 }
 
-/** Keeps at most one offset for each task, so that the memory for a member does not depend on what it sends. */
+/** Keeps at most one offset for each known task, so that a member cannot make the coordinator use unbounded memory. */
 function ofKnownTasks(
   group: StreamsGroup,
   { topics }: Context,
@@ -132,7 +138,8 @@ function acceptTopology(group: StreamsGroup, { now, config }: Context, { epoch, 
       "the topology differs from the group's, and updates are not supported yet: delete the group, or use another application.id"
     )
   }
-  // Static members stay in the group after they have shut down.
+  // Forget the shutdown request once every member has shut down. Static members stay in the group after they have shut
+  // down, so their epochs are checked instead of the group's size.
   if (group.shutdownBy !== null && [...group.currents.all.values()].every(each => each.memberEpoch <= JOIN_EPOCH)) {
     group.shutdownBy = null
   }
@@ -163,7 +170,8 @@ function updateMember(group: StreamsGroup, request: StreamsRequest, { clientId, 
   group.bump(`${nameOf(group, memberId)} ${stored ? 'has another process id or topology epoch' : 'joined'}`)
   const current = group.currents.get(memberId)
   if (current) {
-    // Another member of the new process may have a copy of the same tasks.
+    // The member must revoke all its tasks, because another member of its new process may have a copy of the same
+    // tasks.
     group.currents.set(memberId, { ...current, state: STATE_BASE + MemberState.UNREVOKED })
     group.revokeAll(memberId)
   }

@@ -1,12 +1,12 @@
-// Moves a member of a streams group towards its target. The member first revokes what it loses. It gets an active task
-// only when no other member runs it, and any task only when no other member of its process has it, because the members
-// of a process share the state directory.
+// Moves a member of a streams group towards its target. The member first revokes the tasks that are not in its target.
+// It gets an active task only when no other member runs it, and any task only when no other member of its process has
+// it, because the members of a process share the state directory.
 import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
 import { type Entry, entriesOf, mayOwnAny, ownedOf, stepTowards } from '../assigned/ownership.ts'
 import { isSame } from '../assigned/table.ts'
 import { type Current, NO_TASKS, NOTHING_PENDING, ROLES, type Role, STATE_BASE, type StreamsGroup } from './group.ts'
 
-/** The tasks are null if the member has not said which ones it has. */
+/** The task lists are null if the request does not report the member's tasks. */
 type Report = { readonly memberId: string; readonly memberEpoch: number } & Readonly<
   Record<Role, readonly Entry[] | null>
 >
@@ -46,7 +46,7 @@ export function reconcile(group: StreamsGroup, report: Report): Current {
   }
   if (isSame(current, next)) return current
   next.previousMemberEpoch = report.memberEpoch
-  // A further revocation gets a time-out of its own.
+  // Cancel the running rebalance timeout, so that the next revocation starts a new one.
   group.duties.delete(memberId)
   group.currents.set(memberId, next)
   return next

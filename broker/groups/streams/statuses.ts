@@ -10,7 +10,7 @@ const CREATING = 'creating topics'
 const CREATE_AGAIN_MS = 2_000
 const CLIENT_TAGS_SINCE = 1
 
-/** Returns true if the missing topics can be expected soon. */
+/** Starts to create the missing internal topics. Returns true if they can be expected to exist soon. */
 export function createMissingTopics(group: StreamsGroup, context: Context, create: TopicCreator): boolean {
   const { missing } = group.layout(context.topics)
   if (missing.length === 0) return false

@@ -1,6 +1,6 @@
-// The assignor "sticky" of streams groups. Members get equal numbers of active tasks, and of active tasks with state.
-// Within these limits a task stays where it runs, or goes to a process that has its state. Two copies of a task are
-// never in one process.
+// The assignor "sticky" of streams groups. Members get equal numbers of active tasks, and equal numbers of stateful
+// active tasks. Within these limits a task stays where it runs, or goes to a process that has its state. Two copies of
+// a task are never in one process.
 import { evenLoads } from '../assigned/even-loads.ts'
 import { entriesOf, type Owned, put } from '../assigned/ownership.ts'
 import type { Work } from '../assigned/target.ts'
@@ -30,9 +30,12 @@ interface Runner extends Assignee {
 interface Task extends TaskGroup {
   readonly partition: number
   ranOn: Runner | null
-  /** Members that have state of the task. An assigned copy counts as more recent than any reported offset. */
+  /**
+   * The members that have local state for the task. A member to which a copy is assigned counts as more up to date than
+   * any member that only reports an offset.
+   */
   readonly states: { readonly runner: Runner; readonly offset: number }[]
-  /** The active copy comes first. */
+  /** The members that get a copy of the task. The member with the active copy comes first. */
   readonly copies: Runner[]
 }
 
@@ -62,7 +65,10 @@ export function* assignTasks(
   return targets
 }
 
-/** The first members of all processes come before the second ones, so that few tasks are spread over the processes. */
+/**
+ * Orders the members round-robin by process: the first member of each process, then the second of each, and so on. Even
+ * a small number of tasks is then spread over the processes.
+ */
 function runnersOf(members: readonly Assignee[]): Runner[] {
   const processes = new Map<string, Runner[]>()
   const ranked = members.map(member => {
@@ -104,7 +110,7 @@ function* tasksOf(groups: readonly TaskGroup[], runners: readonly Runner[]): Wor
       tasks.get(subtopologyId)?.[partition]?.states.push({ runner, offset })
     yield runner.taskOffsets.length
   }
-  // In this order, a member that gives up tasks keeps a part of each subtopology.
+  // Sorting by partition interleaves the subtopologies, so a member that gives up tasks keeps some of each subtopology.
   return [...tasks.values()].flat().sort((a, b) => a.partition - b.partition)
 }
 
@@ -161,7 +167,10 @@ function* assignStandbys(
   }
 }
 
-/** The members that have state of the task, the most recent first, each followed by the members of its process. */
+/**
+ * The members that have local state for the task, most up to date first. Each is followed by the other members of its
+ * process.
+ */
 function nearState({ states }: Task): Runner[] {
   return states.sort((a, b) => b.offset - a.offset).flatMap(({ runner }) => [runner, ...runner.process])
 }

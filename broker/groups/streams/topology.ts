@@ -6,7 +6,7 @@ import type { ValueOf } from '../assigned/table.ts'
 
 export type Topology = ValueOf<'StreamsGroupTopology'>
 export type Subtopology = Topology['subtopologies'][number]
-/** In a topology, 0 partitions or replicas mean that the broker chooses the number. */
+/** In a topology, a partition count or replication factor of 0 means that the broker chooses the value. */
 export type InternalTopic = Subtopology['stateChangelogTopics'][number]
 
 export const StatusCode = {
@@ -24,13 +24,13 @@ export interface Status {
   readonly statusDetail: string
 }
 
-/** A subtopology in which all numbers of partitions are known. */
+/** A subtopology whose partition counts are all known. */
 export type Sized = Subtopology & { readonly taskCount: number }
 
 export interface Layout {
   /** Why no tasks can be assigned, or null. */
   readonly problem: Status | null
-  /** Null if the problem prevents deriving the numbers. */
+  /** Null if `problem` makes it impossible to derive the partition counts. */
   readonly subtopologies: ReadonlyMap<string, Sized> | null
   readonly missing: readonly InternalTopic[]
 }
@@ -53,7 +53,7 @@ export function invalidTopology(why: string): Refusal {
   return new Refusal(ErrorCode.STREAMS_INVALID_TOPOLOGY, why)
 }
 
-/** The checks that do not depend on the cluster. `layoutOf` relies on them. */
+/** Validates a topology without looking at the cluster's topics. `layoutOf` assumes that these checks have passed. */
 export function topologyFault({ subtopologies }: Topology): Refusal | null {
   if (new Set(subtopologies.map(each => each.subtopologyId)).size < subtopologies.length) {
     return invalidTopology('two subtopologies have the same id')
@@ -109,7 +109,10 @@ export function layoutOf({ subtopologies }: Topology, { byName }: Pick<Topics, '
   }
 }
 
-/** A repartition topic without its own number gets the largest number among the inputs of the subtopology that writes it. */
+/**
+ * Derives the partition count of each topic. A repartition topic without an explicit count gets the largest count among
+ * the inputs of the subtopology that writes it.
+ */
 function partitionCounts(
   subtopologies: readonly Subtopology[],
   ofSource: (name: string) => number
@@ -124,7 +127,7 @@ function partitionCounts(
       else readers.set(name, [each])
     }
   }
-  // A subtopology is visited again when one of its inputs gets a number.
+  // A subtopology is visited again when one of its inputs gets a partition count.
   const open = new Set(subtopologies)
   const done = new Set<Subtopology>()
   for (const each of open) {
@@ -163,7 +166,7 @@ function copartition(subtopologies: readonly Subtopology[], counts: Map<string, 
 function withCounts(subtopologies: readonly Subtopology[], counts: ReadonlyMap<string, number>): Sized[] {
   return subtopologies.map(each => {
     const taskCount = largestInput(each, counts)
-    // A source topic can serve as the changelog of a table. It then keeps its own number.
+    // A source topic can serve as the changelog of a table. It then keeps its own partition count.
     const sized = (topic: InternalTopic): InternalTopic => ({
       ...topic,
       partitions: counts.get(topic.name) ?? taskCount
@@ -187,7 +190,7 @@ function largest(names: readonly string[], counts: ReadonlyMap<string, number>):
 
 const LISTED_MAX = 10
 
-/** A status is a string of limited length, so a long list is cut. */
+/** Joins names for a status message. A long list is truncated, because the length of a status is limited. */
 export function listed(names: Iterable<string>): string {
   const all = [...new Set(names)].sort()
   return all.slice(0, LISTED_MAX).join(', ') + (all.length > LISTED_MAX ? ` and ${all.length - LISTED_MAX} more` : '')

@@ -4,7 +4,7 @@ import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { refused } from '../../../replication/controller/decision.ts'
 import { divide, type Guard } from './check.ts'
 
-/** The member needs the right on every topic that its heartbeat names. */
+/** A member needs the right on its group, and the `topic` right on every topic that its heartbeat names. */
 export function heartbeatGuard<A extends Api>(
   topicsIn: (request: RequestOf<A>) => Iterable<string>
 ): Guard<A, 'group' | 'topic'> {

@@ -1,5 +1,6 @@
-// What a guard works with. A guard runs in place of a handler: it refuses what the caller may not do, and passes the rest
-// to the handler. It refers to rights only by the keys of its row in table.ts, so the table decides what is needed.
+// Helpers for guards, which authorize requests. A guard runs in place of a handler: it refuses what the caller may not
+// do, and passes the rest to the handler. A guard refers to rights only by their keys in its API's row in table.ts, so
+// the table alone defines which rights are needed.
 
 import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -29,7 +30,7 @@ const ERROR_OF: Readonly<Record<ResourceKind, number>> = {
   USER: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
 }
 
-/** The check of one request. */
+/** The authorization of one request. */
 export class Check<A extends Api, Key extends string> {
   readonly context: RequestContext
   readonly services: Services
@@ -43,13 +44,16 @@ export class Check<A extends Api, Key extends string> {
     this.#rights = rights
   }
 
-  /** Whether the caller has a right. Nothing is logged, so this suits lists and rights that have an alternative. */
+  /**
+   * Whether the caller has a right. A denial is not logged, so use this to filter lists, or if another right can
+   * substitute for this one.
+   */
   has(key: Key, name = CLUSTER_NAME): boolean {
     const { operation, kind } = this.#rights[key]
     return this.services.authorizer.wouldAllow(this.context, operation, kind, name)
   }
 
-  /** Whether the caller has a right on at least one name. */
+  /** Whether the caller has a right on at least one resource of its type. */
   hasOnSome(key: Key): boolean {
     const { operation, kind } = this.#rights[key]
     return this.services.authorizer.allowsSome(this.context, operation, kind)
@@ -104,8 +108,11 @@ export class Check<A extends Api, Key extends string> {
 
 export interface Division<Item, Result> {
   readonly allowed: Item[]
-  /** Adds the results of the refused items to those of the allowed items. If the handler has kept the order of the
-   *  request, the merged list has this order too. A broker that forwards settings relies on it. */
+  /**
+   * Adds the results of the refused items to those of the allowed items. If the handler has kept the order of the
+   * request, the merged list has this order too. A broker that forwards a change of settings to the controller relies
+   * on this order.
+   */
   merged<Handled>(results: readonly Handled[] | undefined): (Handled | Result)[]
 }
 
@@ -126,7 +133,7 @@ export function divide<Item, Result>(
     allowed,
     merged(results = []) {
       let next = 0
-      // A handler returns fewer results if the request repeats an item.
+      // Drop the missing results: a handler returns fewer results than items if the request repeats an item.
       return refusals.map(each => each ?? results[next++]).filter(each => each !== undefined)
     }
   }
@@ -140,8 +147,10 @@ export function partitionErrors(
   return partitions.map(each => ({ partitionIndex: typeof each === 'number' ? each : each.partitionIndex, errorCode }))
 }
 
-/** A guard for a request that needs one right as a whole. `respond` is needed if an error code alone is not a complete
- *  response, and the handler has no `refuse`. */
+/**
+ * A guard that allows or refuses the whole request, based on one right. `respond` builds the refusal. It is needed only
+ * if an error code alone is not a complete response and the handler has no `refuse`.
+ */
 export function wholeRequest<A extends Api, Key extends string>(
   key: Key,
   nameIn: (request: RequestOf<A>) => string,

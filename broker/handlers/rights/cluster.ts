@@ -76,7 +76,8 @@ export const guardDescribeCluster: Guard<typeof describeCluster, 'controllers' |
 
 /** The request in the envelope passes through its own guard, with the principal and the address of the client. */
 export const guardEnvelope: Guard<typeof envelope, 'node'> = (request, check) => {
-  // Before the ACLs are loaded, a client would be denied by mistake. After NOT_CONTROLLER, the broker tries again.
+  // Until the ACLs are loaded, the client would be denied by mistake. Return NOT_CONTROLLER instead, so that the
+  // forwarding broker retries.
   const errorCode = check.services.authorizer.isLoaded ? check.refusal('node') : ErrorCode.NOT_CONTROLLER
   return errorCode === ErrorCode.NONE ? check.pass(request) : { errorCode }
 }

@@ -17,10 +17,12 @@ import { NULLABLE_PROTOCOL_NAME_SINCE } from '../join-group.ts'
 import { SEVERAL_GROUPS_SINCE, TOPIC_IDS_SINCE, withCode } from '../offset-fetch.ts'
 import { type Check, divide, type Guard, partitionErrors, wholeRequest } from './check.ts'
 
-/** The index is the key type of FindCoordinator. The handler refuses all other types. */
+/** The resource to authorize, indexed by the key type of FindCoordinator. The handler refuses all other key types. */
 const KEY_TYPES = ['group', 'transaction', 'node'] as const
 
-/** The handler is called only if a key is allowed, because it creates the coordinator's topic. */
+/**
+ * The handler is called only if at least one key is allowed, because the handler may create the coordinator's topic.
+ */
 export const guardFindCoordinator: Guard<typeof findCoordinator, (typeof KEY_TYPES)[number]> = async (
   request,
   check

@@ -27,7 +27,10 @@ export function guardProduce(request: RequestOf<typeof produce>, check: ProduceC
   return check.pass(request)
 }
 
-/** Separate from `guardProduce`, so that a request with all rights causes no copy and no promise. */
+/**
+ * The slow path of `guardProduce`, for a request that is at least partly refused. It is separate so that a fully
+ * authorized request is not copied and needs no promise.
+ */
 async function producePartly(request: RequestOf<typeof produce>, check: ProduceCheck) {
   const { transactionalId, topicData, acks } = request
   const isInTransaction = transactionalId !== null && hasTransactionalBatch(request)
@@ -37,8 +40,10 @@ async function producePartly(request: RequestOf<typeof produce>, check: ProduceC
   return acks === 0 ? unacknowledged(topics.merged([])) : { ...response, responses: topics.merged(response.responses) }
 }
 
-/** The topics of a consumer are checked at every read. An incremental request does not name them, and a right may be
- *  revoked while the request waits. */
+/**
+ * A consumer's rights on its topics are checked at every read, because an incremental fetch does not name the topics,
+ * and a right may be revoked while the request waits.
+ */
 export const guardFetch: Guard<typeof fetch, 'topic' | 'node'> = (request, check) => {
   const { listener, apiVersion } = check.context
   const hasIds = apiVersion >= TOPIC_IDS_SINCE
@@ -51,7 +56,8 @@ export const guardFetch: Guard<typeof fetch, 'topic' | 'node'> = (request, check
     return check.pass(request)
   }
   if (listener === 'controller') return { errorCode, responses: hasIds ? [] : unreadTopics(request, errorCode) }
-  // A refused follower gets no session, because the sessions of followers displace those of consumers.
+  // An unauthorized follower gets no fetch session, because follower sessions can evict consumer sessions from the
+  // cache.
   if (request.sessionEpoch > 0) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
   return { responses: unreadTopics(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED) }
 }

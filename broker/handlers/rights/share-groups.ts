@@ -26,7 +26,7 @@ export const guardDescribeShareOffsets: Guard<typeof describeShareGroupOffsets, 
   groups: await Promise.all(distinctGroups(request.groups).map(asked => offsetsOf(asked, check)))
 })
 
-/** If the request names no topics, those that the caller may not describe are left out. */
+/** If the request names no topics, the response leaves out the topics that the caller may not describe. */
 async function offsetsOf({ groupId, topics }: AskedGroup, check: Check<typeof describeShareGroupOffsets, Key>) {
   const ofGroup = check.refusal('group', groupId)
   if (ofGroup !== ErrorCode.NONE) return { groupId, ...refused(ofGroup) }

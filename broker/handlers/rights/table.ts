@@ -67,7 +67,7 @@ import {
 } from './transactions.ts'
 
 export interface Row {
-  /** Null if every caller reaches the handler. */
+  /** Null if the API needs no guard: every request goes straight to the handler. */
   readonly guard: Guard<Api, string> | null
   readonly rights: Readonly<Record<string, Right>>
 }

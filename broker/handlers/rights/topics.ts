@@ -27,7 +27,8 @@ export const guardMetadata: Guard<typeof metadata, 'topic' | 'create' | 'createA
     each => (isById(each) ? check.refusalById('topic', check.nameOf(each.topicId)) : refusalOf(each.name ?? '')),
     (each, errorCode) => ({ ...each, errorCode })
   )
-  // In version 0, the handler returns all topics for an empty list. `merged` takes at most one for each allowed topic.
+  // If no topic is allowed, the list is empty, which in version 0 makes the handler return all topics. They do not
+  // leak, because `merged` takes at most one result for each allowed topic.
   const response = await check.responseTo({ ...request, topics: allowed })
   return { ...response, topics: merged(response.topics) }
 }
@@ -57,7 +58,8 @@ export const guardCreateTopics: Guard<typeof createTopics, 'topic' | 'any' | 'no
   check
 ) => {
   const { listener, isForwarded } = check.context
-  // A broker that creates a topic on first use has checked the rights of its client itself.
+  // ClusterAction is enough for automatic topic creation, because the requesting broker has already checked its
+  // client's rights.
   const mayCreateAny = check.has('any') || (listener === 'controller' && !isForwarded && check.has('node'))
   const { allowed, merged } = divide(
     request.topics,

@@ -18,7 +18,7 @@ export interface AuthorizerOptions {
   readonly clock: Clock
 }
 
-/** The longest name of a topic. Longer names, which a client can invent, are shortened in the log. */
+/** The maximum length of a topic name. Longer resource names, which any client can send, are truncated in log lines. */
 const LOGGED_NAME_MAX = 249
 
 export class Authorizer {
@@ -45,8 +45,10 @@ export class Authorizer {
     return this.#isLoaded
   }
 
-  /** Called when this node has caught up with the metadata. Until then only super users have rights, because an ACL that
-   *  denies may still be missing. */
+  /**
+   * Called when this node has caught up with the metadata. Until then only super users have rights, because a DENY ACL
+   * may still be missing.
+   */
   loaded(): void {
     if (!this.isEnabled || this.#isLoaded) return
     const { metadata } = this.#o
@@ -57,7 +59,9 @@ export class Authorizer {
     this.#isLoaded = true
   }
 
-  /** A denial is counted and logged. `api` is only for the log. */
+  /**
+   * Whether the caller may perform the operation. A denial is counted and logged. `api` is used only in the log line.
+   */
   allows(caller: Requester, operation: Operation, kind: ResourceKind, name: string, api?: string): boolean {
     if (this.wouldAllow(caller, operation, kind, name)) return true
     this.denials++
@@ -66,12 +70,12 @@ export class Authorizer {
     return false
   }
 
-  /** Like `allows`, but without counting and logging. This suits filtering a list. */
+  /** Like `allows`, but without counting and logging. Use it to filter lists. */
   wouldAllow(caller: Requester, operation: Operation, kind: ResourceKind, name: string): boolean {
     return (this.#allowed(caller, kind, name) & bitOf(operation)) !== 0
   }
 
-  /** Whether the operation is allowed on at least one name. */
+  /** Whether the operation is allowed on at least one resource of this type. */
   allowsSome(caller: Requester, operation: Operation, kind: ResourceKind): boolean {
     return this.#isLoaded ? this.#cache.allowsSome(caller, operation, kind) : this.#needsNoAcl(caller)
   }
@@ -87,8 +91,10 @@ export class Authorizer {
     return (bits & bitOf('DESCRIBE')) === 0 ? 0 : bits
   }
 
-  /** Called for a node that follows the metadata log. If it is no super user, the cluster works only until a majority of
-   *  its nodes is stopped, so the operator is warned while it still works. */
+  /**
+   * Warns once if a node that fetches the metadata log is not a super user. Such a cluster works until a majority of
+   * its nodes is stopped, and then cannot elect a controller. The warning comes while the cluster still works.
+   */
   expectSuperUser({ principal }: Requester): void {
     if (this.#policy.superUsers.has(principal) || this.#warnedNodes.has(principal)) return
     this.#warnedNodes.add(principal)
@@ -117,7 +123,8 @@ export class Authorizer {
 
   #logDenial(caller: Requester, operation: Operation, kind: ResourceKind, name: string, api?: string): void {
     const { principal, clientHost } = caller
-    // The name is not part of the key. Otherwise one client could use up the lines of all others by inventing names.
+    // The key for rate limiting leaves out the resource name. Otherwise one client could send many different names, and
+    // use up the log lines allowed for all clients.
     if (!this.#quiet.mayLog(`${principal} ${clientHost} ${api} ${operation} ${kind}`)) return
     const { reason, acl } = judge(this.#policy, caller, operation, kind, name)
     const resource = { resourceType: kind, resourceName: name.slice(0, LOGGED_NAME_MAX) }

@@ -16,7 +16,7 @@ interface OfCaller {
 
 export class DecisionCache {
   readonly #policy: Policy
-  /** By principal, then by address. */
+  /** Keyed by principal, then by address. */
   readonly #callers = new Map<string, Map<string, OfCaller>>()
   #bytes = 0
 

@@ -1,5 +1,5 @@
-// Logs that another node denies the requests of this node. Such requests are repeated until the right is granted, so
-// there is one line for each API and minute.
+// Logs that another node denies the requests of this node. Such requests are retried until the right is granted, so at
+// most one line per API is logged each minute.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
@@ -19,7 +19,10 @@ export class PeerDenials {
     this.#quiet = new QuietPeriods(clock)
   }
 
-  /** Returns true if the error code is a denial. A leader denies the fetch of a follower with the code for topics. */
+  /**
+   * Returns true if the error code is a denial. TOPIC_AUTHORIZATION_FAILED counts too, because a leader uses it to deny
+   * a follower's fetch.
+   */
   note(api: string, errorCode: number | undefined, peerId?: BrokerId): boolean {
     const isDenial =
       errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED || errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED

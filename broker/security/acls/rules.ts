@@ -1,6 +1,6 @@
-// The rules of Kafka's StandardAuthorizer, as pure functions. A super user may do everything. For all others, an ACL that
-// denies wins over one that allows. Without either, the operation is denied, unless the resource has no ACL at all and
-// allow.everyone.if.no.acl.found is set.
+// The rules of Kafka's StandardAuthorizer, as pure functions. A super user may do everything. For all other users, a
+// DENY ACL wins over an ALLOW ACL. If neither matches, the operation is denied, unless the resource has no ACL at all
+// and allow.everyone.if.no.acl.found is set.
 import {
   type Acl,
   AclOperation,
@@ -21,7 +21,7 @@ export interface Policy {
 export interface Verdict {
   readonly isAllowed: boolean
   readonly reason: 'super-user' | 'denied-by-acl' | 'allowed-by-acl' | 'no-acl-allows' | 'resource-has-no-acl'
-  /** The ACL that decides, if there is one. */
+  /** The ACL that determined the result, if there is one. */
   readonly acl: Acl | null
 }
 
@@ -32,7 +32,7 @@ export function bitOf(operation: Operation): number {
   return 1 << AclOperation[operation]
 }
 
-/** What an ACL allows besides its own operation. An ACL that denies implies nothing. */
+/** The operations that an ALLOW ACL implies in addition to its own operation. A DENY ACL implies nothing. */
 const IMPLIED: Readonly<Record<number, number>> = {
   [AclOperation.READ]: bitOf('DESCRIBE'),
   [AclOperation.WRITE]: bitOf('DESCRIBE'),
@@ -83,7 +83,7 @@ export function allowedOperations(policy: Policy, caller: Requester, kind: Resou
 /** Whether the operation is allowed on at least one possible name (Authorizer.authorizeByResourceType, KIP-679). */
 export function allowsSome(policy: Policy, caller: Requester, operation: Operation, kind: ResourceKind): boolean {
   const isAllowed = (name: string): boolean => judge(policy, caller, operation, kind, name).isAllowed
-  // No topic name contains this character, so it represents the names that have no ACL of their own.
+  // A stand-in for any name that has no ACL of its own. No topic name contains this character.
   const other = '\0'
   if (isAllowed(other)) return true
   return policy.acls

@@ -3,7 +3,10 @@
 import type { X509Certificate } from 'node:crypto'
 import { Asn1, TAG } from './asn1.ts'
 
-/** All other attributes, even the e-mail address, are written with their number and in hexadecimal. */
+/**
+ * The attributes that are written by keyword. All others, even the e-mail address, are written as an OID with a
+ * hexadecimal value.
+ */
 const KEYWORDS: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',
@@ -38,7 +41,10 @@ function attributeText(attribute: Asn1): string {
   return `${keyword ?? oid}=${text === null ? `#${value.encoded.toString('hex')}` : escaped(text)}`
 }
 
-/** Java 17 decodes all types as UTF-8. That is not copied, because different names could then get the same text. */
+/**
+ * Decodes a string according to its ASN.1 type. This differs from Java 17, which decodes all types as UTF-8, and can
+ * therefore give different names the same text.
+ */
 function decoded({ tag, content }: Asn1): string | null {
   if (tag === UTF8_STRING) return content.toString('utf8')
   if (tag === BMP_STRING && content.length % 2 === 0) return Buffer.from(content).swap16().toString('utf16le')

@@ -1,5 +1,5 @@
 // Converts a regular expression of Java to one of JavaScript. A construct that JavaScript lacks or reads differently is
-// refused, so that a pattern never silently matches other text than in Java. re2js is not used, because it has no
+// refused, so that a pattern never silently behaves differently than in Java. re2js is not used, because it has no
 // lookahead.
 
 const POSIX_CLASSES: Readonly<Record<string, string>> = {
@@ -45,7 +45,8 @@ export function javaPattern(pattern: string): RegExp {
   // With the flag u, an unknown escape is an error.
   const strict = new RegExp(source, 'u')
   if (!flags.includes('i')) return strict
-  // With both flags, the Kelvin sign would match the letter k, which it does not in Java.
+  // The flag u is dropped for a case-insensitive pattern: with both u and i, the Kelvin sign would match the letter k,
+  // unlike in Java. Unicode classes need the flag u, so they are refused here.
   if (/\\p\{/i.test(source)) throw new SyntaxError('(?i) is not supported together with a Unicode class')
   return new RegExp(source, 'i')
 }

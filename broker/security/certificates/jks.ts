@@ -17,7 +17,7 @@ const CERTIFICATE_ENTRY = 2
 const MAGIC_BYTES = 4
 const DATE_BYTES = 8
 const HASH_BYTES = 20
-/** The format puts these words between the password and the content. */
+/** The integrity hash of a JKS file covers the password, this fixed text, and the content. */
 const HASHED_WORDS = Buffer.from('Mighty Aphrodite')
 
 /** Without a password the integrity of the file is not checked, as in Java. */

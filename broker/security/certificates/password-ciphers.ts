@@ -49,7 +49,10 @@ const DIGESTS = {
   '2.16.840.1.101.3.4.2.3': 'sha512'
 }
 const PURPOSE = { key: 1, iv: 2, mac: 3 } as const
-/** Without a limit, a damaged number could keep the process busy for hours. */
+/**
+ * The maximum iteration count of a key derivation. Without a limit, a corrupt count could keep the process busy for
+ * hours.
+ */
 const MAX_ITERATIONS = 5_000_000
 const HASHES_PER_TURN = 2000
 
@@ -59,7 +62,7 @@ export async function decrypt(algorithm: Asn1, encrypted: Buffer, password: stri
   const run = cipher.name === 'rc2' ? await loadRc2() : runCipher
   try {
     const plain = run(cipher, encrypted)
-    // One of 256 wrong passwords gives valid padding, so the structure is checked too.
+    // About one in 256 wrong passwords gives valid padding, so the ASN.1 structure is checked too.
     const value = new Asn1(plain)
     return value.tag === TAG.sequence && value.encoded.length === plain.length ? value : null
   } catch {

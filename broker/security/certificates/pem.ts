@@ -1,4 +1,4 @@
-// Reads keys and certificates in PEM. Line ends do not matter, because a value in a .properties file has none, and text
+// Reads keys and certificates in PEM. Line breaks do not matter, because a value in a .properties file has none. Text
 // between the blocks is ignored, because openssl writes attributes there.
 import { createPrivateKey, type KeyObject } from 'node:crypto'
 import { Asn1 } from './asn1.ts'
@@ -35,7 +35,7 @@ export function hasPemBlock(bytes: Buffer): boolean {
   return textOf(bytes).includes('-----BEGIN ')
 }
 
-/** Without its zero bytes, ASCII in UTF-16 is plain ASCII. PowerShell writes such files. */
+/** Drops zero bytes, which turns ASCII text in UTF-16 into plain ASCII. PowerShell writes files in UTF-16. */
 function textOf(bytes: Buffer): string {
   return bytes.toString('latin1').replaceAll('\0', '')
 }
@@ -50,7 +50,7 @@ function blocksOf(bytes: Buffer): Block[] {
     const label = begin[2] as string
     if (begin[1] !== 'BEGIN') throw unusable(`the line -----BEGIN ${label}----- is missing`)
     if (end?.[1] !== 'END' || end[2] !== label) throw unusable(`the line -----END ${label}----- is missing`)
-    // In environment variables, a line end is often written as a backslash and a letter.
+    // Also remove the literal escapes `\n` and `\r`, with which line breaks are often written in environment variables.
     const body = text.slice(begin.index + begin[0].length, end.index).replace(/\s|\\[rn\s]/g, '')
     blocks.push({ label, body })
   }

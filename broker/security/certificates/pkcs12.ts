@@ -1,5 +1,5 @@
-// Reads PKCS12 files (RFC 7292). Node's own reader serves only a TLS context: it does not return the certificates, and
-// refuses trust stores and files with RC2.
+// Reads PKCS12 files (RFC 7292). Node's own reader is not used, because it can only load a TLS context: it does not
+// return the certificates, and refuses trust stores and files with RC2.
 import { Asn1, TAG } from './asn1.ts'
 import { decrypt, decryptKey, hasValidMac } from './password-ciphers.ts'
 import { certificateFrom, keyFrom, type StoreContent, unusable, wrongStorePassword } from './store-content.ts'

@@ -39,12 +39,13 @@ function invalid(rule: string, reason: string): MoldauError {
 function ruleOf({ source, flags }: RegExp, replacement: string, letterCase: string): PrincipalRules {
   const whole = new RegExp(`^(?:${source})$`, flags)
   const everywhere = new RegExp(source, `${flags}g`)
-  // The empty alternative always matches, and the result lists the groups of the pattern.
+  // Find out which groups the pattern has: an added empty alternative always matches, and the match lists all groups.
   const groups = new RegExp(`|${source}`, flags).exec('') as RegExpExecArray
   const pieces = (replacement.match(/\\.|\$\d+|\$\{\w+\}|./gs) ?? []).map(token => pieceOf(token, groups))
   return name => {
     if (!whole.test(name)) return null
-    // Kafka replaces every match. For a pattern without ^ and $, these may differ from the match of the whole subject.
+    // Like Kafka, replace every match in the subject. For a pattern without ^ and $, these matches may differ from the
+    // match of the whole subject.
     let result = ''
     let end = 0
     for (const match of name.matchAll(everywhere)) {
@@ -65,7 +66,7 @@ function pieceOf(token: string, groups: RegExpExecArray): Piece {
     if (!Object.hasOwn(groups.groups ?? {}, name)) throw new SyntaxError(`the pattern has no group ${name}`)
     return match => match.groups?.[name] ?? ''
   }
-  // The longest number that names a group counts, and further digits are text.
+  // As in Java, use the longest run of digits that is a valid group number. The remaining digits are literal text.
   for (let end = token.length; end > 1; end--) {
     const number = Number(token.slice(1, end))
     if (number < groups.length) return match => (match[number] ?? '') + token.slice(end)

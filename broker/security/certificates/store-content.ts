@@ -3,14 +3,20 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { MoldauError } from '../../../protocol/failure.ts'
 
 export interface StoreContent {
-  /** Each function decrypts one key. A store that is used as a trust store needs no password for its keys. */
+  /**
+   * One function for each key, which decrypts it. Decryption is deferred, so that a trust store needs no password for
+   * its keys.
+   */
   readonly keys: readonly ((password: string | null) => Promise<KeyObject>)[]
   readonly certificates: readonly X509Certificate[]
-  /** The certificates that count if the store is used as a trust store. */
+  /** The certificates that are trusted if the store is used as a trust store. */
   readonly trusted: readonly X509Certificate[]
 }
 
-/** `reason` follows the name of the store in a message. It must not quote the store, which contains secrets. */
+/**
+ * The error for an unusable store. The message will have `reason` after the store's name. `reason` must not quote the
+ * store's content, which is secret.
+ */
 export function unusable(reason: string): MoldauError {
   return new MoldauError('ERR_CONFIG', reason)
 }

@@ -8,14 +8,16 @@ import { isPkcs12, readPkcs12 } from './pkcs12.ts'
 import { type StoreContent, unusable } from './store-content.ts'
 
 export interface Store {
-  /** The type in the settings. The format is detected from the bytes, because Java also opens a PKCS12 file under the
-   *  default type JKS, and the reverse. */
+  /**
+   * The configured type. The actual format is detected from the bytes, because Java also opens a PKCS12 file under the
+   * default type JKS, and vice versa.
+   */
   readonly type: string
   readonly bytes: Buffer
   readonly password: string | null
   /** Null if the key has the password of the store. */
   readonly keyPassword: string | null
-  /** The beginning of each message about this store. */
+  /** The store's name, with which each error message about it begins. */
   readonly name: string
 }
 
@@ -40,7 +42,7 @@ export function readKeyStore(store: Store): Promise<KeyWithChain> {
     const pairs = certificates.flatMap(leaf =>
       keys.filter(key => leaf.checkPrivateKey(key)).map(key => ({ key, leaf }))
     )
-    // Some stores also contain the key of the authority.
+    // Prefer a certificate that is not a CA, because some stores also contain the CA's key.
     const pair = pairs.find(({ leaf }) => !leaf.ca) ?? pairs[0]
     if (pair === undefined) throw unusable('the private key does not match any certificate in it')
     return { key: pemOf(pair.key), chain: chainOf(pair.leaf, certificates).map(String) }
@@ -71,7 +73,8 @@ async function contentOf({ type, bytes, password }: Store): Promise<StoreContent
   if (magic === JKS_MAGIC) return readJks(bytes, password)
   if (magic === JCEKS_MAGIC)
     throw unusable('it is in JCEKS; convert it with keytool -importkeystore -deststoretype PKCS12')
-  // The tag of a sequence is also the digit 0, with which the text before a PEM block may begin.
+  // The first byte alone cannot tell DER from PEM: the tag of an ASN.1 sequence (0x30) is also the character `0`, with
+  // which the text before a PEM block may begin.
   if (bytes[0] !== TAG.sequence || hasPemBlock(bytes)) return readPem(bytes)
   const file = new Asn1(bytes)
   if (isPkcs12(file)) return await readPkcs12(file, password)

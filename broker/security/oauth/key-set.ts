@@ -13,7 +13,9 @@ export interface KeySetParts {
   readonly logger: Logger
 }
 
-/** Any client can send a token with an unknown key. Such tokens cause at most one request in this time. */
+/**
+ * Any client can send a token with an unknown key. Such tokens trigger at most one reload of the keys in this interval.
+ */
 export const UNKNOWN_KEY_MS = 5000
 
 export class KeySet {
@@ -33,7 +35,10 @@ export class KeySet {
     this.#endpoint = new ProviderEndpoint(properties, 'sasl.oauthbearer.jwks.endpoint.url', parts.files)
   }
 
-  /** An unusable file is an error of the settings. An unreachable provider does not keep the broker from starting. */
+  /**
+   * Loads the keys. An unusable file is a configuration error, but an unreachable provider does not keep the broker
+   * from starting.
+   */
   async open(): Promise<void> {
     if (this.#endpoint.isFile) await this.#read()
     void this.#refresh()

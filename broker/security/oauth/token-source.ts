@@ -7,7 +7,7 @@ import { ProviderEndpoint } from './provider.ts'
 
 const ENDPOINT = 'sasl.oauthbearer.token.endpoint.url'
 const DEFAULT_LIFETIME_S = 3600
-/** The time for which a failure, or a token without a stated lifetime, is reused. */
+/** How long a failed token request, or a token without a stated lifetime, is cached. */
 const SHORT_MS = 1000
 
 /** Throws ERR_CONFIG. */

@@ -13,7 +13,10 @@ export interface TokenValidator {
   close(): void
 }
 
-/** Kafka uses this class if none is set. It lets every client be any user, so here it must be named. */
+/**
+ * Kafka uses this class by default. It lets any client claim to be any user, so moldau uses it only if it is configured
+ * explicitly.
+ */
 export const UNSECURED_VALIDATOR =
   'org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler'
 

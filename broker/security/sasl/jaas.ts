@@ -15,10 +15,13 @@ interface Token {
 }
 
 const BLANK = /\s+|\/\/[^\r\n]*|\/\*[\s\S]*?\*\//y
-/** Java takes fewer characters without quotes. Accepting more changes the meaning of no valid configuration. */
+/**
+ * Unquoted words may contain more kinds of characters than Java allows. This does not change the meaning of any
+ * configuration that Java accepts.
+ */
 const TOKEN = /([=;{}])|"((?:[^"\\\r\n]|\\.)*)"|'((?:[^'\\\r\n]|\\.)*)'|((?:[^\s=;{}"'\u201c\u201d/]|\/(?![/*]))+)/y
 const FLAG = /^(required|requisite|sufficient|optional)$/i
-/** java.io.StreamTokenizer */
+/** The escape sequences of java.io.StreamTokenizer. */
 const ESCAPES: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 
 /** `source` names the setting in errors. Throws ERR_CONFIG. */

@@ -27,9 +27,9 @@ export type SaslServer = (message: Buffer) => ServerStep | Promise<ServerStep>
 /** The client side of a login. `exchange` sends a message and returns the response of the server. */
 export type SaslClient = (exchange: (message: Buffer) => Promise<Buffer>) => Promise<void>
 
-/** A refused login. Neither text may contain a password or a token. */
+/** A refused login. Neither the message nor `forClient` may contain a password or a token. */
 export class LoginFailure extends MoldauError {
-  /** Never tells whether the user exists. */
+  /** The error text for the client. It never reveals whether the user exists. */
   readonly forClient: string
 
   constructor(forClient: string, forLog = forClient) {
@@ -38,7 +38,7 @@ export class LoginFailure extends MoldauError {
   }
 }
 
-/** The time taken does not depend on where the secrets differ. */
+/** Compares two secrets in constant time. */
 export function isSameSecret(one: Buffer | string, other: Buffer | string): boolean {
   const digest = (secret: Buffer | string): Buffer => createHash('sha256').update(secret).digest()
   return timingSafeEqual(digest(one), digest(other))

@@ -5,7 +5,7 @@ import { isSameSecret, LoginFailure, type SaslClient, type SaslServer, wrongCred
 /** Passwords by user name. */
 export type PlainUsers = ReadonlyMap<string, string>
 
-/** Programs match this text of Kafka's. */
+/** Kafka's exact text, because applications match on it. */
 const REFUSAL = 'Authentication failed: Invalid username or password'
 
 export function hasPlainPassword(users: PlainUsers, name: string, password: string): boolean {

@@ -21,7 +21,7 @@ export interface AccountSources {
   readonly nowMs: () => number
 }
 
-/** Invented credentials look like this one while the cluster has no user. */
+/** While the cluster has no user, the fake credentials of unknown users get this salt length and iteration count. */
 const DEFAULT_MODEL = { salt: Buffer.alloc(32), iterations: MIN_ITERATIONS }
 
 export class ScramAccounts {
@@ -34,7 +34,7 @@ export class ScramAccounts {
   }
 
   ofUser(mechanism: ScramMechanism, name: string): ScramAccount {
-    // Computed for existing users too, so that both cases take the same time.
+    // The fake account is computed for existing users too, so that the timing does not reveal whether a user exists.
     const invented = this.#invented(mechanism, name)
     const credential = this.#o.image()?.scramCredentials.get(`${SCRAM[mechanism].id} ${name}`)
     return credential === undefined ? invented : { credential, identity: { principal: `User:${name}` } }
@@ -45,7 +45,7 @@ export class ScramAccounts {
     const { image, tokenSecret, nowMs } = this.#o
     const token = image()?.delegationTokens.get(tokenId)
     if (!tokenSecret || token === undefined || token.expirationTimestamp <= nowMs()) {
-      // The prefix keeps this salt different from the invented salt of a user with the same name.
+      // The prefix keeps this fake salt different from the fake salt of an unknown user with the same name.
       return this.#invented(mechanism, `\0token ${tokenId}`)
     }
     const known = this.#ofTokens.get(token) ?? {}
@@ -67,19 +67,24 @@ export class ScramAccounts {
     return isRight
   }
 
-  /** The random id of one broker's log directory. All brokers know it, and only users who may list all users can read
-   *  it. A key derived from a password would let any client test guesses of that password against an invented salt. */
+  /**
+   * The secret key from which fake salts are derived: the random id of one broker's log directory. All brokers know
+   * this id, and only clients that may list all users anyway can read it. A key derived from a password would let any
+   * client test guesses of that password against a fake salt.
+   */
   #inventionKey(): string | Buffer {
     const brokers = this.#o.image()?.brokers
     return brokers?.get(Math.min(...brokers.keys()))?.logDirs[0] ?? this.#keyBeforeMetadata
   }
 
-  /** A client sees salt and iterations before it proves anything. So an unknown user gets values that look like those
-   *  of the oldest user, and that are the same on every broker and after a restart. */
+  /**
+   * A fake account for an unknown user. A client sees the salt and the iteration count before it has authenticated. So
+   * the fake values look like those of the oldest user, and are the same on every broker and after a restart.
+   */
   #invented(mechanism: ScramMechanism, name: string): ScramAccount {
     const [model = DEFAULT_MODEL] = this.#o.image()?.scramCredentials.values() ?? []
     const bytes = createHmac('sha512', this.#inventionKey()).update(`\0${mechanism} ${name}`).digest()
-    // Kafka's tools make salts of digits and small letters.
+    // Imitate the form of the real salt: Kafka's tools make salts from digits and lower-case letters.
     const isText = /^[\da-z]+$/.test(model.salt.toString('latin1'))
     const pattern = isText ? [...bytes].map(byte => (byte % 36).toString(36)).join('') : bytes
     const salt = Buffer.alloc(model.salt.length, pattern)

@@ -25,7 +25,7 @@ import {
 
 export interface ScramAccount {
   readonly credential: ScramCredential
-  /** Null if the user does not exist. The credential is then invented, and the login fails only at its last step. */
+  /** Null if the user does not exist. The credential is then a fake one, and the login fails only at its last step. */
   readonly identity: Identity | null
 }
 
@@ -64,7 +64,8 @@ export function scramServer(mechanism: ScramMechanism, find: FindAccount): SaslS
     finish = async text => {
       const withoutProof = text.slice(0, Math.max(0, text.lastIndexOf(PROOF)))
       const final = fieldsOf(CLIENT_FINAL, withoutProof, mechanism)
-      // librdkafka before 2.6.1 puts its own nonce before the complete one. The proof still covers this server's nonce.
+      // Compare only the end of the nonce, because librdkafka before 2.6.1 repeats its own nonce in front of the
+      // combined nonce. The proof still covers this server's nonce.
       if (final.binding !== base64(header) || !final.nonce?.endsWith(nonce)) throw malformed(mechanism)
       const proof = Buffer.from(text.slice(withoutProof.length + PROOF.length), 'base64')
       // The account is read again, because the user may have been deleted since the first message.
@@ -82,7 +83,7 @@ function verify(
 ): ServerStep {
   const clientKey = xor(proof, scramHmac(mechanism, credential.storedKey, transcript))
   if (!isSameSecret(storedKeyOf(mechanism, clientKey), credential.storedKey) || identity === null) {
-    // Programs match this text of Kafka's.
+    // Kafka's exact text, because applications match on it.
     const refusal = `Authentication failed during authentication due to invalid credentials with SASL mechanism ${mechanism}`
     throw new LoginFailure(refusal, wrongCredentials(identity?.principal ?? null))
   }

@@ -29,7 +29,9 @@ export interface LoginCounts {
 
 export interface SessionOptions {
   readonly mechanisms: () => ReadonlyMap<string, OfferedMechanism>
-  /** Resolves when the broker knows its users. Clients do not repeat a refused login, so none may be refused earlier. */
+  /**
+   * Resolves when the broker has loaded its users. Logins wait for it, because clients do not retry a refused login.
+   */
   readonly ready: Promise<unknown>
   readonly failureDelayMs: number
   readonly maxMessageBytes: number
@@ -51,7 +53,10 @@ interface Attempt {
 
 type Outcome = ResponseDraft<typeof saslAuthenticate>
 
-/** A client repeats ApiVersions if the broker does not support the version of its first attempt. */
+/**
+ * The maximum number of ApiVersions requests before the login. A client sends more than one if the broker does not
+ * support the version of its first attempt.
+ */
 const API_VERSIONS_MAX = 4
 
 export class ServerSession {

@@ -5,7 +5,9 @@ import { failSetting, type Properties, valueIn } from '../properties.ts'
 type Version = 'TLSv1.2' | 'TLSv1.3'
 
 const VERSIONS: readonly Version[] = ['TLSv1.2', 'TLSv1.3']
-/** Old settings files still list these. Java disables them too. */
+/**
+ * Obsolete versions that old settings files still list. They are accepted in the setting but never enabled, as in Java.
+ */
 const RETIRED_VERSIONS = ['SSLv2Hello', 'SSLv3', 'TLSv1', 'TLSv1.1']
 
 /** Throws ERR_CONFIG. */
@@ -20,7 +22,8 @@ export function algorithmsOf(
   const suites = valueIn(properties, 'ssl.cipher.suites')
     .filter(each => !each.endsWith('_SCSV'))
     .map(openSslName)
-  // OpenSSL would use its default suites for a version that has none in the list.
+  // Disable a TLS version that has no suite in ssl.cipher.suites. OpenSSL would otherwise use its default suites for
+  // that version.
   const usable = enabled.filter(version => suites.length === 0 || suites.some(each => versionOf(each) === version))
   const [minVersion, maxVersion = minVersion] = usable
   if (minVersion === undefined) failSetting(`ssl.cipher.suites contains no suite for ${enabled.join(' or ')}`)

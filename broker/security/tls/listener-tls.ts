@@ -30,7 +30,10 @@ export class ListenerTls {
   readonly #userOf: (distinguishedName: string) => string | null
   readonly #onChange = new Set<() => void>()
   #current: Loaded
-  /** The result for the stores that were read last, so that refused stores are not decrypted at every poll. */
+  /**
+   * The result of loading the most recently read stores. It is cached so that refused stores are not decrypted again at
+   * every poll.
+   */
   #candidate: { readonly fingerprint: string; readonly loaded: Promise<Loaded> } | null = null
 
   private constructor(listener: Listener, parts: TlsParts, loaded: Loaded) {
@@ -50,7 +53,10 @@ export class ListenerTls {
     return this.#current
   }
 
-  /** For an HTTPS server with the same certificates. `principalOf` decides about a client's certificate. */
+  /**
+   * The TLS options for an HTTPS server with the same certificates. The handshake rejects no client certificate;
+   * `principalOf` checks it afterwards.
+   */
   get options(): SecureContextOptions & { readonly requestCert: boolean; readonly rejectUnauthorized: false } {
     return { ...this.#current.options, requestCert: this.#current.clientAuth !== 'none', rejectUnauthorized: false }
   }
@@ -84,8 +90,10 @@ export class ListenerTls {
     return true
   }
 
-  /** Throws ERR_CONFIG if the listener could not switch to these settings. A broker that is not serving yet
-   *  takes the certificates of its dynamic settings without comparing them with those of its file. */
+  /**
+   * Throws ERR_CONFIG if the listener could not switch to these settings. A broker that is not serving yet accepts the
+   * certificates from its dynamic settings without comparing them with those from its settings file.
+   */
   async check(config: BrokerConfig, isServing = true): Promise<Loaded> {
     const sources = await sourcesOf(this.#listener, config, this.#o.files)
     const { fingerprint, properties } = sources

@@ -70,7 +70,7 @@ export async function loadTlsMaterial({ properties, keyStore, trustStore }: TlsS
     honorCipherOrder: true,
     dhparam: 'auto',
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
-    // Without this name, OpenSSL fails the resumption of a session that has a client certificate.
+    // Without a session id context, OpenSSL fails to resume a session that has a client certificate.
     sessionIdContext: 'moldau'
   }
   try {

@@ -31,7 +31,8 @@ export function replacementFault(
   if (lost !== undefined && !valueIn(properties, 'ssl.allow.san.changes')) {
     return `the new certificate lacks the name ${lost}; ssl.allow.san.changes=true allows that`
   }
-  // The stores of the other nodes are unknown here. The check assumes that they are like this node's old or new ones.
+  // This node cannot see the key stores and trust stores of other nodes. The check assumes that they are like this
+  // node's old or new stores.
   if (!isBetweenNodes || !trusts(before, before)) return null
   if (!trusts(after, before)) return "the new trust store does not trust this node's present certificate"
   if (trusts(before, after) && trusts(after, after)) return null

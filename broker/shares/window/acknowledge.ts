@@ -10,7 +10,7 @@ export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW
 export interface AcknowledgementBatch {
   readonly firstOffset: Offset
   readonly lastOffset: Offset
-  /** One type for all offsets, or one for each. */
+  /** Either one type for all offsets of the batch, or one type for each offset. */
   readonly acknowledgeTypes: readonly number[]
 }
 
@@ -19,7 +19,7 @@ export interface Acknowledgements {
   readonly batches: readonly AcknowledgementBatch[]
 }
 
-/** Returns what is wrong with the form of the batches, or null. */
+/** Returns an error message if the batches are malformed, otherwise null. */
 export function formFault(batches: readonly AcknowledgementBatch[], isRenewAck: boolean): string | null {
   let previous = -1
   for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {

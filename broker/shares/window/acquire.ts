@@ -4,13 +4,16 @@ import { delayByHeader, RANGES_MAX } from './delays.ts'
 import { type Acquired, type Rules, type Time, UNDELIVERED, type Waiting } from './status.ts'
 import { NEVER, type Window } from './window.ts'
 
-/** The most records that may be delivered and unfinished. Each of them may need its own range and stored batch. */
+/**
+ * The maximum number of records that are delivered but not finished. It bounds memory, because each such record may
+ * need its own range and its own stored batch.
+ */
 export const DELIVERED_MAX = 10_000
 
 export interface Demand {
   readonly memberId: string
   readonly maxRecords: number
-  /** With record_limit (KIP-1206), `maxRecords` is not exceeded to complete a batch. */
+  /** True in record_limit mode (KIP-1206). `maxRecords` is then a hard limit, even in the middle of a batch. */
   readonly isStrict: boolean
   /** False if the response already has records of another partition. */
   readonly isFirst: boolean
@@ -35,7 +38,7 @@ function freeLocks(window: Window, rules: Rules): number {
   return window.isExtended(rules) ? rules.maxLocks - window.summary.acquired : NEVER
 }
 
-/** Records from this offset on must wait for their first delivery. */
+/** Records at or after this offset may not have their first delivery yet, because a limit of the window is reached. */
 function firstDeliveryEnd(window: Window, rules: Rules): Offset {
   if (window.summary.delivered >= DELIVERED_MAX) return 0
   if (!window.isExtended(rules)) return window.summary.firstActive + rules.maxLocks
@@ -49,8 +52,11 @@ export function nextOffset(window: Window, rules: Rules): Offset {
   return Math.min(firstToRedeliver, firstUndelivered < firstDeliveryEnd(window, rules) ? firstUndelivered : NEVER)
 }
 
-/** Records that have failed repeatedly are delivered in smaller and smaller numbers. So a record that crashes its
- *  consumer does not use up the deliveries of other records. Returns NEVER for records that need no isolation. */
+/**
+ * The maximum number of records in a delivery that contains this record, or NEVER for no limit. Records that have
+ * failed repeatedly are delivered in smaller and smaller groups, so that a record that crashes its consumer does not
+ * use up the delivery attempts of other records.
+ */
 export function isolationLimit({ deliveryCount, deliverySize }: Waiting, { deliveryLimit }: Rules): number {
   if (deliveryCount < Math.max(2, Math.ceil(deliveryLimit / 2))) return NEVER
   return deliveryCount >= deliveryLimit - 1 ? 1 : Math.max(1, Math.floor(deliverySize / 2))

@@ -1,18 +1,24 @@
-// Keeps records that their not-before header delays, in bounded memory. Consecutive records that are not due soon share
-// one range with the earliest of their times. At that time the range is read again, and divided. These ranges are not
-// stored, because the next leader reads the same headers.
+// Tracks the records that are delayed by a not-before header, in bounded memory. Consecutive records that are not due
+// soon share one range, which has the earliest of their due times. At that time, the records are read again and the
+// range is split. These ranges are not stored, because the next leader reads the same headers.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Delayed } from './status.ts'
 import { NEVER, type Window } from './window.ts'
 
-/** From this number of ranges on, headers cause no further ranges. */
+/** When a window has this many ranges, not-before headers create no more ranges. */
 export const RANGES_MAX = 10_000
-/** A record that is due within this time keeps its own time. So a shared range is read at most once in this time. */
+/**
+ * A record that is due within this time keeps its exact due time, instead of sharing an earlier one. So a shared range
+ * is read again at most once in this interval.
+ */
 const SOON_MS = 2000
-/** Limits of a shared range, and so of the work when its first record is due. */
+/** Limits on the size of a shared range. They bound the work of reading it again when its first record is due. */
 const SHARED_RECORDS_MAX = 1000
 const SHARED_BYTES_MAX = 1024 * 1024
-/** A range that could not be divided is examined again after this time, because later records in it may be due. */
+/**
+ * A range that could not be split because of RANGES_MAX is examined again after this time, because later records in it
+ * may be due.
+ */
 const UNDIVIDED_MS = 60_000
 
 export interface DelayedRecord {
@@ -21,7 +27,10 @@ export interface DelayedRecord {
   readonly bytes: number
 }
 
-/** Delays an undelivered record. Returns false if it is at the end of a window that has no room for it. */
+/**
+ * Delays an undelivered record. Returns false if the record is at the end of the window and the window already has
+ * RANGES_MAX ranges.
+ */
 export function delayByHeader(window: Window, record: DelayedRecord, nowMs: TimestampMs): boolean {
   const { offset, notBeforeMs, bytes } = record
   const shared = statusToShare(window, record, nowMs)
@@ -40,7 +49,7 @@ export function delayByHeader(window: Window, record: DelayedRecord, nowMs: Time
   return true
 }
 
-/** The status of the previous record, if this record can have it too. */
+/** Returns the status of the previous record if this record can share it, otherwise null. */
 function statusToShare(window: Window, { offset, notBeforeMs }: DelayedRecord, nowMs: TimestampMs): Delayed | null {
   const { first, status } = window.rangeFrom(offset - 1)
   if (status.kind !== 'delayed' || status.deliveryCount > 0) return null

@@ -1,9 +1,9 @@
-// The changes of a window that no request causes: locks and delays end, and dead letters are completed.
+// Changes to a window that are not caused by a request: locks and delays expire, and dead letter writes complete.
 import type { Offset } from '../../../protocol/types.ts'
 import { change, type Rules, retry, type Time, UNDELIVERED } from './status.ts'
 import { NEVER, type Window } from './window.ts'
 
-/** The wall clock can jump, so delays are compared with it at least this often. */
+/** Delays are checked against the wall clock at least this often, because the wall clock can jump. */
 const DELAY_CHECK_MS = 5000
 
 /** The time until `expire` has to be called. */
@@ -12,14 +12,17 @@ export function untilExpiryMs({ summary }: Window, { nowMs, monotonicMs }: Time)
   return Math.min(summary.nextLockEndMs - monotonicMs, untilDueMs)
 }
 
-/** Ends the locks and delays whose time is over. Also ends each wait whose setting has been switched off. */
+/**
+ * Ends the locks and delays that have expired. Also stops waiting for a delay or a dead letter if the setting that
+ * caused the wait has been switched off.
+ */
 export function expire(window: Window, rules: Rules, time: Time): void {
   window.update(({ status }) => {
     if (status.kind === 'acquired' && status.lockEndMs <= time.monotonicMs) return retry(status, 'expired', rules, time)
     if (status.kind === 'archiving' && !rules.hasDeadLetters) return change(status, null)
     if (status.kind !== 'delayed') return status
     const { deliveryCount, deliverySize } = status
-    // The pause may have been computed with a wrong clock, or with a higher maximum.
+    // Cap the retry backoff, because it may have been computed with a wrong clock or with a higher maximum.
     if (deliveryCount > 0) status.notBeforeMs = Math.min(status.notBeforeMs, time.nowMs + rules.backoffMaxMs)
     const isEnabled = deliveryCount === 0 ? rules.obeysNotBefore : rules.backoffMs > 0
     if (isEnabled && status.notBeforeMs > time.nowMs) return status
@@ -32,7 +35,7 @@ export function releaseMember(window: Window, memberId: string, rules: Rules, ti
   window.update(({ status }) => {
     if (status.kind === 'acquired' && status.memberId === memberId) return retry(status, 'expired', rules, time)
     if (status.kind === 'changing' && status.from.kind === 'acquired' && status.from.memberId === memberId) {
-      // If the acknowledgement cannot be stored, the restored lock must end at once.
+      // The acknowledgement is still being stored. If that fails, the lock is restored, and must then expire at once.
       status.from = { ...status.from, lockEndMs: time.monotonicMs }
     }
     return status

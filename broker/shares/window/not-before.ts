@@ -1,5 +1,5 @@
-// Reads the header `moldau.not.before` from the records of a batch. A value that is not a time causes no delay, because
-// the record would otherwise never be delivered.
+// Reads the header `moldau.not.before` from the records of a batch. A value that is not a valid timestamp causes no
+// delay, because the record would otherwise never be delivered.
 import { baseOffset } from '../../../protocol/records/batch.ts'
 import { isBadBatch, RecordCursor } from '../../../protocol/records/records.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
@@ -12,7 +12,7 @@ const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\
 
 export interface NotBeforeHeaders {
   readonly times: Map<Offset, TimestampMs>
-  /** The first record whose header is not a time, or null. */
+  /** The offset of the first record whose header is not a valid timestamp, or null. */
   malformedOffset: Offset | null
   /** The size of the decompressed records. */
   examinedBytes: number

@@ -1,4 +1,5 @@
-// The states of an unfinished record in a share partition (KIP-932), and the settings that decide between them.
+// The states of an unfinished record in a share partition (KIP-932), and the settings that govern the transitions
+// between them.
 import type { TimestampMs } from '../../../protocol/types.ts'
 
 /** Kafka's numbers for the states that are stored. A lock is never stored. */
@@ -10,16 +11,16 @@ export interface Rules {
   readonly deliveryLimit: number
   readonly allowsRenewal: boolean
   readonly hasDeadLetters: boolean
-  /** The pause after the first delivery; 0 for none. */
+  /** The backoff before a record's second delivery; 0 for none. */
   readonly backoffMs: number
   readonly backoffMaxMs: number
   readonly obeysNotBefore: boolean
 }
 
 export interface Time {
-  /** For delays, which must have the same meaning on the next leader. */
+  /** Wall-clock time. It is used for delays, which must have the same meaning on the next leader. */
   readonly nowMs: TimestampMs
-  /** For locks. */
+  /** Monotonic time. It is used for locks. */
   readonly monotonicMs: number
 }
 
@@ -35,9 +36,12 @@ export interface Waiting extends Deliveries {
 
 export interface Delayed extends Deliveries {
   readonly kind: 'delayed'
-  /** Records that their headers delay can share a status. It then has the earliest of their times. */
+  /**
+   * When the record is due. Several records that are delayed by their headers can share one status, which then has the
+   * earliest of their due times.
+   */
   notBeforeMs: TimestampMs
-  /** The size of these records, which have to be read again at that time. */
+  /** The size of the records that share this status. They have to be read again at `notBeforeMs`. */
   bytes: number
 }
 
@@ -78,7 +82,10 @@ export function change(from: Changing['from'], to: Changing['to'], ...events: Re
   return { kind: 'changing', deliveryCount: from.deliveryCount, from, to, events, isSent: false }
 }
 
-/** The next status of a record that is not delivered again, although it was not accepted. */
+/**
+ * The next status of a record that was rejected or has reached its delivery limit: it waits for its dead letter, or is
+ * finished (null).
+ */
 export function afterLastDelivery(
   { deliveryCount }: Acquired,
   cause: Archiving['cause'],

@@ -8,7 +8,7 @@ const INT32_MAX = 2 ** 31 - 1
 
 export type Changes = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount' | 'stateBatches'>
 
-/** Offsets between the stored batches are delivered as new records. */
+/** Builds a window from the stored state. Offsets that are in no stored batch count as never delivered. */
 export function restore(startOffset: Offset, batches: readonly StateBatch[], rules: Rules): Window {
   const window = new Window(startOffset)
   for (const batch of batches) {
@@ -24,7 +24,7 @@ function statusOf(batch: StateBatch, rules: Rules): Status | null {
   const { deliveryState, deliveryCount, notBeforeMs = 0 } = batch
   if (deliveryState === StoredState.ACKNOWLEDGED || deliveryState === StoredState.ARCHIVED) return null
   if (deliveryState === StoredState.ARCHIVING) {
-    // The cause is not stored.
+    // The cause is not stored, so it is inferred from the delivery count.
     return { kind: 'archiving', deliveryCount, cause: deliveryCount >= rules.deliveryLimit ? 'exhausted' : 'rejected' }
   }
   const deliverySize = batch.lastOffset - batch.firstOffset + 1
@@ -35,8 +35,9 @@ function statusOf(batch: StateBatch, rules: Rules): Status | null {
 /** Returns all changes that are not stored yet. `endWrite` must be called before the next call. */
 export function beginWrite(window: Window, rules: Rules): Changes {
   const startOffset = window.summary.firstActive
-  // An extended window can contain any number of finished records. The stored state stays small if all finished records
-  // between two unfinished ones are one batch. With the highest count and state, it replaces the batches before it.
+  // An extended window (see `isExtended`) can contain any number of finished records. To keep the stored state small,
+  // all finished records between two unfinished ones are written as one batch. That batch has the highest delivery
+  // count and state, so that it overrides the batches stored earlier for these offsets.
   const joinsFinished = window.isExtended(rules)
   const joined = { deliveryState: StoredState.ARCHIVED, deliveryCount: window.highestDeliveryCount }
   const stateBatches: StateBatch[] = []
@@ -72,8 +73,10 @@ function storedStateOf({ to, events }: Changing): number {
   return to.kind === 'archiving' ? StoredState.ARCHIVING : StoredState.AVAILABLE
 }
 
-/** Applies the changes of the write. If it has failed, acknowledgements are undone, because their members get an error.
- *  The other changes apply anyway: without them, the next leader only repeats a delivery or a dead letter. */
+/**
+ * Applies the changes of the write. If it has failed, acknowledgements are undone, because their members get an error.
+ * The other changes apply even then: if they are not stored, the next leader just repeats a delivery or a dead letter.
+ */
 export function endWrite(window: Window, isStored: boolean): void {
   window.update(({ first, last, status }) => {
     if (status.kind !== 'changing' || !status.isSent) return status

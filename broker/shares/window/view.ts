@@ -3,7 +3,7 @@ import type { Offset } from '../../../protocol/types.ts'
 import type { Changing, Status, Time } from './status.ts'
 import { NEVER, type Window } from './window.ts'
 
-/** The most ranges of one state in a description. */
+/** The maximum number of ranges that a description lists for each state. */
 const LISTED_MAX = 250
 
 type Shown = Exclude<Status, Changing>

@@ -12,9 +12,9 @@ export interface Range<S extends Status = Status> {
   status: S
 }
 
-/** Facts about all ranges. An offset or a time is NEVER if there is none. */
+/** Totals and minimums over all ranges. An offset or a time is NEVER if no range has one. */
 export class Summary {
-  /** The first record that is not about to be finished. */
+  /** The offset of the first record that is neither finished nor about to be finished by a pending write. */
   firstActive: Offset = NEVER
   firstUndelivered: Offset = NEVER
   firstToRedeliver: Offset = NEVER
@@ -47,7 +47,7 @@ export class Window {
     exhausted: 0,
     deadLettered: 0
   }
-  /** No stored batch has a higher delivery count. */
+  /** An upper bound on the delivery counts of all stored batches. */
   highestDeliveryCount = 0
   /** Why dead letters cannot be written, or null. */
   deadLetterFault: string | null = null
@@ -62,12 +62,12 @@ export class Window {
     return this.#ranges
   }
 
-  /** All earlier records are finished. */
+  /** The first unfinished offset. All earlier records are finished. */
   get startOffset(): Offset {
     return (this.#ranges[0] as Range).first
   }
 
-  /** Nothing is known about the records from this offset on. */
+  /** The start of the last, open-ended range. Nothing is known yet about the records from this offset on. */
   get endOffset(): Offset {
     return (this.#ranges.at(-1) as Range).first
   }
@@ -80,8 +80,10 @@ export class Window {
     return this.#summary
   }
 
-  /** Whether the window may be longer than `maxLocks` offsets. Otherwise a record that stays unfinished for a long time
-   *  would stop the delivery of later records. */
+  /**
+   * Whether the window may be longer than `maxLocks` offsets. That is allowed with delays and while dead letter writes
+   * fail, because a record that stays unfinished for a long time would otherwise block the delivery of later records.
+   */
   isExtended(rules: Rules): boolean {
     return rules.backoffMs > 0 || rules.obeysNotBefore || this.deadLetterFault !== null
   }
@@ -133,8 +135,10 @@ export class Window {
     }
   }
 
-  /** Finishes offsets that have no record to deliver. Locked records stay until their lock ends. Nothing has to be
-   *  stored, because the next leader finds the same in its log. */
+  /**
+   * Finishes offsets that have no record to deliver. Locked records stay until their lock ends. Nothing has to be
+   * stored, because the next leader will skip the same offsets when it reads its log.
+   */
   skip(from: Offset, to: Offset): void {
     this.forEachPart(from, to, (first, last, { kind }) => {
       if (kind === 'waiting' || kind === 'delayed') this.set(first, last, null)
