@@ -104,7 +104,7 @@ const ERRORS = {
   PRINCIPAL_DESERIALIZATION_FAILURE: [97, 'the principal could not be read'],
   SNAPSHOT_NOT_FOUND: [98, 'there is no such snapshot'],
   POSITION_OUT_OF_RANGE: [99, 'the position lies outside of the snapshot'],
-  UNKNOWN_TOPIC_ID: [100, 'this broker does not have a topic of that id', true],
+  UNKNOWN_TOPIC_ID: [100, 'this broker does not have a topic with that id', true],
   DUPLICATE_BROKER_REGISTRATION: [101, 'the broker id is taken'],
   BROKER_ID_NOT_REGISTERED: [102, 'the broker id is not registered'],
   INCONSISTENT_TOPIC_ID: [103, 'the topic id differs from the one in the log', true],
@@ -168,7 +168,7 @@ export function errorName(code: number): ErrorName {
   return rows.get(code)?.name ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** A one-line message for people. */
+/** A one-line, human-readable message for the code. */
 export function errorMessage(code: number): string {
   return (rows.get(code) ?? (rows.get(-1) as Row)).message
 }

@@ -22,7 +22,7 @@ export const FAILURES = {
   ERR_USAGE: 'an argument of a command or function that cannot be used',
   ERR_UNKNOWN_NAME: 'a topic, partition, group or broker that does not exist',
   ERR_REQUEST_FAILED: 'a request that a broker answered with an error code',
-  ERR_LOCK_LOST: 'a job of a queue whose lock ended before the broker confirmed its acknowledgement',
+  ERR_LOCK_LOST: 'the lock on a queue job ended before the broker confirmed the acknowledgement',
   ERR_LISTEN: 'an address on which this process cannot listen',
   ERR_NOT_LEADER: 'leadership was lost before the records were committed',
   ERR_NOT_CONTROLLER: 'this node is not the active controller',
@@ -36,7 +36,7 @@ export const FAILURES = {
 
 export type FailureCode = keyof typeof FAILURES
 
-/** An operational failure. `code` identifies it; the message is one line for people. */
+/** An operational failure. `code` identifies it; the message is one human-readable line. */
 export class MoldauError extends Error {
   readonly code: FailureCode
   constructor(code: FailureCode, message: string, options?: { cause?: unknown }) {
@@ -46,8 +46,8 @@ export class MoldauError extends Error {
   }
 }
 
-/** Whether an error indicates a bug. A MoldauError and a system error such as ENOSPC do not indicate a bug. If Node.js
- *  detects a programming mistake, the code of its error begins with ERR_, for example ERR_ASSERTION. */
+/** Whether an error indicates a bug. A MoldauError or a system error such as ENOSPC does not. A Node.js error whose
+ *  code begins with ERR_, such as ERR_ASSERTION, does: Node.js uses these codes for programming mistakes. */
 export function isBug(error: unknown): boolean {
   if (isFailure(error)) return false
   const code = (error as { code?: unknown } | null | undefined)?.code

@@ -7,7 +7,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
 
 /** What a fetch request contains for this partition. The response is ignored if the log or the leader has changed since
- *  then (see isSame). */
+ *  the request was sent (see isSame). */
 export interface FetchAsk {
   readonly leaderEpoch: LeaderEpoch
   readonly fetchOffset: Offset
@@ -17,9 +17,9 @@ export interface FetchAsk {
   readonly logStartOffset: Offset
 }
 
-/** fetching: the next fetch can be sent once everything is synced. appending, cutting: the log is being changed.
- *  locating: the leader was asked for the start and end of its log. offline: the log has failed, and nothing more
- *  happens in this leader epoch. */
+/** fetching: the next fetch can be sent once everything is synced. appending: records are being appended. cutting: the
+ *  log is being truncated or emptied. locating: the follower has asked the leader for its log start and end offsets.
+ *  offline: the log has failed, and the follower does nothing more in this leader epoch. */
 export type FollowerStatus = 'fetching' | 'appending' | 'cutting' | 'locating' | 'offline'
 
 /** The state of the log, before and after an effect. */
@@ -139,8 +139,8 @@ export function step(follower: Follower, input: Input): Effect[] {
     case 'synced': {
       const { log } = follower
       const syncedEndOffset = Math.min(log.logEndOffset, Math.max(log.syncedEndOffset, input.syncedEndOffset))
-      // During a truncation, a report of an earlier sync does not apply to the truncated log. After the truncation,
-      // everything is synced.
+      // Ignore a sync that completes during a truncation, because its offset refers to the log before the truncation.
+      // The truncation itself leaves the whole log synced.
       if (follower.status !== 'cutting') follower.log = { ...log, syncedEndOffset }
       break
     }
@@ -175,7 +175,7 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
     return
   }
   if (input.divergingEpoch !== null) {
-    // The leader's high watermark does not apply to this log until the logs agree.
+    // Truncate first, and ignore the leader's high watermark: it does not apply to this log while the logs diverge.
     truncate(follower, divergence(follower, input.divergingEpoch, input.ownEnd), effects)
     return
   }
@@ -190,18 +190,18 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
   keepUp(follower, effects)
 }
 
-/** Whether the response belongs to the current state. It does not if the request was sent in an earlier leader epoch,
- *  or before a truncation. After a truncation the log can have the same end offset again, but then its last epoch
- *  differs. */
+/** Whether the request `ask` still matches the follower's state `now`. If not, the response is stale: the request was
+ *  sent in an earlier leader epoch or before a truncation. The last epoch is compared too, because a truncated log can
+ *  grow back to the same end offset. */
 function isSame(now: FetchAsk, ask: FetchAsk): boolean {
   const isSamePlace = now.fetchOffset === ask.fetchOffset && now.lastFetchedEpoch === ask.lastFetchedEpoch
   return isSamePlace && now.leaderEpoch === ask.leaderEpoch
 }
 
-/** Returns the offset up to which this log and the leader's log may be equal. The leader has named an epoch and the end
- *  of this epoch in its log. If this log has the epoch too, the result is the smaller one of the two ends. Otherwise
- *  the result is the end of the previous epoch in this log, and the next fetch checks again (KIP-279;
- *  AbstractFetcherThread.scala, getOffsetTruncationState). */
+/** Returns the offset to truncate to when this log diverges from the leader's. `leader` is the diverging epoch from the
+ *  fetch response, with its end offset in the leader's log. If this log has that epoch too, the result is the smaller
+ *  of the two end offsets. Otherwise the result is the end of the previous epoch in this log, and the next fetch checks
+ *  again (KIP-279; AbstractFetcherThread.scala, getOffsetTruncationState). */
 function divergence(
   { log }: Follower,
   leader: { readonly epoch: LeaderEpoch; readonly endOffset: Offset },
@@ -242,8 +242,9 @@ function refused(follower: Follower, input: Input & { kind: 'refused' }, effects
   if (follower.status !== 'appending') return
   const { log, baseOffset } = input
   follower.log = log
-  // This log can be empty and start at the leader's log start offset, which can lie inside a batch. Then this log has
-  // to start at the beginning of that batch instead (Partition.scala, appendRecordsToFollowerOrFutureReplica).
+  // An empty log may start at the leader's log start offset, and that offset may lie inside a batch. The leader sends
+  // the whole batch, so restart the log at the batch's base offset and append again (Partition.scala,
+  // appendRecordsToFollowerOrFutureReplica).
   if (log.logStartOffset === log.logEndOffset && baseOffset >= 0 && baseOffset < log.logEndOffset) {
     follower.appendsAfterCut = true
     restart(follower, baseOffset, effects)
@@ -275,8 +276,9 @@ function cut(follower: Follower, log: LogState, effects: Effect[]): void {
   else retry(follower, effects)
 }
 
-/** The fetch offset is not in the leader's log. If it is above the end of that log, an unclean election has removed the
- *  records. If it is below the start, the leader has already deleted the records that this log needs next
+/** Handles the leader's log start and end offsets after OFFSET_OUT_OF_RANGE. If the fetch offset is above the leader's
+ *  log end offset, an unclean election has removed records, and this log is truncated. If it is below the leader's log
+ *  start offset, the leader has deleted the records that this log needs next, and this log restarts at that offset
  *  (AbstractFetcherThread.scala, fetchOffsetAndTruncate). */
 function located(follower: Follower, input: Input & { kind: 'located' }, effects: Effect[]): void {
   if (follower.status !== 'locating') return
@@ -286,7 +288,7 @@ function located(follower: Follower, input: Input & { kind: 'located' }, effects
   else retry(follower, effects)
 }
 
-/** Takes over the leader's high watermark and log start offset, but not beyond the end of this log. */
+/** Adopts the leader's high watermark and log start offset, capped at this replica's log end offset. */
 function keepUp(follower: Follower, effects: Effect[]): void {
   const { log, leaderHighWatermark, leaderLogStartOffset } = follower
   const highWatermark = Math.min(leaderHighWatermark, log.logEndOffset)

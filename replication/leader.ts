@@ -44,12 +44,12 @@ export interface Leader {
   logEndOffset: Offset
   syncedEndOffset: Offset
   highWatermark: Offset
-  /** True if this leader was elected without being in sync. It then has to report to the controller that its log is
-   *  valid. */
+  /** True if this leader was elected without being in sync, until it has reported to the controller that it has
+   *  recovered (KIP-704). */
   isRecovering: boolean
   /** After the controller has refused a proposal, this leader sends no proposal before this time. */
   proposeFromMs: TimestampMs
-  /** The latest time that an input has contained. */
+  /** The current time: the highest `nowMs` of all inputs so far. */
   nowMs: TimestampMs
 }
 
@@ -82,7 +82,8 @@ export type Input =
       readonly isRecovering?: boolean
       readonly nowMs: TimestampMs
     }
-  /** The controller has accepted the proposal of partition epoch `proposedAt`, or nothing had to change. */
+  /** The controller has accepted the proposal that was made at partition epoch `proposedAt`, or found nothing to
+   *  change. */
   | {
       readonly kind: 'isr-answered'
       readonly proposedAt: number
@@ -100,7 +101,7 @@ export type Input =
 
 export type Effect =
   | { readonly kind: 'advance-high-watermark'; readonly to: Offset }
-  /** Send an AlterPartition request to the controller; only one is open at a time (Partition.scala, isInflight). */
+  /** Send an AlterPartition request to the controller. At most one is in flight (Partition.scala, isInflight). */
   | {
       readonly kind: 'propose-isr'
       readonly isr: readonly { readonly brokerId: BrokerId; readonly brokerEpoch: number }[]
@@ -179,7 +180,7 @@ export function step(leader: Leader, input: Input): Effect[] {
       break
     case 'isr-answered':
       if (input.partitionEpoch > leader.partitionEpoch && dropsSome(leader, input.isr)) break
-      // A late response must not clear a newer proposal, made after the metadata showed the outcome of this one.
+      // Clear the pending proposal only if this response is for it. A late response may be for an earlier proposal.
       if (input.partitionEpoch >= leader.partitionEpoch && input.proposedAt === leader.partitionEpoch) {
         leader.proposal = null
       }
@@ -212,8 +213,8 @@ export function effectiveMinIsr(leader: Leader): number {
   return Math.min(leader.minInsyncReplicas, leader.followers.size + 1)
 }
 
-/** Whether an earlier process of the broker sent this request. True if the broker has a higher broker epoch in the
- *  metadata, or if this leader has received a fetch of the broker with a higher one (KIP-903). */
+/** Whether a request with `brokerEpoch` comes from an earlier process of broker `id`. That is the case if the metadata,
+ *  or an earlier fetch from that broker, shows a higher broker epoch (KIP-903). */
 export function isOfEarlierLife(leader: Leader, id: BrokerId, brokerEpoch: number): boolean {
   if (brokerEpoch === -1) return false
   return brokerEpoch < Math.max(leader.followers.get(id)?.brokerEpoch ?? -1, leader.eligible.get(id) ?? -1)
@@ -253,12 +254,11 @@ export function lowWatermark(leader: Leader): Offset {
   return low
 }
 
-/** Advances the high watermark to the lowest synced end of all replicas that count. Three kinds of replicas count: (1)
- *  The current in-sync set, because the controller may refuse to make it smaller. (2) The proposed in-sync set, because
- *  the controller may already have accepted it. (3) Followers that have caught up but are not in these sets yet. If the
- *  high watermark did not wait for these followers, they could never reach it (Partition.scala,
- *  maybeIncrementLeaderHW). With fewer in-sync replicas than min.insync.replicas, nothing is committed (KIP-966, strict
- *  min ISR). */
+/** Advances the high watermark to the lowest synced end offset among these replicas: (1) The current in-sync set,
+ *  because the controller may refuse to shrink it. (2) The proposed in-sync set, because the controller may already
+ *  have accepted it. (3) Followers that have caught up but are in neither set yet, because they could never reach a
+ *  high watermark that did not wait for them (Partition.scala, maybeIncrementLeaderHW). With fewer in-sync replicas
+ *  than min.insync.replicas, nothing is committed (KIP-966, strict min ISR). */
 function advance(leader: Leader, effects: Effect[]): void {
   const to = highWatermarkOnceSynced(leader, leader.syncedEndOffset)
   if (to <= leader.highWatermark) return
@@ -306,7 +306,8 @@ function dropFull(leader: Leader, id: BrokerId, effects: Effect[]): void {
   if (remaining.length >= effectiveMinIsr(leader)) propose(leader, remaining, effects)
 }
 
-/** Reports to the controller that this log is the valid one, although it may lack records (LeaderRecoveryState). */
+/** After an unclean election, reports to the controller that this leader has recovered (LeaderRecoveryState). Its log
+ *  is then authoritative, although it may lack records. */
 function recover(leader: Leader, effects: Effect[]): void {
   if (leader.isRecovering && leader.proposal === null) propose(leader, [...leader.isr], effects)
 }
@@ -330,18 +331,18 @@ function propose(leader: Leader, isr: readonly BrokerId[], effects: Effect[]): v
   })
 }
 
-/** Whether a new in-sync set lacks a current member. If the controller responds with such a smaller set, this leader
- *  waits until the metadata contains the set. By then, the metadata also contains the min.insync.replicas that the
- *  controller used. With an older value, the leader could commit records that a removed replica lacks, although that
- *  replica may still be elected. */
+/** Whether `isr` lacks a member of the current in-sync set. The leader does not apply a smaller set from an
+ *  AlterPartition response. It waits for the set to arrive in the metadata, which by then also has the
+ *  min.insync.replicas that the controller used. With a stale value, the leader could commit records that a removed
+ *  replica lacks, although that replica is still eligible to lead. */
 function dropsSome(leader: Leader, isr: readonly BrokerId[]): boolean {
   return [...leader.isr].some(id => !isr.includes(id))
 }
 
 function decided(leader: Leader, input: Input & { kind: 'isr-decided' | 'isr-answered' }): void {
-  // This leader has already received newer metadata.
+  // Ignore stale input: this leader already knows a higher partition epoch.
   if (input.partitionEpoch < leader.partitionEpoch) return
-  // Only a higher partition epoch shows the outcome of an open proposal.
+  // A higher partition epoch means that the pending proposal was either applied or can no longer be applied.
   if (input.partitionEpoch > leader.partitionEpoch) leader.proposal = null
   leader.partitionEpoch = input.partitionEpoch
   // A removed replica may be down for a long time. It no longer counts as caught up, so the high watermark does not

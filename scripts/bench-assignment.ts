@@ -1,6 +1,6 @@
-// Measures assignments of 10,000 partitions to 1,000 members of a consumer group, in a coordinator with its log in memory:
-// the time until the new target is appended, and the longest turn of the event loop in that time. Except for the first
-// assignment of a group, the figures are medians.
+// Measures how long a coordinator with an in-memory log takes to assign 10,000 partitions to 1,000 members of a
+// consumer group. Reports the time until the new target assignment is appended, and the longest event loop turn during
+// that time. The figures are medians, except for the first assignment of a group.
 import { beatTogether, Consumer, Scene } from '../test/broker/groups/consumer-fixture.ts'
 
 const MEMBERS = 1_000
@@ -43,7 +43,7 @@ for (const topics of [1, 100]) {
     const first = await measure(scene, last)
     const complete = []
     for (let round = 0; round < ROUNDS; round++) {
-      // Topics that are created again have new ids, so every member gets a new target.
+      // Recreated topics have new ids, so every member gets a new target assignment.
       for (const name of subscribedTopicNames) {
         scene.surroundings.setTopic(name, 0)
         scene.surroundings.setTopic(name, PARTITIONS / topics)

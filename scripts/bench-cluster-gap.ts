@@ -25,7 +25,7 @@ export interface GapOptions {
   /** The leader that each partition should have, by partition. */
   readonly leaders: readonly number[]
   readonly group: string | null
-  /** Causes the fault. Resolves when its effects have begun. */
+  /** Injects the fault. Resolves once the fault has taken effect. */
   readonly strike: () => Promise<void>
 }
 
@@ -96,8 +96,8 @@ class GapClient {
     this.#topic = topic
   }
 
-  /** Asks every node for Metadata. Each node has a connection of its own, so a node that does not respond does not
-   *  delay the others. */
+  /** Starts polling every node for Metadata. Each node has a separate connection, so an unresponsive node does not
+   *  delay the requests to the other nodes. */
   ask(): void {
     for (const place of this.#subject.places) void this.#askAlways(place)
   }
@@ -230,7 +230,7 @@ export async function makeTopic(subject: Subject, topic: string, leaders: readon
     timeoutMs: 30_000
   })
   connection.destroy()
-  if (made.topics[0]?.errorCode !== 0) throw new Error(`topic not made: ${made.topics[0]?.errorMessage}`)
+  if (made.topics[0]?.errorCode !== 0) throw new Error(`could not create the topic: ${made.topics[0]?.errorMessage}`)
 }
 
 /** Deletes the topic, so that it does not slow down the next measurement. */

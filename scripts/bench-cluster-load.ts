@@ -62,7 +62,7 @@ function send({ pipe, frame }: Lane, correlationId: number): Promise<void> {
   })
 }
 
-/** Sends the first records. A topic may be reported as created before its partitions have leaders. */
+/** Sends one batch to each partition, retrying until it is accepted, because a new topic may not have leaders yet. */
 async function warm(lanes: readonly Lane[]): Promise<void> {
   const end = performance.now() + ELECTION_MS
   for (const lane of lanes) {
@@ -78,7 +78,7 @@ async function warm(lanes: readonly Lane[]): Promise<void> {
   }
 }
 
-/** Sends batches of 64 KiB. Each partition has five in flight, and each response is followed by the next batch. */
+/** Measures throughput with batches of 64 KiB, keeping five requests in flight for each partition. */
 export async function throughput(
   subject: Subject,
   topic: string,

@@ -21,10 +21,12 @@ export interface ClusterResult {
   readonly figures: Figures
 }
 
-/** The brokers that were fenced during all measurements of one subject. */
+/** The unexpected fencings of brokers during the whole run of one subject (the moldau or Kafka cluster being
+ *  measured). */
 export interface Fencings {
   readonly subject: string
-  /** Brokers that were fenced although no fault had affected them. Null if the subject's logs do not show this. */
+  /** Brokers that were fenced although no fault was injected into them. Null if the subject's log output does not show
+   *  this. */
   readonly unexplained: readonly string[] | null
 }
 
@@ -61,7 +63,7 @@ function fencingsOf({ subject, unexplained }: Fencings): string {
   return `${subject}: fenced without a fault: ${unexplained.length}${which}`
 }
 
-/** Orders the results by row, so that the results of all subjects for one row are together. */
+/** Groups the results by benchmark row, so that the figures of moldau and Kafka for one row are adjacent. */
 function inOrder(results: readonly ClusterResult[]): ClusterResult[] {
   const rows = [...new Set(results.map(each => each.row))]
   return rows.flatMap(row => results.filter(each => each.row === row))

@@ -1,5 +1,5 @@
-// The three brokers that are measured. They are processes of moldau, or of Apache Kafka started by a separate program.
-// Both have the same interface for the benchmark.
+// The subject of the cluster benchmark: a cluster of three brokers, behind one interface. The brokers are either moldau
+// processes, or Apache Kafka processes that a separate program starts.
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -24,9 +24,10 @@ export interface Subject {
   stop(nodeId: number): Promise<void>
   /** Starts the node on its data directory. Resolves before the node is ready. */
   start(nodeId: number): Promise<void>
-  /** Called when all faults have ended. A broker that is fenced after this call counts as fenced without a fault. */
+  /** Called when the cluster has recovered from all injected faults. Any later fencing counts as unexplained, until a
+   *  new fault is injected into that broker. */
   healed(): void
-  /** Brokers that were fenced although no fault had affected them. Null if this cannot be determined. */
+  /** Brokers that were fenced although no fault was injected into them. Null if this cannot be determined. */
   unexplained(): readonly string[] | null
   /** Ends all processes and removes their files. */
   end(): Promise<void>
@@ -34,7 +35,7 @@ export interface Subject {
 
 const COUNT = 3
 
-/** Searches the log lines for fenced brokers, and collects those that no fault had affected. */
+/** Scans the brokers' log output for fencings, and collects those of brokers into which no fault was injected. */
 export class FencingCount {
   readonly unexplained: string[] = []
   readonly #struck = new Set<number>()
@@ -84,7 +85,7 @@ export async function startMoldau(settings: readonly string[]): Promise<Subject>
       return cluster.process(nodeId).stop()
     },
     start: async nodeId => {
-      // The process ends a moment after the signal was sent.
+      // Wait for the old process to exit: it may still be running just after SIGKILL.
       await cluster.process(nodeId).kill()
       void cluster.process(nodeId).start()
     },
@@ -97,16 +98,16 @@ export async function startMoldau(settings: readonly string[]): Promise<Subject>
   }
 }
 
-/** Starts Apache Kafka with a program that starts, stops and kills brokers: PROGRAM start DIR -n 3 -p PORT -s key=value
- *  ..., PROGRAM kill DIR ID, ... */
+/** Starts Apache Kafka through `program`, an external script that manages the brokers. It is called as `PROGRAM start
+ *  DIR -n 3 -p PORT -s key=value ...`, `PROGRAM stop DIR [ID]` and `PROGRAM restart DIR ID`. */
 export async function startKafka(program: string, name: string, settings: readonly string[]): Promise<Subject> {
   const directory = mkdtempSync(join(tmpdir(), 'kafka-bench-'))
   const call = async (...words: string[]): Promise<void> => {
     await promisify(execFile)(program, words)
   }
   const port = await reserveRange(COUNT)
-  // The program starts the brokers in the background and ends. This call returns when the pipe for the program's output
-  // is closed. So the brokers must not inherit that pipe.
+  // The program starts the brokers in the background and exits. The brokers must not inherit its output pipe, because
+  // this call returns only when that pipe is closed.
   await call('start', directory, '-n', String(COUNT), '-p', String(port), ...settings.flatMap(each => ['-s', each]))
   const places = Array.from({ length: COUNT }, (_, index) => ({
     nodeId: index + 1,

@@ -36,17 +36,18 @@ const { values } = parseArgs({
 if (values.help) {
   console.log(`npm run bench -- cluster [options]
 
-  --only ROW,ROW        of ${[...LOADS, ...GAPS].join(', ')}
-  --rounds N            how often each kind of failure (10); a round takes a few seconds, that of sigstop ten
-  --seconds N           of each measurement of load (5), after --warm N seconds of the same (10: a virtual machine must compile)
-  --idle N              seconds of doing nothing (20)
-  --rate N              records a second for the latency (10000)
-  --partitions N        that fall silent (12)
-  --load-partitions N   under load (3, one led by each broker)
-  --set KEY=VALUE       a setting of the brokers
-  --against kafka       Apache Kafka beside it, with its defaults and with session time-outs like ours
-  --against-rounds N    its rounds (3): it takes a minute for one
-  --json, --markdown    instead of a table`)
+  --only ROW,ROW        run only these rows: ${[...LOADS, ...GAPS].join(', ')}
+  --rounds N            rounds for each kind of failure (10); a round takes a few seconds, or ten with sigstop
+  --seconds N           duration of each load measurement (5)
+  --warm N              seconds of load before each measurement, so that the JIT compiler can warm up (10)
+  --idle N              duration of the idle measurement, in seconds (20)
+  --rate N              records per second in the latency measurement (10000)
+  --partitions N        partitions in the failure measurements (12)
+  --load-partitions N   partitions in the load measurements (3, one led by each broker)
+  --set KEY=VALUE       a broker setting
+  --against kafka       also measure Apache Kafka, once with its defaults and once with moldau's session timeouts
+  --against-rounds N    rounds for Apache Kafka (3); each takes about a minute
+  --json, --markdown    print JSON or Markdown instead of a table`)
   process.exit(0)
 }
 
@@ -81,7 +82,7 @@ async function round(subject: Subject, kind: Gap): Promise<number[]> {
     if (kind === 'sigstop') await subject.pause(victim)
     else if (kind === 'graceful' || kind === 'graceful-controller') await subject.stop(victim)
     else await subject.kill(victim)
-    // Some gaps begin only a while after the fault.
+    // After some faults, responses stop only after a short delay. Wait, so that the gap is not missed.
     await pause(300)
   }
   const gaps = await gapsOf({ subject, topic, leaders, group: kind === 'coordinator' ? group : null, strike })

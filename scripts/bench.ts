@@ -43,27 +43,30 @@ const { values, positionals } = parseArgs({
   }
 })
 
-const HELP = `npm run bench -- [options]             what one broker costs
-npm run bench -- profile ROW [options]  a CPU profile and a count of system calls of one row
-npm run bench -- cluster [options]      three brokers; it has a --help of its own
+const HELP = `npm run bench -- [options]             measure a single broker
+npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
+npm run bench -- cluster [options]      measure three brokers; see cluster --help
 
-  --only NAME,NAME      rows or groups of rows, or table: those with a goal, for the README; all without it
-  --against OTHER       a second broker, measured in turn: kafka, HOST:PORT, or a directory with another build of moldau
-  --against-pid N,N     processes of the one at HOST:PORT
-  --build DIR           the build of moldau that is measured (default: the one that this program belongs to)
-  --bootstrap HOST:PORT --pid N,N   a running broker instead; it keeps its own settings, whatever a row says of durability
-  --kafka PROGRAM       starts Apache Kafka for --against kafka (MOLDAU_KAFKA; default ../shared/peers/kafka/kafka)
-  --floor               beside them a process that only moves the bytes: what the machine gives at most
-  --seconds N --rounds N --warm N   of each row (3, 3, 1); --quick: 1 second, 1 round. What must compile is warmed up longer
-  --set KEY=VALUE       a setting of moldau; may stand several times
-  --directory DIR       where data goes while it runs
-  --old-gb N            size of the old topic of the row catch-up (2; --quick: 0.25)
-  --crash-gb N          size of the log of the row crash (10; --quick: 0.5)
-  --idle N              seconds without requests in the rows of 1,000 and 10,000 partitions (10; --quick: 2)
-  --json, --markdown    other ways to tell the figures
+  --only NAME,NAME      run only these rows or groups; "table" selects the README's rows, those with goals
+  --against OTHER       also measure a second broker: kafka, HOST:PORT, or a directory with another build of moldau
+  --against-pid N,N     the process ids of the broker at --against HOST:PORT
+  --build DIR           the build of moldau to measure (default: the build that contains this script)
+  --bootstrap HOST:PORT --pid N,N   measure a running broker instead; it keeps its own durability settings
+  --kafka PROGRAM       the program that starts Apache Kafka (default: MOLDAU_KAFKA or ../shared/peers/kafka/kafka)
+  --floor               also measure processes that only move the bytes, to show the limit of the machine
+  --seconds N --rounds N --warm N   seconds per round, rounds, and warm-up seconds for each row (3, 3, 1);
+                        brokers with a JIT compiler warm up longer
+  --quick               1 round of 1 second, and less data
+  --set KEY=VALUE       a setting of moldau; may be repeated
+  --directory DIR       the directory for the brokers' data during the run
+  --old-gb N            size of the old topic in the row catch-up (2; --quick: 0.25)
+  --crash-gb N          size of the log in the row crash (10; --quick: 0.5)
+  --idle N              seconds without requests in the rows with 1,000 and 10,000 partitions (10; --quick: 2)
+  --json, --markdown    print JSON or Markdown instead of a table
 
-CPU, memory and disk are those of the broker's processes, from the operating system. A ratio is the first by the second: above 1 for
-rates and below 1 for costs the first is better. "load" is the CPU of the load process: near 1 it is the limit, not the broker.
+CPU, memory and disk figures are for the broker's processes, as the operating system reports them. A ratio is the first
+broker's figure divided by the second's: the first broker is better if a rate is above 1 or a cost is below 1. "load" is
+the CPU use of the load generator: if it is near 1, the generator is the bottleneck, not the broker.
 `
 
 function listed(): string {
@@ -113,7 +116,7 @@ function second(): Subject[] {
     const kafka = kafkaOf(place)
     if (kafka !== null) return [kafka]
     console.error(
-      `bench: ${values.kafka} is not there: Apache Kafka is left out (MOLDAU_KAFKA names the program that starts it)`
+      `bench: ${values.kafka} not found, so Apache Kafka is skipped (set MOLDAU_KAFKA to the program that starts it)`
     )
     return []
   }

@@ -135,9 +135,9 @@ export function decodeControlRecord(key: Buffer, value: Buffer): ControlRecord |
   const type = typeOf.get(keyCursor.i16())
   if (type === undefined) return null
   const cursor = new Cursor(value)
-  // A version precedes the fields of a transaction marker. Newer versions only append fields, so every version is
-  // decoded as version 0 (as in Kafka's EndTransactionMarker). In the other control records the version is one of the
-  // fields, and Kafka writes only version 0.
+  // The value of a transaction marker starts with a version. Newer versions only append fields, so every version is
+  // decoded as version 0 (as in Kafka's EndTransactionMarker). The other control records have the version as an
+  // ordinary field, and Kafka writes only version 0 of them.
   if (isMarker(type) && cursor.i16() < 0) throw malformed(`${type}: a negative version`, 0)
   const record = codecOf(TYPES[type].of as Message, 0).read(cursor)
   return { type, record } as ControlRecord

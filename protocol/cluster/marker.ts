@@ -14,7 +14,8 @@ export interface Marker {
   readonly commits: boolean
   /** The leader epoch of the coordinator's partition of __transaction_state. */
   readonly coordinatorEpoch: LeaderEpoch
-  /** Determines how the leader checks the producer epoch (KIP-1228). It is not stored in the batch. */
+  /** Selects the rule by which the partition leader checks the marker's producer epoch (KIP-1228). Not stored in the
+   *  batch. */
   readonly transactionVersion: number
 }
 

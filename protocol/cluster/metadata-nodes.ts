@@ -28,7 +28,7 @@ export const registerBrokerRecord = message({
     inControlledShutdown: bool.since(1),
     logDirs: array(uuid).tag(0, 3),
     cordonedLogDirs: array(uuid).orNull().tag(1, 4).default(null),
-    /** moldau.machine of the broker. Kafka skips this field. */
+    /** The broker's moldau.machine setting. Kafka skips this field. */
     machine: text.orNull().tag(1000, 0).default(null)
   }
 })

@@ -187,7 +187,7 @@ export const removeDelegationTokenRecord = message({
   }
 })
 
-/** Removes the eligible leader replicas of one topic or of all. */
+/** Clears the eligible leader replicas of one topic, or of all topics. */
 export const clearElrRecord = message({
   name: 'ClearElrRecord',
   versions: [0, 0],

@@ -59,8 +59,8 @@ export const consumerGroupMemberMetadataKey = message({
   }
 })
 
-/** The properties that a member has reported. An omitted classicMemberMetadata counts as an empty struct, as in Kafka.
- *  So set it to null for a member that does not use the classic protocol. */
+/** The properties that a member has reported. For a member that does not use the classic protocol, set
+ *  classicMemberMetadata to null explicitly: if omitted, it defaults to an empty struct, as in Kafka. */
 export const consumerGroupMemberMetadataValue = message({
   name: 'ConsumerGroupMemberMetadataValue',
   versions: [0, 0],

@@ -26,8 +26,8 @@ export const streamsGroupMetadataValue = message({
     metadataHash: hash64,
     validatedTopologyEpoch: i32.tag(0, 0).default(-1),
     lastAssignmentConfigs: array(lastAssignmentConfig).orNull().tag(1, 0),
-    /** A plug-in can store descriptions of topologies (KIP-1331). The next two fields are topology epochs: that of the
-     *  last stored description, and that of the last description that the plug-in refused. */
+    /** A broker plug-in can store topology descriptions (KIP-1331). The next two fields are the topology epochs of the
+     *  last description that it stored and of the last description that it refused. */
     storedDescriptionTopologyEpoch: i32.tag(2, 0).default(-1),
     failedDescriptionTopologyEpoch: i32.tag(3, 0).default(-1)
   }

@@ -1,4 +1,4 @@
-// Records of __share_group_state (KIP-932): snapshots of share partitions, and changes since then.
+// Records of __share_group_state (KIP-932): snapshots of share partitions, and updates to those snapshots.
 
 import { stateBatches } from '../messages/write-share-group-state.ts'
 import { i32, i64, message, text, uuid } from '../schema.ts'

@@ -13,7 +13,7 @@ export const transactionLogKey = message({
   }
 })
 
-/** The state of a transaction. Version 1 is flexible and serves transaction version 2 (KIP-890). */
+/** The state of a transaction. Version 1 is flexible and is used with transaction version 2 (KIP-890). */
 export const transactionLogValue = message({
   name: 'TransactionLogValue',
   versions: [0, 1],

@@ -2,7 +2,7 @@
 
 import { api, i16, i32, i64 } from '../schema.ts'
 
-/** A broker takes a block of producer ids from the controller. */
+/** A broker requests a block of producer ids from the controller. */
 export const allocateProducerIds = api({
   key: 67,
   name: 'AllocateProducerIds',

@@ -2,7 +2,7 @@
 
 import { api, array, i8, i16, i32, i64, uuid } from '../schema.ts'
 
-/** A partition leader asks the controller for another set of in-sync replicas. */
+/** A partition leader asks the controller to change the in-sync replicas. */
 export const alterPartition = api({
   key: 56,
   name: 'AlterPartition',

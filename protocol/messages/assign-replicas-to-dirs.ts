@@ -2,7 +2,7 @@
 
 import { api, array, i16, i32, i64, uuid } from '../schema.ts'
 
-/** A broker reports to the controller in which directories its replicas are. */
+/** A broker tells the controller which log directory holds each of its replicas. */
 export const assignReplicasToDirs = api({
   key: 73,
   name: 'AssignReplicasToDirs',

@@ -24,7 +24,7 @@ export const brokerHeartbeat = api({
     fullLogDirs: array(uuid).tag(1000, 0),
     /** Replicas whose log cannot be read from the disk. */
     unreadableReplicas: array({ topicId: uuid, partitions: array(i32) }).tag(1001, 0),
-    /** The recent load of clients, in bytes per second (broker/runtime/load.ts). */
+    /** The broker's recent client traffic, in bytes per second (broker/runtime/load.ts). */
     load: i64.tag(1002, 0)
   },
   response: {

@@ -29,7 +29,7 @@ export const brokerRegistration = api({
     isMigratingZkBroker: bool.since(1),
     logDirs: array(uuid).since(2),
     previousBrokerEpoch: i64.since(3).default(-1),
-    /** moldau.machine of the broker. Kafka skips this field. */
+    /** The broker's moldau.machine setting. Kafka skips this field. */
     machine: text.orNull().tag(1000, 0).default(null)
   },
   response: {

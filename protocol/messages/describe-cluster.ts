@@ -45,13 +45,14 @@ export const describeCluster = api({
       cpuMs: i64,
       residentBytes: i64,
       replicationBytesIn: i64,
-      /** For each API, the number of requests in each range of durations (REQUEST_BUCKETS_MS in
+      /** For each API, a histogram of request durations (the buckets are REQUEST_BUCKETS_MS in
        *  broker/runtime/measures.ts). */
       requests: array({ api: text, counts: array(i64) }),
       /** The records and bytes that clients wrote and read. Topics without traffic since the start are missing. */
       topics: array({ name: text, recordsIn: i64, bytesIn: i64, bytesOut: i64 })
     }).tag(1000, 0),
-    /** Counters of the partitions that clients have used on the responding broker. Null unless the request asked. */
+    /** Traffic counters of each partition that clients have used on the responding broker. Null unless the request set
+     *  `includePlacement`. */
     traffic: array({ topic: text, partition: i32, bytesIn: i64, bytesOut: i64, requests: i64 })
       .orNull()
       .tag(1001, 0)

@@ -42,7 +42,8 @@ export const describeLogDirs = api({
       totalBytes: i64.since(4).default(-1),
       usableBytes: i64.since(4).default(-1),
       isCordoned: bool.since(5),
-      /** Equal for the directories of one machine that are on one file system. Empty if it is unknown. */
+      /** Identifies the file system: directories on the same file system of a machine have the same value. Empty if
+       *  unknown. */
       device: text.tag(1000, 2)
     })
   }

@@ -2,7 +2,7 @@
 
 import { api, bytes, i16, i32, i64 } from '../schema.ts'
 
-/** Lets a delegation token expire, either immediately or at a given time. */
+/** Expires a delegation token, either immediately or after a given period. */
 export const expireDelegationToken = api({
   key: 40,
   name: 'ExpireDelegationToken',

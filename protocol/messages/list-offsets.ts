@@ -5,11 +5,11 @@
 
 import { api, array, i8, i16, i32, i64, text } from '../schema.ts'
 
-/** The state of a share group in one partition, as the leader of the partition has it. */
+/** The state of a share group in one partition, as held by the partition leader. */
 const sharePartitions = array({
   /** If this is not 0, the other fields have no meaning. */
   errorCode: i16,
-  /** All earlier records are finished. -1 if the group has not begun to read the partition. */
+  /** The share group has finished all records before this offset. -1 if it has not begun to read the partition. */
   startOffset: i64.default(-1),
   /** The leader has not examined the records from this offset on. They count as waiting. */
   endOffset: i64.default(-1),
@@ -22,12 +22,12 @@ const sharePartitions = array({
   nextDueMs: i64.default(-1),
   /** Why dead letters cannot be written. Empty if there is no problem. */
   deadLetterFault: text,
-  /** The leader keeps the following totals only in memory, and has counted them since this time. */
+  /** The time since which the totals below have been counted. The leader keeps them only in memory. */
   countedSinceMs: i64,
   accepted: i64,
   released: i64,
   rejected: i64,
-  /** Locks that ended without an acknowledgement, by a time-out or with their session. */
+  /** Record locks that ended without an acknowledgement, because they timed out or their share session ended. */
   expired: i64,
   /** Records that have reached the limit of deliveries. */
   exhausted: i64,
@@ -45,7 +45,7 @@ const sharePartitions = array({
     lockLeftMs: i64,
     /** Only for delayed records: when the first record of the range is due. */
     notBeforeMs: i64.default(-1),
-    /** Only for archiving records: rejected or exhausted. */
+    /** Only for records in the state archiving: why they go to the dead-letter topic, 'rejected' or 'exhausted'. */
     cause: text
   })
 })

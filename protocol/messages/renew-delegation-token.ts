@@ -2,7 +2,7 @@
 
 import { api, bytes, i16, i32, i64 } from '../schema.ts'
 
-/** Prolongs a delegation token. */
+/** Extends the expiry time of a delegation token. */
 export const renewDelegationToken = api({
   key: 39,
   name: 'RenewDelegationToken',

@@ -27,7 +27,8 @@ const endpoint = {
 const taskOffset = {
   subtopologyId: text,
   partition: i32,
-  /** Kafka Streams sends 2^63-1 for some tasks. */
+  /** Kafka Streams sends 2^63-1 for some tasks. That exceeds the safe integers of a plain i64, so the type is
+   *  i64max. */
   offset: i64max
 }
 

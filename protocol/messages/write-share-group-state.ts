@@ -2,13 +2,14 @@
 
 import { api, array, i8, i16, i32, i64, text, uuid } from '../schema.ts'
 
-/** Ranges of offsets with the same state. ReadShareGroupState and the records of the share coordinator have them too. */
+/** Ranges of offsets with the same delivery state. Also used by ReadShareGroupState and the share coordinator's
+ *  records. */
 export const stateBatches = array({
   firstOffset: i64,
   lastOffset: i64,
   deliveryState: i8,
   deliveryCount: i16,
-  /** Only in moldau: the records are not delivered before this time. */
+  /** A field of moldau's own: the records must not be delivered before this time. */
   notBeforeMs: i64.tag(1000, 0)
 })
 

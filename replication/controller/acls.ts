@@ -19,11 +19,13 @@ import { type Decision, DONE, type Outcome, RECORDS_MAX, type Rules, recordFor, 
 
 /** The first metadata.version in which a host may be a range of addresses (4.4-IV1, KIP-1276). */
 const LEVEL_WITH_RANGES = 32
-/** Limits the time for which one decision about new ACLs occupies the event loop. */
+/** The most ACLs that one controller decision creates, so that the decision does not block the event loop for long. */
 const STEP_ACLS = 250
-/** Keeps the batch of one decision below 8 MiB, the largest batch of Kafka's metadata log. A character has up to 3 bytes. */
+/** The most characters in the ACLs of one decision. A character takes up to 3 bytes, so the record batch stays below 8
+ *  MiB, the maximum batch size of Kafka's metadata log. */
 const STEP_CHARACTERS_MAX = 2_000_000
-/** Limits the time for which one DeleteAcls request occupies the event loop. */
+/** The most comparisons of a filter with an ACL in one DeleteAcls request, so that the request does not block the event
+ *  loop for long. */
 const COMPARISONS_MAX = 2_000_000
 /** Limits the size of a DeleteAcls response, which repeats an ACL for each filter that matches it. */
 const MATCHES_MAX = 5 * RECORDS_MAX
@@ -39,8 +41,8 @@ const TOO_WIDE = refused(
 
 type Stored = Acl & { readonly id: Uuid }
 
-/** Divides the ACLs of a request into steps, each of which is one decision. ACLs that deny come first, so that no state
- *  between two steps has an ACL that allows without the exceptions that the request makes from it. */
+/** Splits the ACLs of a request into steps. The controller commits each step separately. DENY ACLs come first, so that
+ *  an ALLOW ACL never takes effect before the DENY ACLs of the same request that restrict it. */
 export function creationSteps(acls: readonly Acl[]): Acl[][] {
   const denies = (acl: Acl): boolean => acl.permissionType === AclPermission.DENY
   const ordered = [...acls.filter(denies), ...acls.filter(each => !denies(each))]
@@ -62,7 +64,7 @@ export function decideCreateAcls(
   const names = new Set(acls.map(each => each.resourceName))
   const principals = new Set(acls.map(each => each.principal))
   for (const acl of image.acls.values()) {
-    // The two sets spare most ACLs the cost of a key.
+    // Building a key is expensive, so the two sets first rule out most ACLs.
     if (names.has(acl.resourceName) && principals.has(acl.principal)) missing.delete(keyOf(acl))
   }
   const make = recordFor(image)
@@ -127,8 +129,9 @@ export function decideDeleteAcls(image: MetadataImage, filters: readonly AclFilt
   return { records: Array.from(ids, id => make('RemoveAccessControlEntryRecord', { id })), response }
 }
 
-/** Tools send one filter for each ACL that they delete. Such a filter is compared only with the ACLs of its resource name
- *  or of its principal. */
+/** Returns a function that gives the ACLs which a filter could match. Admin tools send one filter for each ACL to
+ *  delete, so comparing every filter with every ACL would be slow. The ACLs are therefore indexed by resource name and
+ *  by principal. */
 function candidatesIn(all: readonly Stored[], filters: readonly AclFilter[]): (filter: AclFilter) => readonly Stored[] {
   const byName = new Map(filters.map(each => [each.resourceNameFilter, [] as Stored[]]))
   const byPrincipal = new Map(filters.map(each => [each.principalFilter, [] as Stored[]]))

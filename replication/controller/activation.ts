@@ -11,7 +11,7 @@ import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
 import { FEATURES, initialFeatureRecords, upToLevel } from './features.ts'
 
-/** 4.4-IV2: records can contain the removal of a controller. */
+/** The first metadata.version that has UnregisterControllerRecord (4.4-IV2). */
 const LEVEL_WITH_UNREGISTRATION = 33
 
 export interface Endpoint {
@@ -42,8 +42,8 @@ export interface ActivationFacts extends ControllerFacts {
   readonly newClusterId: () => Uuid
 }
 
-/** The name of the setting that stores the cluster id. It applies to all brokers, so a node with an empty directory
- *  receives the id with the metadata. */
+/** The name of the setting that stores the cluster id. The setting is cluster-wide, so a node with an empty directory
+ *  learns the id when it fetches the metadata. */
 export const CLUSTER_ID = 'moldau.cluster.id'
 
 export function clusterIdOf(image: MetadataImage): Uuid | null {
@@ -89,7 +89,7 @@ export function decideRegisterController(
   return { records: [record], response: DONE }
 }
 
-/** Removes a controller that will not return (KIP-1312; ClusterControlManager.unregisterController). */
+/** Unregisters a controller that is permanently gone (KIP-1312; ClusterControlManager.unregisterController). */
 export function decideUnregisterController(
   image: MetadataImage,
   controllerId: BrokerId,

@@ -1,8 +1,8 @@
 // AlterPartition: a leader requests a different in-sync set, or reports that it has recovered (KIP-497, KIP-903,
 // KIP-704; metadata/.../ReplicationControlManager.java, alterPartition). The request must come from the leader of the
 // current epoch and contain the current partition epoch. It must name each replica with its current broker epoch. A
-// reassignment is complete when all its new replicas are in sync. The leader that sent the request can then lose its
-// own replica.
+// reassignment is complete when all its new replicas are in sync. Completing it may remove the replica of the leader
+// that sent the request.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
@@ -33,7 +33,8 @@ export function decideAlterPartition(
     const answers = partitions.map((asked): Answer => {
       const { partitionIndex } = asked
       if (!topic) return { partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
-      // If one request changed a partition twice, the second change would be based on the state before the first one.
+      // Refuse a partition that appears twice in the request: the second change would be computed from the state before
+      // the first change.
       const key = `${topicId} ${partitionIndex}`
       if (seen.has(key)) return { partitionIndex, errorCode: ErrorCode.INVALID_REQUEST }
       seen.add(key)
@@ -61,8 +62,8 @@ function alterOne(
   const record = partitionChange(image, topic, partitionIndex, { isr, leaderRecoveryState }, rules)
   const now = record ? changed(partition, record.record) : partition
   if (record) records.push(record)
-  // The change was applied, and it completed a reassignment that leaves the sender without a replica. The sender must
-  // learn this from the metadata before it does anything else.
+  // The change completed a reassignment that removes the sender's replica, so another broker now leads. The error makes
+  // the sender wait for the new metadata before it does anything else.
   if (now.leader !== brokerId) return { partitionIndex, errorCode: ErrorCode.NEW_LEADER_ELECTED }
   return {
     partitionIndex,

@@ -21,17 +21,17 @@ export interface AutoCreation {
   readonly shareReplicationFactor: number
   readonly shareMinIsr: number
   readonly shareSegmentBytes: number
-  /** The cluster is expected to get at least this number of machines with brokers. */
+  /** The number of machines with brokers that the cluster is expected to have once all have started. */
   readonly expectedMachines: number
 }
 
 type Creatable = RequestDraft<typeof createTopics>['topics']
 
-/** The topics for a CreateTopics request to the controller. If the controller answers that a topic exists, another
- *  client has created it at the same time. */
+/** Builds the topic entries of a CreateTopics request to the controller. If the controller responds that a topic
+ *  already exists, another client has created it concurrently. */
 export function autoTopics(image: MetadataImage, names: readonly string[], settings: AutoCreation): Creatable {
-  // Brokers that are not running count too. Otherwise the first group of a starting cluster would permanently keep its
-  // offsets on a single broker.
+  // Brokers that are not running count too. Otherwise, if a group is used while the cluster is still starting,
+  // `__consumer_offsets` would be created with one replica and stay that way.
   const machines = Math.max(1, machineCount(image.brokers, image.brokers.keys()), settings.expectedMachines)
   return names.map(name => {
     if (name === CONSUMER_OFFSETS) return offsetsTopic(machines, settings)

@@ -1,8 +1,8 @@
 // The life cycle of a broker in the cluster (KIP-631; metadata/.../ClusterControlManager.java,
 // ReplicationControlManager.java). A broker is fenced when it registers, unfenced once it has read its own
 // registration, and fenced again when it stops or sends no heartbeats. When a new process of a broker registers, the
-// broker first loses all leaderships. So the leader epoch of a partition increases before the broker leads it again.
-// This prevents that two records of the same epoch get the same offset.
+// broker first loses all leaderships. So the leader epoch of a partition increases before the broker leads it again. As
+// a result, two different records never have both the same leader epoch and the same offset.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
@@ -40,7 +40,7 @@ export interface Registered extends Outcome {
 
 const RESERVED_DIRECTORIES: ReadonlySet<Uuid> = new Set([ZERO_UUID, UNASSIGNED_DIRECTORY, LOST_DIRECTORY])
 const FENCE = 1
-/** metadata.version 4.3-IV0 */
+/** The first metadata.version that has cordoned log directories (4.3-IV0). */
 const LEVEL_WITH_CORDONED = 30
 const UNFENCE = -1
 
@@ -57,11 +57,11 @@ export function decideRegisterBroker(
   const { brokerId, incarnationId } = request
   const existing = image.brokers.get(brokerId)
   const isSameLife = existing?.incarnationId === incarnationId
-  // A broker knows the epoch of its last registration only after a clean shutdown (KIP-966). A clean shutdown loses no
-  // acknowledged record.
+  // A broker knows its previous broker epoch only after a clean shutdown (KIP-966). So a matching epoch proves that the
+  // broker has lost no acknowledged record.
   const isClean = request.previousBrokerEpoch === existing?.brokerEpoch || !isElrEnabled(image)
-  // Even if the broker was unregistered, partitions may still contain its id and its old directory. So decideReturn is
-  // called for every new process.
+  // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
+  // partitions may still list its id and its old directory.
   const records = isSameLife ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
   const brokerEpoch = isSameLife ? existing.brokerEpoch : o.endOffset + records.length
   records.push(
@@ -86,10 +86,10 @@ export function decideRegisterBroker(
  *  replicas.
  *
  *  If the directory of a replica is gone, the replica starts empty in the broker's current directory. (In Kafka, the
- *  broker requests this with AssignReplicasToDirs.) If other brokers also have replicas of the partition, the broker
- *  with the empty replica no longer counts as the last known leader. As the leader it would make the others truncate
- *  their logs, even in a topic without unclean elections. (Kafka forgets the last known leader only when there is a new
- *  one.) */
+ *  broker requests this with AssignReplicasToDirs.) If the partition has other replicas, the broker with the empty
+ *  replica also stops being the last known leader. Otherwise it could be elected, even with unclean elections disabled,
+ *  and the other replicas would truncate their logs to match its empty log. (Kafka forgets the last known leader only
+ *  when there is a new one.) */
 function decideReturn(
   image: MetadataImage,
   brokerId: BrokerId,
@@ -100,7 +100,8 @@ function decideReturn(
   const records: MetadataRecord[] = []
   for (const [topic, id, partition] of partitionsOf(image)) {
     if (!partition.replicas.includes(brokerId)) continue
-    // A replica that the broker has reported as lost stays so until its next report (replica-directories.ts).
+    // A replica that the broker has reported as lost stays marked as lost until the broker assigns it to a directory
+    // again (replica-directories.ts).
     const isHome =
       isDirectoryOnline(partition, brokerId, logDirs) || directoryOf(partition, brokerId) === LOST_DIRECTORY
     const isComplete = isClean && isHome
@@ -131,7 +132,7 @@ function registrationFault(
     return refused(ErrorCode.DUPLICATE_BROKER_REGISTRATION, 'Another broker is registered with that broker id.')
   }
   const invalid = (message: string) => refused(ErrorCode.INVALID_REGISTRATION, message)
-  // -1 means "no leader" in all records.
+  // Negative ids are refused, because -1 means "no leader" in metadata records.
   if (request.brokerId < 0) return invalid(`Invalid broker ID ${request.brokerId} in request`)
   if (request.logDirs.length === 0) return invalid('No directories specified in request')
   if (request.logDirs.some(id => RESERVED_DIRECTORIES.has(id))) return invalid('Reserved directory ID in request')
@@ -156,9 +157,10 @@ export interface Heartbeat extends Outcome {
   readonly shouldShutDown: boolean
 }
 
-/** The next state of a broker (BrokerHeartbeatManager.calculateNextBrokerState). `othersOffset` is the metadata offset
- *  up to which all other active brokers have read. Once `othersOffset` has passed `shutdownOffset`, no other broker
- *  considers the stopping broker a leader, so the stopping broker may exit. */
+/** Decides the next state of a broker (BrokerHeartbeatManager.calculateNextBrokerState). `othersOffset` is the metadata
+ *  offset up to which all other active brokers have read. `shutdownOffset` is the offset at which a stopping broker had
+ *  given up its leaderships. Once `othersOffset` reaches `shutdownOffset`, no other broker considers the stopping
+ *  broker a leader, so the stopping broker may exit. */
 export function decideHeartbeat(
   image: MetadataImage,
   request: RequestOf<typeof brokerHeartbeat>,
@@ -182,7 +184,7 @@ export function decideHeartbeat(
   }
   if (wantShutDown && (isFenced || wantFence)) return fence(true)
   if (isInControlledShutdown && !isFenced) {
-    // A new controller begins with `shutdownOffset` null. The broker has to wait until the controller has set it.
+    // After a controller failover, `shutdownOffset` is null. The broker waits until the new controller has set it.
     const { shutdownOffset, othersOffset } = o
     if (leadsAny(image, brokerId) || shutdownOffset === null || othersOffset < shutdownOffset) return unchanged
     return fence(true)
@@ -203,14 +205,14 @@ export function decideHeartbeat(
   return { records: decideUnfence(image, brokerId, rules), response: { ...stays, isFenced: false } }
 }
 
-/** Marks the broker as fenced. It also leaves all in-sync sets, and other replicas become leaders in its place. */
+/** Fences the broker, removes it from all in-sync sets, and elects new leaders for the partitions that it led. */
 export function decideFence(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
   const brokerEpoch = image.brokers.get(brokerId)?.brokerEpoch ?? -1
   const fenced = recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, fenced: FENCE })
   return [...withoutBroker(image, brokerId, 'gone', rules), fenced]
 }
 
-/** Unfences the broker. Partitions without a leader may then elect it. */
+/** Unfences the broker, and holds an election for each of its partitions that has no leader. */
 function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
   const brokerEpoch = image.brokers.get(brokerId)?.brokerEpoch ?? -1
   const records = [recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, fenced: UNFENCE })]
@@ -227,7 +229,8 @@ function isHomeless({ logDirs }: Broker, offline: readonly Uuid[]): boolean {
   return logDirs.length > 0 && logDirs.every(directory => offline.includes(directory))
 }
 
-/** Handles failed directories. Replicas on other brokers become the leaders of the partitions in them (KIP-858). */
+/** Handles the failed log directories of a broker: the replicas in them leave their in-sync sets, and other brokers
+ *  take over as leaders (KIP-858). */
 function decideOfflineDirectories(
   image: MetadataImage,
   { brokerId, brokerEpoch, logDirs }: Broker,
@@ -247,7 +250,7 @@ function decideOfflineDirectories(
   return records
 }
 
-/** Returns a record if the broker reports other cordoned directories than before, otherwise null. A cordoned directory
+/** Returns a record if the broker's list of cordoned directories has changed, otherwise null. A cordoned directory
  *  takes no new replicas (KIP-1066). */
 function cordonedChange(
   image: MetadataImage,

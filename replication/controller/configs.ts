@@ -104,9 +104,9 @@ function changeOne(
     // setting, even if the value is the same as before (KAFKA-14136). So the record is always written for brokers.
     if ((current.get(name) ?? null) === value && resourceType !== ResourceType.BROKER) continue
     records.push(recordFor(image)('ConfigRecord', { resourceType, resourceName, name, value }))
-    // While a partition has eligible leader replicas, its in-sync set is smaller than min.insync.replicas. So nothing
-    // is committed, and these replicas have all committed records. With a lower value, new records may be committed
-    // that these replicas lack. So the list is cleared (KIP-966).
+    // A change of min.insync.replicas clears the eligible leader replicas (KIP-966). They are known to have all
+    // committed records only because nothing is committed while the in-sync set is below min.insync.replicas. With a
+    // lower value, the leader could commit new records that they lack.
     if (name === MIN_ISR && isElrEnabled(image)) {
       records.push(...clearElr(image, resourceType === ResourceType.TOPIC ? resourceName : ''))
     }

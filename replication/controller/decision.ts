@@ -52,9 +52,10 @@ export interface Rules {
   minInsyncReplicas(overrides: ReadonlyMap<string, string>): number
   /** The unclean.leader.election.enable that applies to a topic. `overrides` are the settings of the topic itself. */
   mayElectUnclean(overrides: ReadonlyMap<string, string>): boolean
-  /** False while the broker reports that all its disks are full, or the disk with its replica of `partition`. */
+  /** False while the broker reports that all its disks are full, or that the disk with its replica of `partition` is
+   *  full. */
   hasRoom(brokerId: BrokerId, partition?: Partition): boolean
-  /** The recent load of clients that the broker reports, in bytes per second. */
+  /** The broker's recent client traffic in bytes per second, as reported by the broker. */
   loadOf(brokerId: BrokerId): number
   /** Validates all settings of a resource together; returns the error, or null. */
   configFault(resourceType: number, resourceName: string, configs: ReadonlyMap<string, string>): string | null

@@ -1,5 +1,6 @@
-// Decides about delegation tokens (KIP-48, KIP-373; DelegationTokenControlManager.java). The secret of a token is the
-// HMAC of its id. It is not stored, because every node can compute it from delegation.token.secret.key.
+// Creates, renews and expires delegation tokens (KIP-48, KIP-373; DelegationTokenControlManager.java). The secret of a
+// token is the HMAC of its id. The HMAC is not stored, because every node can compute it from
+// delegation.token.secret.key.
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataImage } from '../metadata/image.ts'

@@ -75,8 +75,8 @@ export function changePartition(partition: Partition, wish: Wish, now: Circumsta
     change.leader = elected.leader
     if (elr.includes(elected.leader)) {
       isr = [elected.leader]
-      // If this leader can commit alone (because min.insync.replicas was lowered), the other replicas will soon lack
-      // records, so they are not eligible any more.
+      // If the new leader can commit alone (because min.insync.replicas was lowered), the other replicas will soon lack
+      // committed records, so the list of eligible leader replicas is cleared.
       elr = mayCommit({ ...target, isr }, now) ? [] : elr.filter(id => id !== elected.leader)
     }
     if (elected.unclean) {
@@ -85,14 +85,15 @@ export function changePartition(partition: Partition, wish: Wish, now: Circumsta
       if (partition.leaderRecoveryState !== RECOVERING) change.leaderRecoveryState = RECOVERING
     }
   } else if (partition.replicas.some(id => !target.replicas.includes(id))) {
-    // This change removes replicas. A record that contains the leader raises the leader epoch, even if the leader stays
-    // the same. The removed replicas only know the old epoch, so their requests are refused.
+    // This change removes replicas, so the leader epoch must increase: then requests of the removed replicas, which
+    // know only the old epoch, are refused. Setting `leader` in the record raises the epoch, even if the leader is the
+    // same.
     change.leader = partition.leader
   }
   if (!now.elrEnabled) elr = []
   if (!same(elr, partition.elr)) change.eligibleLeaderReplicas = elr
-  // If eligible leader replicas are disabled, the last in-sync replica stays in the set. Only this set shows which
-  // broker may lead again.
+  // If eligible leader replicas are disabled, the in-sync set never becomes empty. Its last member stays, because
+  // nothing else records which broker may lead again.
   if (change.isr === undefined && (isr.length > 0 || now.elrEnabled) && !same(isr, partition.isr)) change.isr = isr
   noteLastKnownLeader(partition, wish, change, now)
   noteAssignment(partition, target, wish, change, now)
@@ -162,7 +163,7 @@ function elect(
   const order = election === 'preferred' ? [replicas[0] as BrokerId, leader, ...replicas] : [leader, ...replicas]
   const clean = order.find(isClean)
   if (clean !== undefined) return { leader: clean, unclean: false }
-  // No replica is known to have all records. The last known leader is the best choice once it returns.
+  // No replica is known to have all committed records. The best choice is the last known leader, if it is live again.
   const last = lastKnownElr[0]
   if (elrEnabled && isr.length === 0 && elr.length === 0 && lastKnownElr.length === 1 && last !== undefined) {
     if (replicas.includes(last) && mayLead(last)) return { leader: last, unclean: true }
@@ -171,8 +172,8 @@ function elect(
   return any === undefined ? { leader: NO_LEADER, unclean: false } : { leader: any, unclean: true }
 }
 
-/** When a partition loses its leader, the id of that leader is kept until there is a new leader, or until the records
- *  of the old leader are lost (PartitionChangeBuilder.maybeUpdateLastKnownLeader). */
+/** Updates the last known leader. When a partition loses its leader, that leader's id is stored until a new leader is
+ *  elected or the old leader's replica turns out to be empty (PartitionChangeBuilder.maybeUpdateLastKnownLeader). */
 function noteLastKnownLeader(
   partition: Partition,
   { emptyReplicas }: Wish,

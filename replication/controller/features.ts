@@ -77,7 +77,8 @@ export function transactionsFault(image: MetadataImage): string | null {
   return null
 }
 
-/** Returns the first records of a cluster that has a voter whose highest metadata.version is `metadataVersion`. */
+/** Adapts the bootstrap records of a new cluster to a voter that supports at most `metadataVersion`: lowers
+ *  metadata.version to that level, and drops the features that the voter does not know. */
 export function upToLevel(records: readonly MetadataRecord[], metadataVersion: number): MetadataRecord[] {
   const isSupported = (entry: MetadataRecord): boolean =>
     metadataVersion >= LEVEL_OF_LATER_FEATURES ||

@@ -1,4 +1,5 @@
-// Elections by request (ElectLeaders, KIP-183 and KIP-460), and blocks of producer ids (KIP-730).
+// Leader elections that a client requests (ElectLeaders, KIP-183 and KIP-460), and the allocation of producer id blocks
+// (KIP-730).
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -37,7 +38,7 @@ export function decideElectLeaders(
     return { records: [], response: { ...outcome, topics } }
   }
   const records: MetadataRecord[] = []
-  // If all partitions were requested, those without a change are not in the response.
+  // If the request covers all partitions, the response omits those that needed no election.
   const isAll = topicPartitions === null
   const asked = isAll
     ? [...image.topicsByName.values()].map(({ name, partitions }) => ({
@@ -90,8 +91,8 @@ export function decideBalance(image: MetadataImage, rules: Rules): Decision<bool
   return { records: records.slice(0, BALANCED_MAX), response: records.length >= BALANCED_MAX }
 }
 
-/** Elects a leader for each partition without one, if its topic allows unclean elections. This is necessary because the
- *  topic's setting may be changed after the partition has lost its leader. */
+/** Elects a leader for each leaderless partition whose topic allows unclean elections. This covers the case that
+ *  unclean elections are enabled after the partition has lost its leader. */
 export function decideUncleanElections(image: MetadataImage, rules: Rules): Decision<null> {
   const records: MetadataRecord[] = []
   for (const { name, partitions } of image.topicsByName.values()) {

@@ -62,7 +62,8 @@ function withDirectories(partition: Partition, { directories }: Wish): Partition
   return { ...partition, directories: partition.replicas.map(id => directories.get(id) ?? directoryOf(partition, id)) }
 }
 
-/** If no live broker has a log of the partition, an unclean election lets a lost replica lead with an empty log. */
+/** Prepares an unclean election in which no live broker has a log of the partition. If a live broker has lost its
+ *  replica, the replica gets a new directory, so that it can become the leader with an empty log. */
 function withEmptyLeader(
   image: MetadataImage,
   partition: Partition,
@@ -79,10 +80,10 @@ function withEmptyLeader(
 /** Clears the eligible leader replicas after a change of min.insync.replicas (KIP-966): those of one topic, or of all
  *  topics if the name is empty.
  *
- *  If a partition has no in-sync replica, another record restores its eligible leader replicas. They still have all
- *  committed records, because nothing can be committed without an in-sync replica. Kafka does not write this record. So
- *  in Kafka, if the only replica of a partition is down during the change, the partition has no leader until an unclean
- *  election. */
+ *  For each partition with an empty in-sync set, a second record then restores the eligible leader replicas. They still
+ *  have all committed records, because nothing can be committed without an in-sync replica. Kafka does not write this
+ *  record. So in Kafka, if the only replica of a partition is down during the change, the partition has no leader until
+ *  an unclean election. */
 export function clearElr(image: MetadataImage, topicName: string): MetadataRecord[] {
   const records = [recordFor(image)('ClearElrRecord', { topicName })]
   for (const [ids, { elr, lastKnownElr }] of withoutIsr(image, topicName)) {
@@ -93,8 +94,9 @@ export function clearElr(image: MetadataImage, topicName: string): MetadataRecor
 }
 
 /** Clears the eligible leader replicas of all topics when the feature is disabled. From then on, the in-sync set must
- *  contain the replicas that may lead. So if the set is empty, the eligible leader replicas return to it. If there are
- *  none, the last known leader returns to it; it may lack records, so the partition is marked as recovering. */
+ *  contain the replicas that may lead. So an empty in-sync set is filled with the eligible leader replicas or, if there
+ *  are none, with the last known leader. The last known leader may lack records, so in that case the partition is
+ *  marked as recovering. */
 export function dropElr(image: MetadataImage): MetadataRecord[] {
   const records = [recordFor(image)('ClearElrRecord', { topicName: '' })]
   for (const [ids, { elr, lastKnownElr }] of withoutIsr(image, '')) {
@@ -121,8 +123,9 @@ export function effectiveMinIsr(image: MetadataImage, topic: Topic, partition: P
   return Math.min(minIsrOf(image, configs, rules), partition.replicas.length)
 }
 
-/** The min.insync.replicas of a topic. A new value applies even before it is committed. With the old value, replicas
- *  could count as eligible leaders although they will lack records (KIP-966). */
+/** The min.insync.replicas of a topic. The value comes from the controller's newest image, so a change applies even
+ *  before it is committed. With the old value, the controller could mark replicas as eligible leaders although the
+ *  leader goes on to commit records without them (KIP-966). */
 function minIsrOf(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
   const ofCluster = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
   const isOwn = configs.has(MIN_ISR) || ofCluster === undefined

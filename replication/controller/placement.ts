@@ -1,7 +1,7 @@
 // Chooses the brokers for the replicas of new partitions. The replicas of a partition are on different machines and in
-// different racks, as far as there are enough of them. Each topic is spread evenly over the brokers. Where that leaves
-// a choice, a leadership goes to the broker with the fewest leaderships and the least load, and a replica to the broker
-// with the fewest replicas.
+// different racks, as far as there are enough of them. Each topic is spread evenly over the brokers. Among equally good
+// brokers, the one with the fewest leaderships and the least load becomes the leader, and those with the fewest
+// replicas become followers.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { Broker } from '../metadata/image.ts'
 import { type Chance, isCordoned } from './decision.ts'
@@ -9,11 +9,12 @@ import { type Chance, isCordoned } from './decision.ts'
 export interface UsableBroker {
   readonly brokerId: BrokerId
   readonly rack: string | null
-  /** Null if the broker is a machine of its own. */
+  /** The machine on which the broker runs. If null, the broker counts as the only one on its machine. */
   readonly machine: string | null
-  /** A fenced broker gets a replica only if it spreads the partition over more machines or racks than any live one. */
+  /** A fenced broker gets a replica only if choosing it spreads the partition over more machines or racks than choosing
+   *  a live broker would. */
   readonly fenced: boolean
-  /** The recent load of clients, in bytes per second. */
+  /** The broker's recent client traffic, in bytes per second. */
   readonly load: number
 }
 
@@ -21,9 +22,9 @@ type Placed = Iterable<{ readonly replicas: readonly BrokerId[] }>
 
 /** A machine or a rack. */
 interface Domain {
-  /** Its replicas of the partition that is being placed. */
+  /** How many replicas of the partition being placed are on this machine or rack. */
   replicas: number
-  /** Its leaders in the topic that is being placed. */
+  /** How many leaders of the topic being placed are on this machine or rack. */
   leaders: number
 }
 
@@ -31,14 +32,16 @@ interface Candidate {
   readonly broker: UsableBroker
   readonly machine: Domain
   readonly rack: Domain
-  /** The number of leaderships in all topics, plus the load in units of an average leadership. */
+  /** The number of partitions that the broker leads in all topics, plus its traffic divided by the average traffic of a
+   *  partition. */
   burden: number
   replicas: number
   topicLeaders: number
   topicReplicas: number
 }
 
-/** The minimum load per leadership, so that the traffic of a nearly idle cluster does not affect placement. */
+/** A lower bound for the average traffic of a partition, in bytes per second. It keeps the small traffic of a nearly
+ *  idle cluster from affecting placement. */
 const LEADERSHIP_LOAD_MIN = 16 * 1024
 
 /** Places the topics of one request. Each placement takes the earlier ones into account. */
@@ -87,7 +90,7 @@ export class Placement {
       each.rack.leaders = 0
     }
     this.#count(present, 'topicLeaders', 'topicReplicas')
-    // All leaders are chosen first, so that the followers can even out the numbers of replicas.
+    // All leaders are chosen first, so that the choice of followers can then balance the number of replicas per broker.
     const leaders = Array.from({ length: partitionCount }, () => this.#chooseLeader(live))
     return leaders.map(leader => this.#withFollowers(leader, all, replicationFactor))
   }
@@ -119,7 +122,7 @@ export class Placement {
       last.rack.replicas++
       const others = all.filter(each => !chosen.includes(each))
       last = this.#take(others, compareFollowers)
-      // The followers are in random order, so that the leaderships of a failed broker go to many brokers.
+      // Insert the follower at a random position, so that a failed broker's leaderships spread over many brokers.
       chosen.splice(1 + this.#random.below(chosen.length), 0, last)
     }
     for (const { machine, rack } of chosen) {
@@ -129,7 +132,7 @@ export class Placement {
     return chosen.map(each => each.broker.brokerId)
   }
 
-  /** Gives a replica to a random one of the best candidates. */
+  /** Picks the best candidate, at random if there is a tie, and counts one more replica for it. */
   #take(candidates: readonly Candidate[], compare: (a: Candidate, b: Candidate) => number): Candidate {
     const first = candidates.reduce((a, b) => (compare(b, a) < 0 ? b : a))
     const best = candidates.filter(each => compare(each, first) === 0)
@@ -165,20 +168,19 @@ function domainOf(domains: Map<unknown, Domain>, key: unknown): Domain {
   return domain
 }
 
-/** A value that is equal for the brokers of one machine. */
+/** A key for the broker's machine: brokers on the same machine have the same key. */
 export function machineOf({ machine, brokerId }: Pick<UsableBroker, 'machine' | 'brokerId'>): string | BrokerId {
   return machine ?? brokerId
 }
 
-/** The number of machines on which these brokers run. A broker that is not registered counts as a machine of its
- *  own. */
+/** The number of machines on which these brokers run. An unregistered broker counts as a separate machine. */
 export function machineCount(registered: ReadonlyMap<BrokerId, Broker>, brokerIds: Iterable<BrokerId>): number {
   return new Set([...brokerIds].map(brokerId => machineOf(registered.get(brokerId) ?? { brokerId, machine: null })))
     .size
 }
 
-/** Validates a list of replicas from a request; returns the error, or null. A cordoned broker may keep a replica
- *  that is `present`. */
+/** Validates a list of replicas from a request; returns the error, or null. A cordoned broker is accepted only if it is
+ *  in `present`, the partition's current replicas. */
 export function replicasFault(
   registered: ReadonlyMap<BrokerId, Broker>,
   replicas: readonly BrokerId[],

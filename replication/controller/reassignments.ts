@@ -69,8 +69,8 @@ function reassignOne(
   return DONE
 }
 
-/** Begins a reassignment. The desired replicas come first in the list, in the desired order. The replicas to be removed
- *  follow them until the reassignment is complete. */
+/** Begins a reassignment. The new replica list starts with the target replicas, in the requested order. The replicas to
+ *  be removed stay at the end of the list until the reassignment is complete. */
 function moved(
   image: MetadataImage,
   partition: Partition,
@@ -80,7 +80,7 @@ function moved(
   const fault = replicasFault(image.brokers, target, partition.replicas)
   if (fault !== null) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
   if (!allowReplicationFactorChange) {
-    // If another reassignment is in progress, this is the replication factor after its completion.
+    // The current replication factor. Replicas that a running reassignment is removing do not count.
     const present = partition.replicas.filter(id => !partition.removingReplicas.includes(id)).length
     if (present !== target.length) {
       const message = `The replication factor is changed from ${present} to ${target.length}`
@@ -89,8 +89,8 @@ function moved(
   }
   const original = withoutAdding(partition)
   const ascending = (left: BrokerId, right: BrokerId) => left - right
-  // An earlier reassignment may be adding a replica that the new one does not want. Such a replica is marked as both
-  // adding and removing. So it is removed whether the new reassignment completes or is cancelled.
+  // An earlier reassignment may still be adding a replica that is not in the new target. That replica is marked as both
+  // adding and removing, so it is removed whether the new reassignment completes or is cancelled.
   const addingReplicas = [...new Set([...target, ...partition.replicas])]
     .filter(id => !original.includes(id))
     .sort(ascending)
@@ -119,7 +119,8 @@ function cancelled(
   const wish = { replicas, addingReplicas: [], removingReplicas: [] }
   const isr = partition.isr.filter(id => replicas.includes(id))
   if (isr.length > 0) return { ...wish, isr }
-  // All in-sync replicas were added by the reassignment. The original replicas may lack records.
+  // Only replicas that the reassignment added are in sync. The original replicas may lack records, so cancelling needs
+  // an unclean election.
   if (!rules.mayElectUnclean(image.configs(2, topic.name))) {
     const message = `Unable to revert partition assignment for ${topic.name}:${partitionId} because it would require an unclean leader election.`
     return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)

@@ -1,5 +1,5 @@
-// AssignReplicasToDirs (KIP-858): records in which log directories a broker has its replicas. A replica in an offline
-// or lost directory leaves the in-sync set and does not lead.
+// AssignReplicasToDirs (KIP-858): stores which log directory holds each replica of a broker. A replica in an offline or
+// lost directory leaves the in-sync set and does not lead.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { assignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
@@ -62,11 +62,13 @@ function wishFor(partition: Partition, { brokerId, logDirs }: Broker, directory:
   const outOfSync = { directories, isr: partition.isr.filter(id => id !== brokerId) }
   const wasLost = directoryOf(partition, brokerId) === LOST_DIRECTORY
   if (isUnassigned(directory)) {
-    // The broker asks to begin a lost replica with an empty log. This needs a leader from which it can fetch.
+    // The broker asks to recreate a lost replica with an empty log. That is allowed only if the partition has a leader
+    // from which the replica can fetch the records.
     return wasLost && partition.leader !== NO_LEADER ? { ...outOfSync, uncleanReplicas: [brokerId] } : null
   }
   if (!logDirs.includes(directory)) return outOfSync
   if (!wasLost) return { directories }
-  // The broker has found files of a lost replica. They may be an old copy, to which other replicas must not truncate.
+  // The broker has found files of a lost replica. The files may be an outdated copy, so the replica must not be elected
+  // as if it were complete: the other replicas would truncate their logs to match it.
   return { directories, uncleanReplicas: [brokerId], emptyReplicas: partition.replicas.length > 1 ? [brokerId] : [] }
 }

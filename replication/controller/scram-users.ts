@@ -23,7 +23,7 @@ export function decideAlterUsers(
   image: MetadataImage,
   { deletions, upsertions }: Request
 ): Decision<(Outcome & { user: string })[]> {
-  /** Null for a user that has more than one change. */
+  /** The requested change for each user name; null if the request has more than one change for that user. */
   const changes = new Map<string, Change | null>()
   for (const each of [...deletions, ...upsertions]) changes.set(each.name, changes.has(each.name) ? null : each)
   const tooMany = refused(ErrorCode.POLICY_VIOLATION, `A request can change at most ${RECORDS_MAX} users.`)
@@ -53,7 +53,8 @@ function recordOf(image: MetadataImage, change: Change | null): MetadataRecord |
   return recordFor(image)('UserScramCredentialRecord', { name, mechanism: id, ...credential })
 }
 
-/** Returns why no client could log in with this credential, or null. `saltedPassword` is null if it is derived later. */
+/** Validates a credential; returns the error, or null. `saltedPassword` is null if the caller has not computed it
+ *  yet. */
 export function credentialFault(
   mechanism: ScramMechanism,
   { salt, iterations, saltedPassword }: { salt: Buffer; iterations: number; saltedPassword: Buffer | null }
@@ -66,8 +67,8 @@ export function credentialFault(
   return (saltedPassword?.length ?? keyBytes) === keyBytes ? null : `the salted password must have ${keyBytes} bytes`
 }
 
-/** Creates users only in a cluster that has none, so that a restart undoes no deletion and no change of a password. The
- *  response lists the users that do not exist afterwards. */
+/** Creates the initial users, but only if the cluster has no users yet. Otherwise a restart would bring back a deleted
+ *  user or an old password. The response lists the given users that still do not exist. */
 export function decideFirstUsers(
   image: MetadataImage,
   users: readonly DraftOfType<'UserScramCredentialRecord'>[]

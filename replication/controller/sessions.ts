@@ -35,7 +35,7 @@ export class Sessions {
     return session !== undefined && nowMs - session.lastContactMs <= this.#timeoutMs()
   }
 
-  /** Brokers whose last contact with this controller is longer ago than the session time-out. */
+  /** The brokers that have not contacted this controller within the session timeout. */
   expired(nowMs: number): BrokerId[] {
     return [...this.#byBroker.keys()].filter(brokerId => !this.isValid(brokerId, nowMs))
   }

@@ -1,7 +1,7 @@
-// Decisions about sick replicas. The broker of a sick replica is live, but its heartbeats report that its disk is full
-// or that it cannot read the replica's log. Other replicas take over, as long as enough of them are healthy. No state
-// is kept, because every heartbeat repeats the report. So a change that is not possible now happens later, when more
-// replicas are in sync.
+// Decisions about sick replicas. A replica is sick if its broker is live but reports in heartbeats that the replica's
+// disk is full or its log is unreadable. Other replicas take over, as long as enough of them are healthy. No state is
+// kept, because every heartbeat repeats the report. If too few replicas are in sync for a takeover now, a later
+// heartbeat triggers it.
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
@@ -15,7 +15,7 @@ import { INTERNAL_TOPICS } from './topic-names.ts'
 
 type Report = Pick<RequestOf<typeof brokerHeartbeat>, 'fullLogDirs' | 'unreadableReplicas'>
 
-/** Whether all directories of the broker are full, or the directory of its replica of `partition`. */
+/** Whether all directories of the broker are full, or the directory with its replica of `partition` is full. */
 export function isFull(broker: Broker | undefined, fullLogDirs: readonly Uuid[], partition?: Partition): boolean {
   if (broker && partition && fullLogDirs.includes(directoryOf(partition, broker.brokerId))) return true
   const logDirs = broker?.logDirs ?? []
@@ -48,8 +48,7 @@ export function decideSickReplicas(
   }
   if (fullLogDirs.length === 0) return records
   for (const topic of image.topicsById.values()) {
-    // Internal topics are skipped, because their records may be written to a full disk: they may use its reserved
-    // space.
+    // Internal topics are skipped, because they can still be written on a full disk, using its reserved space.
     if (INTERNAL_TOPICS.has(topic.name)) continue
     for (const [id, partition] of topic.partitions.entries()) {
       if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) relieve(topic, id, partition, false)
@@ -65,11 +64,15 @@ interface Sick {
   readonly minIsr: () => number
 }
 
-/** If at least min.insync.replicas healthy replicas remain, the sick replica leaves the in-sync set and does not lead
- *  any more. If its log is unreadable, it is not an eligible leader replica either, because its broker fetches the log
- *  again from the start. If fewer healthy replicas remain, the sick replica stays in the set. In this case it stops
- *  leading only if its log is unreadable. If its disk is full, a new leader would not help: with too few healthy
- *  replicas, any leader refuses writes. */
+/** Decides what happens to a sick replica.
+ *
+ *  If at least min.insync.replicas healthy replicas remain, the sick replica leaves the in-sync set and stops leading.
+ *  If its log is unreadable, it does not become an eligible leader replica either, because its broker will fetch the
+ *  whole log again.
+ *
+ *  If fewer healthy replicas remain, the sick replica stays in the set, and stops leading only if its log is
+ *  unreadable. A leader with a full disk keeps leading, because with too few healthy replicas a new leader would refuse
+ *  writes too. */
 function reliefOf({ isr, leader }: Partition, { brokerId, isUnreadable, isHealthy, minIsr }: Sick): Wish | null {
   if (!isr.includes(brokerId)) return null
   const healthy = isr.filter(isHealthy).length

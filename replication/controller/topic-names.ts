@@ -30,7 +30,7 @@ export function topicNameFault(name: string): string | null {
   return null
 }
 
-/** Returns the same text for two names if and only if the names collide. */
+/** Returns a key that is equal for two topic names exactly if they collide, that is, differ only in '.' and '_'. */
 export function collisionKey(name: string): string {
   return name.replaceAll('.', '_')
 }

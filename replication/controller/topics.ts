@@ -30,7 +30,7 @@ import { collisionKey, METADATA_TOPIC, mayCollide, topicNameFault } from './topi
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
 
-/** Asked once for each valid topic of a request, with the number of partitions that are created or deleted. Returns
+/** Called once for each valid topic of a request, with the number of partitions that are created or deleted. Returns
  *  false if the client has exceeded its controller_mutation_rate. */
 export type AdmitsPartitions = (count: number) => boolean
 
@@ -148,11 +148,11 @@ function partitionsOf(
   return place(count, factor, [])
 }
 
-/** Creates `count` partitions for a topic that has the partitions `present`. */
+/** Creates `count` new partitions for a topic. `present` are the topic's existing partitions. */
 type Place = (count: number, factor: number, present: readonly Partition[]) => Outcome | Partition[]
 
 function placerOf(image: MetadataImage, rules: Rules): Place {
-  // Created only when needed, because it counts all partitions of the cluster.
+  // The Placement is created on first use, because its constructor visits every partition of the cluster.
   let placement: Placement | undefined
   return (count, factor, present) => {
     placement ??= placementOf(image, rules)
@@ -164,12 +164,13 @@ function placerOf(image: MetadataImage, rules: Rules): Place {
 }
 
 function placementOf(image: MetadataImage, rules: Rules): Placement {
-  // A stopping broker can get replicas, just like a broker that has died, because both may return. Kafka excludes
-  // brokers that are stopping, so clients cannot create topics during a rolling restart.
+  // A broker in controlled shutdown can get replicas, just like a dead broker, because both may come back. Kafka
+  // excludes brokers in controlled shutdown, which can make topic creation fail during a rolling restart.
   const takesRecords = takersAmong(image, [...image.brokers.keys()], rules)
   const brokers = [...image.brokers.values()]
     .filter(one => !isCordoned(one))
-    // A broker reports this setting only with its next heartbeat, and a drain may have ended by then.
+    // Check the setting too, because the registration shows cordoned directories only after the broker's next
+    // heartbeat. Otherwise a broker that has just been drained could get new replicas.
     .filter(one => image.configs(ResourceType.BROKER, String(one.brokerId)).get('cordoned.log.dirs') !== '*')
     .map(one => ({ ...one, fenced: !takesRecords.includes(one.brokerId), load: rules.loadOf(one.brokerId) }))
   // With one broker there is no choice, so the existing topics are not counted.

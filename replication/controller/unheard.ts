@@ -1,7 +1,7 @@
-// Keeps partitions available after a power failure of the whole cluster. A returning broker has to leave its in-sync
-// sets, because it may lead only in a new leader epoch. But some of the other brokers may never return. If no other
-// member of an in-sync set has returned yet, the partition would lose its last usable leader, although the returning
-// broker has all records. So the returning broker waits before it leaves the set.
+// Keeps partitions available after a power failure of the whole cluster. A restarted broker has to leave its in-sync
+// sets when it registers, because it may lead only in a new leader epoch. But the other members of a set may never come
+// back. The partition would then have no electable leader, although the restarted broker has all records. So the
+// registration is delayed while no other member of the set has contacted the controller.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
@@ -9,16 +9,16 @@ import type { Registered } from './brokers.ts'
 import { type Decision, isElrEnabled, type Rules, refused } from './decision.ts'
 import { effectiveMinIsr } from './partition-change.ts'
 
-/** The response to a returning broker that has to wait. The broker repeats its registration until the brokers with the
- *  other replicas of its partitions have contacted this controller, or until their sessions have expired. */
+/** The response that delays the registration of a restarted broker. The broker retries until the other replicas of its
+ *  partitions have contacted this controller, or until their sessions have expired. */
 export const WAITS_FOR_OTHERS: Decision<Registered> = {
   records: [],
   response: { ...refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE), brokerEpoch: -1 }
 }
 
-/** Whether the returning broker has to wait with its registration. The registration removes the broker from all in-sync
- *  sets. So the broker waits while all other in-sync replicas of a partition are on unheard brokers. A broker is
- *  unheard until it has contacted this controller. */
+/** Whether the registration of a restarted broker must be delayed. Registering removes the broker from all in-sync
+ *  sets. So it is delayed if, in some partition, all other in-sync replicas are on "unheard" brokers: brokers that have
+ *  not yet contacted this controller. */
 export function wouldLeaveUnheard(
   image: MetadataImage,
   brokerId: BrokerId,

@@ -35,7 +35,8 @@ const LEVELS_OF_CHANGE: readonly number[] = [7, 8, 11, 13, 14, 15, 17, 23, 30, 3
 interface Cluster {
   /** All nodes that may become the controller: each must have reported its supported levels. */
   readonly voters: readonly BrokerId[]
-  /** The quorum stores this level in control records. So an update of it is checked here, but yields no record. */
+  /** The current kraft.version. The quorum stores it in control records, so an update of kraft.version is validated
+   *  here but produces no metadata record. */
   readonly kraftVersion: number
 }
 
@@ -135,8 +136,8 @@ function recordsOf(image: MetadataImage, updates: readonly Update[], rules: Rule
   })
 }
 
-/** Eligible leader replicas require one min.insync.replicas for all nodes (ConfigurationControlManager, ELR safety
- *  records). */
+/** Returns the records that set one cluster-wide min.insync.replicas and remove the values of single brokers. Eligible
+ *  leader replicas require this (ConfigurationControlManager, ELR safety records). */
 function oneMinIsr(image: MetadataImage, rules: Rules): MetadataRecord[] {
   const make = recordFor(image)
   const resource = { resourceType: ResourceType.BROKER, name: MIN_ISR }

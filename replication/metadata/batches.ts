@@ -119,7 +119,8 @@ export function parseSnapshotName(name: string): SnapshotId | null {
   return match ? { endOffset: Number(match[1]), epoch: Number(match[2]) } : null
 }
 
-/** Yields a snapshot in parts. While a large snapshot is written, the event loop can run between two parts. */
+/** Yields a snapshot one batch at a time, so that the caller can let the event loop run while it writes a large
+ *  snapshot. */
 export function* snapshotBatches(
   records: Iterable<MetadataRecord>,
   o: {
@@ -156,7 +157,7 @@ export function snapshotRecords(bytes: Buffer, name: string): MetadataRecord[] {
   return records
 }
 
-/** The voters in a snapshot that has been checked; null at kraft.version 0. */
+/** The voters in a snapshot, or null at kraft.version 0. The caller must have validated the snapshot. */
 export function snapshotVoters(bytes: Buffer): readonly Voter[] | null {
   for (const position of batchesOf(bytes)) {
     const voters = isControl(bytes, position) ? votersIn(bytes, position) : null
@@ -165,8 +166,8 @@ export function snapshotVoters(bytes: Buffer): readonly Voter[] | null {
   return null
 }
 
-/** Like `snapshotRecords`, without decoding the records. This is cheap enough to run each time before the snapshot is
- *  sent. */
+/** Validates a snapshot like `snapshotRecords`, but does not decode the records. This is cheap enough to run each time
+ *  before the snapshot is sent. */
 export function checkSnapshot(bytes: Buffer, name: string): void {
   for (const _ of dataOfSnapshot(bytes, name));
 }

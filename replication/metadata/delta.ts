@@ -1,4 +1,5 @@
-// The changes made by a sequence of metadata records. Listeners look up the new state in the image.
+// Lists what a sequence of metadata records has changed. A delta has no new values: listeners look those up in the
+// image.
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Topic } from './partition.ts'
 

@@ -1,5 +1,5 @@
-// Computes the changes between two committed images. This is needed when a snapshot has replaced the records between
-// them. Listeners then learn of the same changes as if they had received the records.
+// Computes the changes between two committed images. This is needed when a node loads a snapshot instead of the records
+// between the two images. Listeners then see the same changes as if the records had been applied.
 import { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'
 import type { Topic } from './partition.ts'
@@ -17,7 +17,7 @@ export function deltaBetween(before: MetadataImage, after: MetadataImage): Metad
   delta.featuresChanged = differs(before.features, after.features)
   delta.clientQuotasChanged = differs(before.clientQuotas, after.clientQuotas)
   delta.scramChanged = differs(before.scramCredentials, after.scramCredentials)
-  // The ACL with a given id never changes.
+  // An ACL is immutable, so comparing ids is enough.
   for (const id of before.acls.keys()) if (!after.acls.has(id)) delta.aclChanged(id)
   for (const id of after.acls.keys()) if (!before.acls.has(id)) delta.aclChanged(id)
   delta.delegationTokensChanged = differs(before.delegationTokens, after.delegationTokens)

@@ -64,7 +64,8 @@ export class MetadataImage {
     return this.topicsById.get(topicId)?.partitions[partitionId]
   }
 
-  /** A copy that later records do not change. Only the maps are copied, because their values are immutable. */
+  /** Returns a copy that records applied later do not affect. Immutable values, such as partitions and brokers, are
+   *  shared with the original. */
   copy(): MetadataImage {
     const copy = new MetadataImage()
     for (const topic of this.topicsById.values()) {
@@ -101,8 +102,8 @@ export class MetadataImage {
     else this.#applyOne(record, delta)
   }
 
-  /** Converts the image to records, in the order of Kafka's MetadataImage.write: features first, because the others
-   *  depend on them. */
+  /** Converts the image to records, in the order of Kafka's MetadataImage.write: features first, because the versions
+   *  of the other records depend on them. */
   *records(): Generator<MetadataRecord> {
     const at = this.metadataVersion
     if (at > 0) yield recordAt(at, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: at })

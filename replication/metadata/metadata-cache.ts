@@ -15,8 +15,8 @@ export class MetadataCache {
   #pending: MetadataDelta | null
   readonly #listeners = new Set<MetadataListener>()
 
-  /** If `image` already contains records, `loaded` describes their changes. The first notification includes these
-   *  changes. */
+  /** `loaded` describes the records that were already applied to `image` at startup. Listeners get these changes with
+   *  the first notification. */
   constructor(image: MetadataImage, endOffset: Offset, loaded: MetadataDelta) {
     this.#image = image
     this.endOffset = endOffset
@@ -54,8 +54,8 @@ export class MetadataCache {
 
   /** Called by the metadata log when a snapshot has replaced the records up to `endOffset`. */
   replace(image: MetadataImage, endOffset: Offset): void {
-    // The first notification also has to include everything that was loaded at the start. So for the first
-    // notification, the snapshot is compared with an empty image.
+    // If listeners have not been notified yet, they do not know what was loaded at startup either. In that case the
+    // snapshot is compared with an empty image.
     const before = this.#pending === null ? this.#image : new MetadataImage()
     this.#pending = null
     this.#image = image

@@ -9,8 +9,8 @@ export const NO_LEADER: BrokerId = -1
 /** The leader id in a PartitionChangeRecord that changes neither the leader nor the leader epoch. */
 export const NO_LEADER_CHANGE = -2
 
-/** LeaderRecoveryState.java. RECOVERING: the leader was elected although it was not in sync, and it has not reported
- *  yet that its log is valid. */
+/** LeaderRecoveryState.java. RECOVERING: the leader was elected although it was not in sync, and has not yet reported
+ *  to the controller that it has recovered. */
 export const RECOVERED = 0
 export const RECOVERING = 1
 const NO_RECOVERY_CHANGE = -1
@@ -39,7 +39,8 @@ export interface Topic {
   readonly partitions: Partition[]
 }
 
-/** DirectoryId.java: the 128-bit numbers 1 and 2. The first hundred are reserved and never generated. */
+/** Special directory ids (DirectoryId.java): the 128-bit numbers 1 and 2. The first hundred ids are reserved and never
+ *  generated. */
 export const UNASSIGNED_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const LOST_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'
 
@@ -47,8 +48,8 @@ export function directoryOf(partition: Partition, brokerId: BrokerId): Uuid {
   return partition.directories[partition.replicas.indexOf(brokerId)] ?? UNASSIGNED_DIRECTORY
 }
 
-/** Whether the broker's replica can be online if the broker has the directories `logDirs`. False if the replica is
- *  known to be in another directory (DirectoryId.isOnline). */
+/** Whether the broker's replica may be online, given the broker's online directories `logDirs`. False if the replica is
+ *  lost, or is known to be in a directory outside `logDirs` (DirectoryId.isOnline). */
 export function isDirectoryOnline(partition: Partition, brokerId: BrokerId, logDirs: readonly Uuid[]): boolean {
   const directory = directoryOf(partition, brokerId)
   if (directory === LOST_DIRECTORY) return false
@@ -60,14 +61,14 @@ export function isDirectoryOnline(partition: Partition, brokerId: BrokerId, logD
  *  empty lists. */
 const NO_BROKERS: readonly BrokerId[] = []
 
-/** Partitions with equal lists share one list, because ten thousand partitions have only a few different lists. When
- *  the cache is full, it is cleared. This does no harm, because the cache only saves memory. */
+/** A cache that lets partitions share equal lists of brokers or directories: ten thousand partitions have only a few
+ *  distinct lists. A full cache is simply cleared, which is safe because it only saves memory. */
 const LISTS_MAX = 4096
 const lists = new Map<BrokerId | string, readonly unknown[]>()
 
 function sharedList<T extends BrokerId | Uuid>(list: readonly T[]): readonly T[] {
-  // Different lists have different keys. A list with one element has this element as its key, and only the keys of
-  // other lists contain a space.
+  // The key must be unique for each list. A one-element list uses its element as the key. All other keys contain a
+  // space, which no element does.
   const key = list.length === 1 ? (list[0] as T) : `${typeof list[0]} ${list.join(' ')}`
   const known = lists.get(key)
   if (known !== undefined) return known as readonly T[]

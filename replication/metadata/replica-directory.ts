@@ -1,7 +1,8 @@
-// Decides in which log directory a broker opens a replica, and what it tells the controller about it (KIP-858). A
-// replica gets records only after the metadata names its directory. So if that directory is online and no directory
-// has files of the replica, the replica is really empty. If that directory is missing, the records may be lost, and the
-// broker does not open an empty log until the controller has withdrawn the replica's right to lead.
+// Decides in which log directory a broker opens a replica, and what it tells the controller about it (KIP-858). Records
+// are written to a replica only after the metadata has assigned it a directory. So if the assigned directory is online
+// and no directory has files of the replica, the replica is known to be empty. If the assigned directory is missing,
+// the records may be lost, and the broker does not open an empty log until the controller has withdrawn the replica's
+// right to lead.
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from './partition.ts'
 
@@ -11,20 +12,23 @@ export interface ReplicaFacts {
   /** The directories that were opened at the start. Some may have failed since. */
   readonly known: readonly Uuid[]
   readonly online: readonly Uuid[]
-  /** True if a directory could not be opened at the start. It may have any id. */
+  /** True if a directory could not be opened at startup. Its id is then unknown, so it could be the assigned
+   *  directory. */
   readonly hasUnopened: boolean
-  /** The directory of the open log, or the one to which a move is switching. Null if the log is not open. */
+  /** The directory in which the log is open; at the end of a move between directories, the destination. Null if the log
+   *  is not open. */
   readonly open: Uuid | null
   /** The online directories with files of the replica. */
   readonly holders: readonly Uuid[]
-  /** True if the assigned directory has the copy of an unfinished move. */
+  /** True if the assigned directory has a future log: the partial copy from an unfinished move between directories. */
   readonly hasFuture: boolean
   /** True if another broker leads the partition. */
   readonly hasOtherLeader: boolean
 }
 
 export type DirectoryPlan =
-  /** The replica is in this directory. The controller is told if the metadata names another one. */
+  /** The replica is in this directory. If the metadata names a different directory, the broker reports this one to the
+   *  controller. */
   | { readonly kind: 'use'; readonly directory: Uuid }
   /** The replica is new. The broker chooses a directory, and waits until the metadata names it. */
   | { readonly kind: 'choose' }
@@ -55,10 +59,12 @@ export function planDirectory(facts: ReplicaFacts): DirectoryPlan {
   if (assigned === LOST_DIRECTORY) {
     return facts.hasOtherLeader && !isAnyOffline ? { kind: 'offline', report: UNASSIGNED_DIRECTORY } : WAITS
   }
-  // A replica from a metadata.version without directories may be in the offline directory.
+  // The replica was created at a metadata.version that does not record directories. Its files may be in the offline
+  // directory, so it counts as lost.
   if (assigned === ZERO_UUID && isAnyOffline) return LOST
   if (assigned === UNASSIGNED_DIRECTORY) return { kind: 'choose' }
-  // The original of an unfinished move is missing, or it is unknown which of several copies is the current one.
+  // The replica counts as lost if only the partial copy of an unfinished move exists, or if several directories have a
+  // copy and it is unknown which copy is current.
   if (facts.hasFuture || second !== undefined) return LOST
   return assigned === ZERO_UUID ? { kind: 'choose' } : { kind: 'use', directory: assigned }
 }

@@ -1,7 +1,7 @@
 // Requesting and granting votes (KIP-595, KIP-996). Invariants: a node votes only once in an epoch, never for a
-// candidate with a shorter log, and never while its directory is empty, because an earlier process may have voted. At
-// kraft.version 1 a node votes even if its own log does not name it or the candidate as a voter, because that log may
-// be behind. The candidate counts only the votes of its own set of voters.
+// candidate with a shorter log, and never while its directory is empty, because it may have voted before it lost its
+// disk. At kraft.version 1 a node votes even if the voter set in its log lacks the node itself or the candidate,
+// because its log may be behind. The candidate counts only the votes of its own set of voters.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BrokerId, ZERO_UUID } from '../../protocol/types.ts'
 import { addressingError, heardOf } from './follower.ts'
@@ -33,7 +33,8 @@ export function onVoteRequested(context: StepContext, input: VoteRequested): voi
   const { quorum, effects } = context
   const errorCode = voteError(quorum, input)
   if (errorCode === ErrorCode.NONE && input.epoch > quorum.epoch) enterEpoch(context, input.epoch)
-  // A candidate at kraft.version 0 would take this node for the voter with the same id, whatever its directory is.
+  // A candidate at kraft.version 0 sends no directory id and identifies voters by node id alone. It would count this
+  // node's vote even if the node has a new directory and is not a voter, so only a voter may vote for it.
   const mayVote = input.voterDirectoryId !== ZERO_UUID || isSelfVoter(quorum)
   const isGranted =
     errorCode === ErrorCode.NONE &&
@@ -68,8 +69,8 @@ function grants(context: StepContext, input: VoteRequested): boolean {
   return true
 }
 
-/** Whether to grant a pre-vote. A pre-vote is not a promise. This node refuses while its leader responds, because an
- *  election would only disturb that leader. */
+/** Whether to grant a pre-vote. Unlike a vote, a pre-vote does not bind this node. The node refuses while its leader
+ *  still responds to fetches, because an election would only disrupt a working leader. */
 function grantsPreVote({ quorum, at }: StepContext, input: VoteRequested): boolean {
   const { role, timeouts } = quorum
   if (role.kind === 'leader') return false
@@ -96,7 +97,8 @@ export function onVoteAnswered(context: StepContext, input: VoteAnswered): void 
   const { role } = quorum
   if (role.kind !== 'fresh' && role.kind !== 'prospective' && role.kind !== 'candidate') return
   if (input.requestEpoch !== quorum.epoch || input.isPreVote !== (role.kind !== 'candidate')) return
-  // Votes that arrive after the deadline do not count. mayJoin (follower.ts) relies on this.
+  // Votes that arrive after the deadline do not count. mayJoin (follower.ts) relies on elections ending within a
+  // bounded time.
   if (role.kind === 'candidate' && at.nowMs >= role.deadlineMs) return
   if (input.isGranted) onGranted(context, role, input.from)
   else if (!role.granting.has(input.from)) onRejected(context, role, input.from)
@@ -114,9 +116,9 @@ function onGranted(context: StepContext, role: Election & { kind: string }, from
   }
 }
 
-/** Called when all nodes have reported that their directories are empty. So this is the first start of the cluster, and
- *  this node may vote. An earlier process of this node cannot have voted: another node would know the epoch of that
- *  vote. */
+/** Called when all voters have reported that their directories are empty. That means the cluster is starting for the
+ *  first time, so this node may vote. It cannot have voted before a disk loss, because the candidate would have stored
+ *  that epoch and would not be empty. */
 function becomeVoter({ quorum, at }: StepContext): void {
   quorum.isFresh = false
   quorum.leaderId = -1
@@ -128,8 +130,8 @@ function onRejected(context: StepContext, role: Election & { kind: string }, fro
   const { quorum, at } = context
   role.rejecting.add(from)
   if (role.kind === 'candidate') {
-    // The missing votes will probably not arrive: the votes are split, or the third voter is down. So the candidate
-    // does not wait until its deadline.
+    // After a rejection, the remaining votes will probably not arrive: the vote is split, or the third voter is down.
+    // So the candidate shortens its deadline.
     role.deadlineMs = Math.min(role.deadlineMs, at.nowMs + backoffMs(context, quorum.losses))
   } else if (role.kind === 'prospective' && role.rejecting.size > quorum.voterSet.voters.length - majority(quorum)) {
     quorum.losses++
@@ -145,8 +147,8 @@ export function onElectionTicked(context: StepContext, role: Election & { kind: 
   const { quorum, at } = context
   if (at.nowMs >= role.deadlineMs) {
     if (role.kind !== 'fresh') quorum.losses++
-    // If a leader is known, this node follows it again. Otherwise it starts a new candidacy, because votes for this one
-    // do not count after the deadline.
+    // The deadline has passed, so later votes would not count. A prospective node that knows a leader follows that
+    // leader again. In all other cases the node starts a new round.
     if (role.kind === 'prospective' && quorum.leaderId !== -1) becomeFollower(context, quorum.leaderId)
     else stand(context)
     return

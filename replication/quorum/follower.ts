@@ -1,5 +1,5 @@
 // The follower's side of the quorum: how a node learns of the leader from other nodes, keeps in contact with the
-// leader, takes over the leader's high watermark, and notices that the leadership ends. Also how a node with an empty
+// leader, adopts the leader's high watermark, and notices that the leadership ends. Also how a node with an empty
 // directory becomes a voter. Invariant: only synced records count as committed here.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
@@ -17,8 +17,8 @@ import {
 import { CHECK_QUORUM_FACTOR, isSelfVoter, majority, type Quorum } from './state.ts'
 import { isDirectory } from './voters.ts'
 
-/** The delay before the second preferred successor starts its candidacy. The delay doubles for each further
- *  successor. */
+/** When a leader resigns, its first preferred successor starts a candidacy at once, and the second after this delay.
+ *  The delay doubles for each further successor. */
 const SUCCESSOR_MS = 50
 
 /** Called when another node has sent an epoch, and possibly the leader of that epoch. */
@@ -26,7 +26,8 @@ export function heardOf(context: StepContext, epoch: LeaderEpoch, leaderId: Brok
   const { quorum } = context
   if (epoch < quorum.epoch) return
   if (epoch > quorum.epoch) enterEpoch(context, epoch)
-  // This node is or was the leader of this epoch, so the epoch cannot have another leader.
+  // A leader or resigned leader of this epoch ignores the report, because an epoch has only one leader. So does a node
+  // that is not taking part in the quorum.
   const { kind } = quorum.role
   if (kind === 'leader' || kind === 'resigned' || kind === 'absent') return
   // The leader need not be among the voters that this node knows, because this node's log may be behind.
@@ -35,12 +36,15 @@ export function heardOf(context: StepContext, epoch: LeaderEpoch, leaderId: Brok
   if (quorum.leaderId !== -1 && mayJoin(context)) becomeFollower(context, quorum.leaderId)
 }
 
-/** Whether this node may follow the leader. A node with an empty directory may have voted in an earlier process, and
- *  this vote may have elected another leader in a later epoch. The candidate that received the vote knows that epoch.
- *  So the node waits for responses from all other voters. After some time, the election with that vote has certainly
- *  ended. From then on, responses from fewer nodes are enough (`heardLate`): every majority of the voters must include
- *  one of these nodes. If the voters are not static, the node does not know which nodes to ask. It then waits until
- *  that election has ended and a leader without a majority has resigned. */
+/** Whether this node may follow the leader. Only a node that started with an empty directory has to wait: before it
+ *  lost its disk, it may have cast a vote that elects a different leader in a later epoch.
+ *
+ *  The candidate that got the vote knows that epoch, so a static voter waits for responses from all other voters. After
+ *  two election timeouts, that election must have ended. From then on, fewer responses are enough (`heardLate`),
+ *  provided that every majority includes a voter that has responded.
+ *
+ *  With dynamic voters, the node does not know which nodes to ask. It waits until that election must have ended and any
+ *  leader without a majority must have resigned. */
 function mayJoin({ quorum, at }: StepContext): boolean {
   const { heard, heardLate, isFresh, startedMs, timeouts } = quorum
   const { voters } = quorum.voterSet
@@ -50,8 +54,8 @@ function mayJoin({ quorum, at }: StepContext): boolean {
   return at.nowMs >= startedMs + 2 * timeouts.electionMs + CHECK_QUORUM_FACTOR * timeouts.fetchMs
 }
 
-/** Handles what another node says about the leader. If the leader itself says that it does not lead, the leader is
- *  gone. */
+/** Handles another node's report of the epoch and leader. If the report comes from the leader itself and says that it
+ *  no longer leads, this node treats the leader as dead. */
 export function onLeaderTold(context: StepContext, { from, epoch, leaderId }: Input & { kind: 'leader-told' }): void {
   const { quorum } = context
   const isFromLeader = epoch === quorum.epoch && from === quorum.leaderId && from !== -1
@@ -59,8 +63,9 @@ export function onLeaderTold(context: StepContext, { from, epoch, leaderId }: In
   else if (isFromLeader && quorum.role.kind === 'unattached' && mayJoin(context)) becomeFollower(context, from)
   else if (epoch >= quorum.epoch) heardOf(context, epoch, leaderId)
   else if (quorum.isController && quorum.leaderId === -1 && leaderId !== -1 && quorum.role.kind !== 'candidate') {
-    // A failed election has left this node in a later epoch than the leader's, and an epoch never decreases. If this
-    // node is not a voter, the leader would never learn of that epoch. A request for a pre-vote tells it.
+    // A failed election has left this node in a later epoch than the leader's. Epochs never decrease, so the leader has
+    // to learn of the later epoch, but it does not contact nodes that are not voters. This node therefore sends it a
+    // pre-vote request, which carries the epoch.
     askForVotes(context, [leaderId])
   }
 }
@@ -99,8 +104,8 @@ export function onEndRequested(context: StepContext, input: Input & { kind: 'end
   effects.push({ kind: 'response', token, errorCode, epoch: quorum.epoch, leaderId: quorum.leaderId, isGranted: false })
 }
 
-/** Checks that a request is meant for this node. The sender must be a known voter only if both nodes are at
- *  kraft.version 0, where all nodes have the same list. */
+/** Checks that a request is addressed to this node and comes from an acceptable sender. The sender must be a known
+ *  voter only if both nodes are at kraft.version 0, because only then do all nodes have the same voter list. */
 export function addressingError(quorum: Quorum, senderId: BrokerId, voterDirectoryId: Uuid): number {
   if (!isDirectory(voterDirectoryId, quorum.directoryId)) return ErrorCode.INVALID_VOTER_KEY
   const isStatic = quorum.voterSet.kraftVersion === 0 && voterDirectoryId === ZERO_UUID
@@ -135,8 +140,8 @@ export function onFetchAnswered(context: StepContext, input: Input & { kind: 'fe
   follow(context)
 }
 
-/** Advances the high watermark. Called when the leader has reported its high watermark, or this log was synced
- *  further. */
+/** Advances a follower's high watermark. Called when the leader has reported its high watermark, or after a sync of
+ *  this node's log. */
 export function follow({ quorum, effects }: StepContext): void {
   const { role, syncedEndOffset } = quorum
   if (role.kind !== 'follower') return
@@ -145,8 +150,8 @@ export function follow({ quorum, effects }: StepContext): void {
     quorum.highWatermark = to
     effects.push({ kind: 'advance-high-watermark', to })
   }
-  // An earlier process of this node may have acknowledged records. Those that were committed are below `joinedAt`, so
-  // this log contains them again. From now on this node is a normal voter.
+  // Before it lost its disk, this node may have acknowledged records. Those that were committed are below `joinedAt`.
+  // Once the log is synced up to `joinedAt`, the node has them again and becomes a normal voter.
   if (quorum.isFresh && role.joinedAt !== -1 && syncedEndOffset >= role.joinedAt) quorum.isFresh = false
 }
 

@@ -22,7 +22,7 @@ export type Input =
   /** The log is open and completely synced. */
   | ({ readonly kind: 'started' } & LogEnd)
   | { readonly kind: 'ticked' }
-  /** The event loop was stalled for this time. The other nodes do not count as silent during a stall. */
+  /** The event loop was stalled for `forMs`. That time does not count towards the timeouts for other nodes. */
   | { readonly kind: 'stalled'; readonly forMs: number }
   /** Vote (KIP-595, KIP-996). */
   | {
@@ -68,8 +68,8 @@ export type Input =
       readonly epoch: LeaderEpoch
       readonly preferredSuccessors: readonly BrokerId[]
     }
-  /** Another node has reported an epoch and the leader of that epoch; -1 if it knows no leader. `from` is -1
-   *  if only the address of that node is known. */
+  /** Another node has reported an epoch and its leader. `leaderId` is -1 if that node knows no leader. `from` is -1 if
+   *  the node's id is unknown because it was contacted by address only. */
   | { readonly kind: 'leader-told'; readonly from: BrokerId; readonly epoch: LeaderEpoch; readonly leaderId: BrokerId }
   /** The leader has responded to a Fetch or FetchSnapshot. `highWatermark` is the value in the response. It is -1 if
    *  the response has no high watermark, or if it contains a diverging epoch or a snapshot. */
@@ -79,8 +79,8 @@ export type Input =
       readonly epoch: LeaderEpoch
       readonly highWatermark: Offset
     }
-  /** A node has fetched in this epoch. Its log matches this one up to `from`, and it has synced everything before this
-   *  offset. `from` is -1 if the logs differ, or if the node fetches a snapshot. */
+  /** A node has fetched in this epoch. Its log matches the leader's log up to offset `from` and is synced up to there.
+   *  `from` is -1 if the logs diverge, or if the node fetches a snapshot. */
   | {
       readonly kind: 'fetched'
       readonly by: BrokerId
@@ -136,7 +136,7 @@ export type Effect =
       readonly epoch: LeaderEpoch
       readonly preferredSuccessors: readonly BrokerId[]
     }
-  /** Ask all known controllers for the leader, and pass each answer that names one as `leader-told`. */
+  /** Ask all known controllers for the leader. Pass each response that names a leader back as a `leader-told` input. */
   | { readonly kind: 'search'; readonly epoch: LeaderEpoch }
   /** This node is the leader now. Append the LeaderChange record of this epoch before any other record. */
   | { readonly kind: 'lead'; readonly epoch: LeaderEpoch; readonly grantingVoters: readonly BrokerId[] }

@@ -1,7 +1,8 @@
-// The leader's side of the quorum: the synced end of each replica, the offset that a majority has reached, and when to
-// resign (raft/.../LeaderState.java). Invariants: (1) Records of earlier epochs are committed only once a majority has
-// a record of the leader's own epoch (KIP-595). (2) Only the last fetch of a replica shows what the replica has synced.
-// (3) Only the voters of the newest set count. A leader that has removed itself leads until the removal is committed.
+// The leader's side of the quorum: the synced end offset of each replica, the offset that a majority has reached, and
+// when to resign (raft/.../LeaderState.java). Invariants: (1) Records of earlier epochs are committed only once a
+// majority has a record of the leader's own epoch (KIP-595). (2) Only the last fetch of a replica shows what the
+// replica has synced. (3) Only the voters of the newest set count. A leader that has removed itself leads until the
+// removal is committed.
 import type { Offset } from '../../protocol/types.ts'
 import type { Input } from './inputs.ts'
 import { backoffMs, others, type StepContext } from './roles.ts'
@@ -22,8 +23,8 @@ export type Leader = Role & { kind: 'leader' }
 export const OBSERVER_SESSION_MS = 300_000
 const OBSERVERS_MAX = 1000
 
-/** A removed leader resigns this long after the commit of its removal, so that its response and the new high watermark
- *  arrive first. */
+/** A leader that has removed itself from the voters resigns this long after the removal is committed. The delay lets it
+ *  first send the RemoveRaftVoter response and the new high watermark. */
 const HAND_OVER_MS = 20
 
 export function onFetched(context: StepContext, input: Input & { kind: 'fetched' }): void {
@@ -119,7 +120,8 @@ export function onLeaderTicked(context: StepContext, role: Leader): void {
   else if (at.nowMs >= role.beginMs) beginAgain(context, role)
 }
 
-/** Repeats BeginQuorumEpoch to voters that do not fetch. The pauses are shorter for voters that have never fetched. */
+/** Resends BeginQuorumEpoch to voters that have not fetched recently. The interval is shorter while any voter has never
+ *  fetched. */
 function beginAgain(context: StepContext, role: Leader): void {
   const { quorum, at, effects } = context
   const intervalMs = quorum.timeouts.fetchMs / 2
@@ -134,8 +136,8 @@ function beginAgain(context: StepContext, role: Leader): void {
   role.beginMs = at.nowMs + (isKnownToAll ? intervalMs : Math.min(intervalMs, backoffMs(context, role.begins)))
 }
 
-/** Ends the leadership. This node votes for no other candidate in this epoch. It asks the others to elect a new leader,
- *  preferably the one with the most complete log. */
+/** Ends the leadership. This node votes for no other candidate in this epoch. It asks the other voters to elect a new
+ *  leader, preferably the voter with the most complete log. */
 export function resign({ quorum, at, effects }: StepContext): void {
   const { epoch, nodeId, role } = quorum
   if (role.kind !== 'leader') return

@@ -22,8 +22,9 @@ const START_SPREAD_MS = 100
 /** After a hint that the leader is dead, each follower starts its candidacy at a random time within this period, so
  *  that they do not all start at the same time. */
 export const HINT_SPREAD_MS = 30
-/** The pause between two searches for the leader grows by this time. It grows slowly, because a new leader announces
- *  itself only to voters, and a broker learns no new partition leaders until it has found the leader. */
+/** The pause between two searches for the leader grows by this much with each attempt. The step is small because
+ *  brokers must find a new leader quickly: the leader announces itself only to voters, and a broker gets no metadata
+ *  updates until it has found the leader. */
 const SEARCH_STEP_MS = 5
 const SEARCH_MAX_MS = 500
 
@@ -39,8 +40,9 @@ export function isStaticVoter(quorum: Quorum): boolean {
   return quorum.voterSet.kraftVersion === 0 && isSelfVoter(quorum)
 }
 
-/** Whether this node may be a candidate. A removed voter may, until it knows that its removal is committed. Otherwise
- *  the quorum could stall: voters without the removal record may need its vote, which it refuses to shorter logs. */
+/** Whether this node may become a candidate. A removed voter still may, until it knows that its removal is committed.
+ *  Otherwise the quorum could stall: voters that lack the removal record may need this node's vote, and this node would
+ *  refuse it because their logs are shorter. */
 function mayStand(quorum: Quorum): boolean {
   const { highWatermark, isController, isFresh, voterSet } = quorum
   if (isFresh || !isController) return false
@@ -48,7 +50,7 @@ function mayStand(quorum: Quorum): boolean {
   return isSelfVoter(quorum) || isBeingRemoved
 }
 
-/** A random time up to a limit that doubles with each attempt, so that two candidates soon start at different times. */
+/** A random backoff whose upper bound doubles with each attempt, so that competing candidates soon stop colliding. */
 export function backoffMs({ quorum, at }: StepContext, attempts: number): number {
   const bound = Math.min(quorum.timeouts.backoffMaxMs, BACKOFF_MS * 2 ** Math.min(attempts, 16))
   return BACKOFF_MS + at.chance * bound
@@ -123,7 +125,7 @@ export function becomeFollower({ quorum, at }: StepContext, leaderId: BrokerId):
 }
 
 /** Called when the time-out of the current role has passed. A voter requests pre-votes. A static voter with an empty
- *  directory asks all others again. An observer searches for the leader. */
+ *  directory asks the other voters again whether their logs are empty. An observer searches for the leader. */
 export function stand(context: StepContext): void {
   const { quorum, effects } = context
   if (quorum.isStopping) return
@@ -135,12 +137,13 @@ export function stand(context: StepContext): void {
   else {
     quorum.role = { kind: 'prospective', ...election(context, quorum.losses) }
     askForVotes(context, others(quorum))
-    // The voters that this node knows may all have been replaced.
+    // Also search for the leader, because the voters that this node knows may all have been replaced.
     if (quorum.voterSet.kraftVersion === 1) effects.push({ kind: 'search', epoch: quorum.epoch })
   }
 }
 
-/** `leaderId` stays, so that reports of other nodes do not make this node follow a dead leader again. */
+/** Searches for the leader, and schedules the next search. `leaderId` is not cleared, so that a stale report from
+ *  another node cannot make this node follow the dead leader again. */
 function search({ quorum, at, effects }: StepContext): void {
   const pauseMs = Math.min(SEARCH_MAX_MS, BACKOFF_MS + SEARCH_STEP_MS * quorum.losses++)
   quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + pauseMs }
@@ -174,7 +177,7 @@ export function becomeLeader(context: StepContext): void {
   const { epoch, nodeId, role } = quorum
   const followers = quorum.voterSet.voters.filter(voter => voter.nodeId !== nodeId)
   quorum.leaderId = nodeId
-  // Kafka does not store a leader's vote for itself either (LeaderState).
+  // The leader's vote for itself is not stored, as in Kafka (LeaderState).
   quorum.votedId = -1
   quorum.votedDirectoryId = ZERO_UUID
   quorum.losses = 0

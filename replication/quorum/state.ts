@@ -4,15 +4,15 @@
 import { type BrokerId, type LeaderEpoch, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { findVoter, isOnlyVoter, type ReplicaKey, type VoterSet } from './voters.ts'
 
-/** If no majority fetches for this multiple of the followers' time-out, the leader resigns. The factor allows for
- *  network delays (LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR). */
+/** The leader resigns if it has had no fetches from a majority for this multiple of the fetch timeout. The factor
+ *  allows for network delays (LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR). */
 export const CHECK_QUORUM_FACTOR = 1.5
 
 export interface QuorumTimeouts {
   /** controller.quorum.election.timeout.ms: how long a voter without a leader waits before it starts an election. A
    *  random time of up to the same length is added. */
   readonly electionMs: number
-  /** controller.quorum.fetch.timeout.ms: how long a follower waits for a response of its leader. */
+  /** controller.quorum.fetch.timeout.ms: how long a follower waits for a response from its leader. */
   readonly fetchMs: number
   /** controller.quorum.election.backoff.max.ms */
   readonly backoffMaxMs: number
@@ -32,7 +32,7 @@ export interface Replica {
   readonly nodeId: BrokerId
   /** ZERO_UUID if it is unknown. */
   directoryId: Uuid
-  /** The replica's synced end, -1 if it is unknown. */
+  /** The offset up to which the replica has synced its log, -1 if it is unknown. */
   logEndOffset: Offset
   lastFetchMs: number
   lastCaughtUpMs: number
@@ -85,7 +85,8 @@ export type Role =
       readonly replicas: Map<BrokerId, Replica>
       /** The nodes that have fetched in this epoch and are not voters, by node id and directory id. */
       readonly observers: Map<string, Replica>
-      /** When this leader resigns because its removal from the voters is committed. Infinity before that commit. */
+      /** The time at which this leader resigns after its own removal from the voters is committed. Infinity until
+       *  then. */
       handOverMs: number
       /** The high watermark in responses to fetches. -1 until a record of this epoch is committed. */
       highWatermark: Offset
@@ -95,8 +96,8 @@ export type Role =
     }
   /** This node has led this epoch, in this process or an earlier one, and no longer leads it. */
   | { readonly kind: 'resigned'; deadlineMs: number }
-  /** This node has not started, or it has failed, so it is not part of the quorum. It must not vote before the end of
-   *  its log is known, because it could vote for a candidate with a shorter log. */
+  /** This node has not started, or it has failed, so it is not part of the quorum. A node must not vote before it knows
+   *  the end of its log, because it could vote for a candidate with a shorter log. */
   | { readonly kind: 'absent' }
 
 export interface Quorum extends ReplicaKey {
@@ -109,19 +110,19 @@ export interface Quorum extends ReplicaKey {
   /** -1 if the leader of this epoch is unknown. */
   leaderId: BrokerId
   /** The candidate that this node has voted for in this epoch, -1 for none. If the node may have voted but does not
-   *  know for whom, this is its own id. So it votes for no other candidate. */
+   *  know for which candidate, this is its own id, which keeps it from voting again in this epoch. */
   votedId: BrokerId
-  /** The directory of that candidate, ZERO_UUID if it is unknown. */
+  /** The directory id of the candidate `votedId`, ZERO_UUID if it is unknown. */
   votedDirectoryId: Uuid
   role: Role
-  /** True if this node's directory was empty at its start. An earlier process of this node may have voted and
-   *  acknowledged records, but nothing of that is left. So this node neither votes nor starts a candidacy until its
-   *  first `store`. */
+  /** True if this node started with an empty directory. It may have lost its disk, together with votes that it cast and
+   *  records that it acknowledged. So it neither votes nor starts a candidacy until it has caught up with a leader, or
+   *  has learned that all voters are empty. */
   isFresh: boolean
-  /** Used only if this node's directory was empty. An earlier process of this node may have voted for a candidate, and
-   *  that election may still be in progress. It ends within two election time-outs after the start of this process.
-   *  `heard`: the nodes that have responded to this process. `heardLate`: the nodes that have responded after these two
-   *  time-outs. */
+  /** Used only if this node started with an empty directory. Before losing its disk, the node may have voted in an
+   *  election that is still running. That election ends at most two election timeouts after this process started.
+   *  `heard` has the voters that have responded to this process, `heardLate` those that have responded after the two
+   *  timeouts. */
   readonly heard: Set<BrokerId>
   readonly heardLate: Set<BrokerId>
   startedMs: number
@@ -130,7 +131,7 @@ export interface Quorum extends ReplicaKey {
   /** True after the leader's process has died or has handed over the leadership. False again when the leader
    *  responds. */
   isLeaderGone: boolean
-  /** The content that the quorum-state file has once all effects are performed. */
+  /** What the quorum-state file will contain once all effects are performed. */
   stored: StoredVote | null
   /** Consecutive lost elections, or searches that have found no leader. */
   losses: number
@@ -191,8 +192,8 @@ export function isSelfVoter(quorum: Quorum): boolean {
   return quorum.isController && findVoter(quorum.voterSet.voters, quorum) !== undefined
 }
 
-/** The directory id in the fetches of this node. A listed voter that runs without the controller role cannot vote. It
- *  names no directory, so that the leader does not take it for a running voter. */
+/** The directory id that this node sends in its fetches. A node that is in the voter set but runs without the
+ *  controller role cannot vote. It sends ZERO_UUID, so that the leader does not count it as a running voter. */
 export function fetchingDirectory(quorum: Quorum): Uuid {
   return !quorum.isController && findVoter(quorum.voterSet.voters, quorum) ? ZERO_UUID : quorum.directoryId
 }
@@ -202,13 +203,13 @@ export function newReplica({ nodeId, directoryId }: ReplicaKey): Replica {
   return { nodeId, directoryId, ...unknown }
 }
 
-/** The high watermark of the present leader as far as this node knows it, otherwise -1. */
+/** The current leader's high watermark, or -1 if this node does not know it. */
 export function leaderHighWatermark(quorum: Quorum): Offset {
   return quorum.role.kind === 'follower' ? quorum.role.leaderHighWatermark : toldHighWatermark(quorum)
 }
 
 /** The high watermark for a Fetch response, -1 if it is unknown. A new leader sends -1 until a record of its own epoch
- *  is committed. Before that, the value that it knows may be lower than the value that the previous leader has sent
+ *  is committed. Until then, its high watermark may be lower than one that the previous leader has already sent
  *  (LeaderState). */
 export function toldHighWatermark(quorum: Quorum): Offset {
   return quorum.role.kind === 'leader' ? quorum.role.highWatermark : -1

@@ -156,8 +156,8 @@ function onFailed(context: StepContext): void {
 
 type Before = Pick<Quorum, 'epoch' | 'leaderId' | 'role'>
 
-/** Compares the state with the one before the step, and returns effects in this order: the end of a leadership, the
- *  `store`, the new role. */
+/** Compares the state before and after the step, and returns the resulting effects in this order: `resigned`, `store`,
+ *  and the effect that announces the new role. */
 function announcements(quorum: Quorum, before: Before, isStart: boolean): Effect[] {
   const effects: Effect[] = []
   const { epoch, leaderId, role, votedId, votedDirectoryId } = quorum
@@ -182,10 +182,11 @@ function isAttached(role: Role): boolean {
   return role.kind === 'leader' || role.kind === 'follower'
 }
 
-/** Whether the quorum-state file must be written because it lacks the current epoch, vote or leader. A node with an
- *  empty directory writes no file, because the missing file shows that the directory was empty. A node outside of the
- *  quorum writes no file either. Two differences need no write: the file may name a leader that is no longer known, and
- *  may lack the node's vote for itself if it names the node as the leader. */
+/** Whether the quorum-state file must be written because it lacks the current epoch, vote or leader.
+ *
+ *  A node that started with an empty directory writes no file until it may vote, so that a restart still finds the
+ *  directory empty. A node in the role 'absent' writes none either. No write is needed to clear the stored leader, or
+ *  to add the node's vote for itself if the file already names it as the leader. */
 function mustStore({ epoch, isFresh, leaderId, nodeId, role, stored, votedId }: Quorum): boolean {
   if (isFresh || role.kind === 'absent') return false
   if (stored === null || epoch !== stored.leaderEpoch) return true

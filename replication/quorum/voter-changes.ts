@@ -1,6 +1,7 @@
 // Decides whether the leader may change the voters, and returns the new set (KIP-853). Invariant: every majority of the
-// new set shares a voter with every majority of any other set that may still count. So a change adds or removes only
-// one voter, the previous change must be committed, and the leader must have committed a record of its own epoch.
+// new set shares a voter with every majority of any other set that a node may still be using. So a change adds or
+// removes only one voter, the previous change must be committed, and the leader must have committed a record of its own
+// epoch.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BrokerId, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { type Leader, replicaOf } from './leader.ts'
@@ -12,7 +13,8 @@ export type VoterChange =
   | { readonly kind: 'remove'; readonly voter: ReplicaKey }
   /** New addresses or supported versions of a voter. */
   | { readonly kind: 'update'; readonly voter: Voter }
-  /** From kraft.version 0 to 1. `registered` has directory ids for voters that have not fetched from this leader. */
+  /** Upgrades kraft.version from 0 to 1. `registered` supplies the directory ids of voters that have not fetched from
+   *  this leader. */
   | { readonly kind: 'upgrade'; readonly registered: ReadonlyMap<BrokerId, Uuid> }
 
 export type ChangeDecision =
@@ -23,7 +25,8 @@ export type ChangeDecision =
   | { readonly kind: 'wait'; readonly why: string }
   | { readonly kind: 'refused'; readonly errorCode: number; readonly why: string }
 
-/** A node counts as running only if it has fetched at or after `sinceMs`, usually the time of the request. */
+/** Decides a change of the voters. A node counts as running only if it has fetched at or after `sinceMs`, which is
+ *  usually the time of the request. */
 export function decideVoterChange(quorum: Quorum, change: VoterChange, sinceMs: number): ChangeDecision {
   const { role, voterSet } = quorum
   if (role.kind !== 'leader') return { kind: 'not-leader' }
@@ -59,7 +62,8 @@ function remove(quorum: Quorum, role: Leader, key: ReplicaKey, sinceMs: number):
   return ifMajorityRuns(quorum, role, remaining, sinceMs)
 }
 
-/** A set without a running majority could commit nothing, not even the change that restores the previous set. */
+/** Allows the change only if a majority of the new voters is running. Otherwise the quorum could commit nothing, not
+ *  even a change back to the previous voters. */
 function ifMajorityRuns(quorum: Quorum, role: Leader, voters: readonly Voter[], sinceMs: number): ChangeDecision {
   const silent = voters.filter(
     voter => voter.nodeId !== quorum.nodeId && (replicaOf(quorum, role, voter)?.lastFetchMs ?? -1) < sinceMs

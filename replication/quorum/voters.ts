@@ -1,7 +1,8 @@
 // The voters of the metadata quorum, and their history in the log (KIP-853). At kraft.version 0 the settings name the
 // voters, and a node id identifies a voter. At kraft.version 1 the log names them, and a voter is a node id together
-// with a directory id. So a node with a new disk is not the voter that it was before. Invariant: a set of voters counts
-// from its append, not from its commit, and a truncation restores the set before it.
+// with a directory id. So a node with a new disk counts as a different node, and is no longer a voter. Invariant: a
+// voter set takes effect when it is appended, not when it is committed, and truncating it from the log restores the
+// previous set.
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 
 export const KRAFT_VERSION = 'kraft.version'
@@ -27,11 +28,12 @@ export interface Voter extends ReplicaKey {
 
 export interface VoterSet {
   readonly kraftVersion: 0 | 1
-  /** Empty if this node knows only addresses at which it can ask for the leader. */
+  /** Empty if this node knows only bootstrap addresses and has not learned the voters yet. */
   readonly voters: readonly Voter[]
-  /** The voters before the change that made this set. Empty if the set does not come from the log. */
+  /** The previous voter set. Empty if this set was not read from the log. */
   readonly previous: readonly Voter[]
-  /** The end of the batch or snapshot that contains the set. 0 if it comes from the settings or from formatting. */
+  /** The end offset of the batch or snapshot that contains the set. 0 if the set comes from the settings or from
+   *  formatting. */
   readonly endOffset: Offset
 }
 

@@ -72,13 +72,13 @@ export interface CatalogOptions {
   /** True if the metadata log is in another directory. */
   readonly isWithoutMetadata?: boolean
   readonly bootstrapCheckpoint: () => Uint8Array
-  /** Directories outside of the log directory, preferably on other disks. After a failed sync, the marks of the
-   *  affected logs are written to these directories too (suspects.ts). */
+  /** Directories outside of the log directory, preferably on other disks. The file that lists logs with a failed sync
+   *  is written there too, in case the failed disk does not accept it (suspects.ts). */
   readonly markPlaces?: readonly string[]
   readonly openKeyStore?: OpenKeyStore
   readonly onEvent: (level: 'info' | 'warn' | 'error', event: CatalogEvent, data: object) => void
-  /** Called once when the log directory has failed. If the cause is a failed sync, its mark is written before this
-   *  call. */
+  /** Called once when the log directory has failed. If a sync failed, the log has already been marked as suspect
+   *  (suspects.ts). */
   readonly onOffline: (error: MoldauError) => void
 }
 

@@ -1,5 +1,5 @@
-// All directories of a node, each with its own catalog (KIP-858). A directory that fails takes only its own logs
-// offline. The node cannot continue without the directory of the metadata log, or without any directory for partitions.
+// All log directories of a node, each with its own catalog (KIP-858). When a directory fails, only its own logs go
+// offline. The node must stop if the metadata directory fails, or if all directories for partitions have failed.
 import path from 'node:path'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
@@ -107,7 +107,8 @@ export class Catalogs {
     return this.ofMetadata.snapshots
   }
 
-  /** Durably records the cluster id of the metadata directory in the others. Called before they get partitions. */
+  /** Writes the cluster id of the metadata directory durably to the other directories. Must be called before partitions
+   *  are created in them. */
   async shareClusterId(): Promise<void> {
     const { clusterId } = this
     if (clusterId !== null) for (const each of this.online) await each.adoptClusterId(clusterId)
@@ -127,8 +128,8 @@ export class Catalogs {
     return this.unopened.size + this.#all.filter(hasFailed).length
   }
 
-  /** Null unless every directory with partitions was closed cleanly. A separate metadata directory does not count,
-   *  because Kafka writes no clean-shutdown file there. */
+  /** The broker epoch of the last clean shutdown, or null unless every directory with partitions was closed cleanly. A
+   *  separate metadata directory is not checked, because Kafka writes no clean-shutdown file there. */
   get cleanShutdown(): Catalog['cleanShutdown'] {
     const epochs = this.members.flatMap(each => each.cleanShutdown?.brokerEpoch ?? [])
     const isClean = epochs.length > 0 && this.members.every(each => each.cleanShutdown !== null || each.wasUnused)

@@ -21,7 +21,8 @@ const UUID = /^[A-Za-z0-9_-]{22}$/
 
 export interface OffsetEntry extends TopicPartition {
   readonly offset: Offset
-  /** Only SYNCED_ENDS contains topic ids. They distinguish logs of different topics with the same name. */
+  /** Present only in the SYNCED_ENDS file. It keeps the entry of a deleted topic from being applied to a new topic with
+   *  the same name. */
   readonly topicId?: Uuid
   /** The active segment when the entry was written. Present only together with a topic id. */
   readonly active?: ActiveSegment
@@ -117,8 +118,8 @@ export function formatPartitionMetadata(topicId: Uuid): string {
   return `version: 0\ntopic_id: ${topicId}`
 }
 
-/** An unreadable partition.metadata is ERR_LOG_CORRUPT: the topic of this log is unknown, but other logs are not
- *  affected. */
+/** Throws ERR_LOG_CORRUPT for an invalid partition.metadata. That code affects only this log, whose topic id is then
+ *  unknown, and not the whole directory. */
 export function parsePartitionMetadata(text: string, file: string): Uuid {
   const [first, second] = text.split(/\r?\n/)
   const refuse = (line: number, what: string) => new MoldauError('ERR_LOG_CORRUPT', `${file}, line ${line}: ${what}`)

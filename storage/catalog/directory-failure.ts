@@ -1,5 +1,5 @@
 // Handles the failure of a log directory. The first failed write or sync takes the directory offline until the broker
-// is restarted. If a sync has failed, the affected log is first marked on the disk (suspects.ts). Then the failure is
+// is restarted. If a sync has failed, the affected log is first marked as suspect (suspects.ts). Then the failure is
 // logged, and `onOffline` is called once. A shortage of file descriptors does not count as a disk failure: the affected
 // operation is refused or retried later.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -17,7 +17,8 @@ export interface DirectoryFailureOptions extends Pick<CatalogOptions, 'onEvent' 
 export class DirectoryFailure {
   readonly #o: DirectoryFailureOptions
   #error: MoldauError | null = null
-  /** One promise for each log that has failed. It resolves when the failure is marked and logged. */
+  /** One promise for each failed log. It resolves when the failure is handled: the log is marked as suspect if its sync
+   *  failed, and the event is logged. */
   readonly #ofLogs: Promise<void>[] = []
 
   constructor(o: DirectoryFailureOptions) {
@@ -54,7 +55,7 @@ export class DirectoryFailure {
     this.#o.onOffline(error)
   }
 
-  /** Resolves when the marks of failed syncs are written. The process must not end earlier. */
+  /** Resolves when all logs with a failed sync are marked as suspect on disk. The process must not exit before that. */
   async settled(): Promise<void> {
     await Promise.all(this.#ofLogs)
   }

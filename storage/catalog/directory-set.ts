@@ -1,4 +1,4 @@
-// Checks that the directories of a node belong together, without writing to them, and formats them.
+// Checks, without writing, that the directories of a node belong to the same node and cluster. Also formats them.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Files } from '../files/files.ts'
@@ -10,7 +10,7 @@ export interface DirectorySet extends Owner {
   readonly files: Files
   /** The directory of the metadata log. */
   readonly directory: string
-  /** The directories for partitions. They may include `directory`, which is also the default. */
+  /** The directories for partitions. The list may include `directory`. Default: only `directory`. */
   readonly logDirectories?: readonly string[]
 }
 
@@ -36,7 +36,8 @@ export function otherDirectories({ directory, logDirectories = [] }: DirectorySe
   return logDirectories.map(each => path.resolve(each)).filter(each => each !== path.resolve(directory))
 }
 
-/** An unreadable directory is not a fault, because the node can start without it. */
+/** Reads the directories and lists the problems that prevent a start. An unreadable directory is not listed, because
+ *  the node can start without it. */
 export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
   const directories: SurveyedDirectory[] = []
   const faults: string[] = []

@@ -1,6 +1,5 @@
-// The periodic work of a log directory. Each task processes all logs, so that an idle partition needs no timer. After a
-// limited number of logs, the event loop can do other work. Intervals and the initial delay are Kafka's
-// (LogManager.startup).
+// The periodic work of a log directory. Each task loops over all logs, so that no partition needs its own timer, and
+// yields to the event loop regularly. Intervals and the initial delay are Kafka's (LogManager.startup).
 
 import { Cleaner, type CleanerOptions } from '../cleaner/cleaner.ts'
 import { checkAges } from '../cleaner/trusted-timestamp.ts'
@@ -13,9 +12,10 @@ import type { CatalogFiles } from './catalog-files.ts'
 import type { CatalogSettings } from './catalog-options.ts'
 import { METADATA_TOPIC, partitionName } from './partition-names.ts'
 
-/** When a log has advanced its recovery point outside of the periodic work, the file is written after this delay. */
+/** The delay before the recovery points are written to their file, when a log advances its recovery point between two
+ *  periodic checkpoints. */
 const RECORD_MS = 500
-/** Number of logs that are processed before the event loop can do other work. */
+/** The number of logs to process before yielding to the event loop. */
 const SLICE = 256
 
 export interface HousekeepingOptions {
@@ -96,7 +96,8 @@ export class Housekeeping {
     await Promise.all([this.cleaner, ...this.#soon, ...this.#later].map(task => task.stop()))
   }
 
-  /** Writes the high watermarks and synced ends to their files. Does nothing if no high watermark has changed. */
+  /** Writes the high watermarks and synced end offsets to their checkpoint files. Does nothing if no high watermark has
+   *  changed. */
   async #writeEnds(): Promise<void> {
     const { files, logs } = this.#o
     if (!files.hasNewHighWatermarks) return
@@ -122,7 +123,7 @@ export class Housekeeping {
     await this.#each(async log => {
       if (log.state.recoveryPoint === log.logEndOffset) return
       await checkpoint(log.state).catch(error => {
-        // An offline log needs no further report: it was deleted, or it has already reported its failure.
+        // Ignore the error if the log is offline: the log was deleted, or has already reported its failure.
         if (!log.isOffline) throw error
       })
     })

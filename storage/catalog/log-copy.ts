@@ -13,12 +13,13 @@ const CHUNK_BYTES = 1024 * 1024
 /** The copy is synced after this many bytes, because one long sync would delay the other logs of its disk. */
 const SYNC_BYTES = 16 * CHUNK_BYTES
 
-/** Called before bytes are copied. It may delay the copy, or end it by rejecting. */
+/** Called before each chunk is copied. It can delay the copy to throttle it, or reject to abort it. */
 export type Pace = (bytes: number) => Promise<void>
 
 const UNPACED: Pace = () => Promise.resolve()
 
-/** A failed read from the log is reported as ERR_LOG_CORRUPT. So ERR_STORAGE always concerns the disk of the copy. */
+/** Reports a failed read of the source log as ERR_LOG_CORRUPT, so that ERR_STORAGE always means a failure of the
+ *  destination disk. */
 export class LogCopy {
   readonly #log: LogState
   readonly #files: Files
@@ -38,7 +39,8 @@ export class LogCopy {
     return [...this.#log.segments].reduce((sum, segment) => sum + this.#copiedOf(segment), 0)
   }
 
-  /** The offset up to which the records are copied. Within a segment, it is estimated from the bytes. */
+  /** The offset up to which records have been copied. For a partly copied segment, it is estimated from the fraction of
+   *  bytes copied. */
   get endOffset(): Offset {
     const { segments, logEndOffset } = this.#log
     for (const [index, segment] of [...segments].entries()) {
@@ -55,14 +57,14 @@ export class LogCopy {
     return isRunning || count !== this.#truncations
   }
 
-  /** Returns the number of bytes of records that were copied. */
+  /** Copies what was appended since the previous round. Returns the number of segment bytes copied. */
   async round(pace: Pace): Promise<number> {
     const log = this.#log
     await log.truncation.last
     if (this.isOutdated) this.#copied.clear()
     this.#truncations = log.truncation.count
     const bytes = await this.#copySegments(pace)
-    // The indexes of the segments below the recovery point are final.
+    // The indexes of segments below the recovery point no longer change, so they can be copied now.
     const finalBelow = log.segments.at(log.segments.floorIndex(log.recoveryPoint))?.baseOffset ?? 0
     const names = await this.#smallFiles()
     for (const name of names) {
@@ -99,7 +101,8 @@ export class LogCopy {
       try {
         await this.#extend(nameOf(segment), segment.writtenBytes, pace)
       } catch (error) {
-        // Retention or a truncation may have removed the bytes. Neither changes the files of a log that is held.
+        // Ignore the read error if retention or a truncation has removed the bytes meanwhile. That cannot be the cause
+        // while the move has paused the log's writes (`isUnmade`).
         const isRemoved = this.isOutdated || segment.baseOffset < this.#log.segments.first.baseOffset
         if (!isFailure(error, 'ERR_LOG_CORRUPT') || !isRemoved || this.#log.isUnmade) throw error
       }
@@ -107,7 +110,7 @@ export class LogCopy {
     return bytes
   }
 
-  /** Copies a file from the end of its copy up to `end`, and syncs the copy. */
+  /** Appends the missing bytes of a file, up to position `end`, to its copy, and syncs the copy. */
   async #extend(name: string, end: number, pace: Pace): Promise<void> {
     const files = this.#files
     let position = Math.min(this.#copied.get(name) ?? 0, end)

@@ -19,13 +19,13 @@ import type { KeyStore, OpenKeyStore } from './snapshot-cache.ts'
 
 /** The first records of a new cluster: a snapshot of the metadata up to offset 0 (KIP-1170). */
 export const BOOTSTRAP_SNAPSHOT = `${METADATA_TOPIC}-0/${'0'.repeat(20)}-${'0'.repeat(10)}.checkpoint`
-/** The file that contained the first records up to Kafka 4.3. */
+/** The file in which Kafka up to 4.3 stores the first records of a new cluster. */
 export const BOOTSTRAP_CHECKPOINT = 'bootstrap.checkpoint'
 /** Kafka treats every directory in a log directory as a partition, and refuses to start if a name is not a valid
  *  partition name. So moldau's own directory is inside the directory of the metadata partition. */
 export const STATE_DIRECTORY = path.join(`${METADATA_TOPIC}-0`, 'moldau-state')
 export const LOCK_FILE = '.lock'
-/** Contains the directory id until meta.properties exists. */
+/** The file that holds the directory id until meta.properties is written. */
 const PENDING_ID = 'moldau-directory-id'
 
 export interface LogDirectoryOptions {
@@ -52,7 +52,7 @@ export interface LogDirectory {
   /** Null until the cluster id is known. */
   readonly meta: MetaProperties | null
   readonly directoryId: Uuid
-  /** True if this start created the directory. */
+  /** True if the directory had no meta.properties when it was opened. */
   readonly isNew: boolean
   /** Closing the store releases the lock on the directory. */
   readonly store: KeyStore
@@ -83,8 +83,8 @@ function opened(home: Omit<LogDirectory, 'adopt'> & { readonly meta: MetaPropert
   return { ...home, adopt: async clusterId => refuseOtherCluster(home.path, home.meta.clusterId, clusterId) }
 }
 
-/** The directory id is stored immediately. If a sync fails, the log is marked in a file whose name contains this id,
- *  possibly in another directory. */
+/** Returns the id of a directory that cannot be formatted yet, and stores a new id at once. The id must survive a
+ *  restart, because it is part of the name of the file that records failed syncs (suspects.ts). */
 async function pendingId(o: LogDirectoryOptions, directory: string): Promise<Uuid> {
   const file = path.join(directory, PENDING_ID)
   const text = (await o.files.readFile(file))?.toString('utf8') ?? ''
@@ -142,8 +142,8 @@ export async function formatAhead(
   }
 }
 
-/** Reads and deletes the mark of a clean shutdown. So after a crash, the next start finds no mark. Returns null if
- *  there is no mark (LogManager.loadLogs). */
+/** Reads and deletes the clean-shutdown file, so that the next start does not find it if this process crashes. Returns
+ *  null if there is no such file (LogManager.loadLogs). */
 export async function takeCleanShutdown(files: Files, directory: string): Promise<{ brokerEpoch: number } | null> {
   const file = path.join(directory, CLEAN_SHUTDOWN)
   const bytes = await files.readFile(file)
@@ -153,7 +153,7 @@ export async function takeCleanShutdown(files: Files, directory: string): Promis
   return { brokerEpoch: parseCleanShutdown(bytes.toString('utf8')) }
 }
 
-/** Writes the mark of a clean shutdown. Called after all other files are written. */
+/** Writes the clean-shutdown file. Called after all other files are written. */
 export function markCleanShutdown(files: Files, directory: string, brokerEpoch: number): Promise<void> {
   return files.writeFileAtomically(path.join(directory, CLEAN_SHUTDOWN), Buffer.from(formatCleanShutdown(brokerEpoch)))
 }
@@ -165,7 +165,7 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
       throw new MoldauError('ERR_STORAGE', `log directory ${directory}: it is a file, not a directory`)
     const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
     await o.files.mkdir(state)
-    // The store contains only a cache, so it can be opened before the directory is durable.
+    // The store is opened while the directory is still being synced. That is safe, because the store is only a cache.
     const named = stat === null ? o.files.syncDirectory(path.dirname(directory)) : null
     const synced = Promise.all([named, o.files.syncDirectory(directory)])
     const [store, durable] = await Promise.allSettled([o.openKeyStore(state, path.join(directory, LOCK_FILE)), synced])
@@ -181,14 +181,14 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
 
 function removedAtClose(store: KeyStore, files: Files, directory: string): KeyStore {
   const close = async (): Promise<void> => {
-    // On a failed disk the directory stays, which does no harm.
+    // Ignore errors: on a failed disk the lock directory is left behind, which is harmless.
     await files.removeDirectory(directory).catch(() => {})
     await store.close()
   }
   return { ...store, close }
 }
 
-/** True if the directory is only formatted. `names` are its entries. */
+/** True if the directory holds no log yet, at most the files that formatting writes. `names` are its entries. */
 export async function holdsNoLog(files: Files, directory: string, names: readonly string[]): Promise<boolean> {
   const [first, second] = takeStock(names).partitions
   if (first === undefined) return true
@@ -210,7 +210,7 @@ async function refuseForeignContent(files: Files, directory: string, mayHoldMeta
     const isMetadata = partition.topic === METADATA_TOPIC
     if (isMetadata && mayHoldMetadata) continue
     const inside = await files.readdir(path.join(directory, name))
-    // True for files of a formatting that was interrupted before it wrote meta.properties.
+    // These files are left behind if formatting was interrupted before it wrote meta.properties.
     const isOwn = (each: string): boolean =>
       each === path.basename(STATE_DIRECTORY) || each.startsWith(path.basename(BOOTSTRAP_SNAPSHOT))
     if (isMetadata && inside.every(isOwn)) continue
@@ -273,7 +273,7 @@ const REASONS: Record<string, string> = {
   EIO: 'the disk reports an error'
 }
 
-/** Puts the directory and a plain reason before the system's error message. */
+/** Prefixes the system's error message with the log directory and a reason in plain words. */
 function explained(error: unknown, directory: string): unknown {
   if (!isFailure(error) || error.message.includes(`log directory ${directory}`)) return error
   const reason = REASONS[(error.cause as { code?: string } | undefined)?.code ?? '']

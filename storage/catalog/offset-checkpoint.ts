@@ -10,7 +10,7 @@ export class OffsetCheckpoint {
   readonly #file: string
   /** Content of the file, by directory name of the partition. */
   #entries: ReadonlyMap<string, OffsetEntry>
-  /** The content of the last write that has begun. This write may not have reached the disk. */
+  /** The entries of the most recently started write, which may not have reached the disk. */
   #begun: ReadonlyMap<string, OffsetEntry>
   #writing: Promise<void> = Promise.resolve()
 
@@ -35,8 +35,8 @@ export class OffsetCheckpoint {
     return this.#entries.get(name)?.offset
   }
 
-  /** Whether the file holds, or may soon hold, an offset above zero under this name. Such an offset could be mistaken
-   *  for an offset of a new log with the same name. */
+  /** Whether the file holds an offset above zero for this partition name, or may hold one after a pending write. A new
+   *  log with the same name could mistake that offset for its own. */
   mayName(name: string): boolean {
     return [this.#entries, this.#begun].some(entries => (entries.get(name)?.offset ?? 0) > 0)
   }

@@ -11,8 +11,9 @@ export { METADATA_TOPIC, partitionName } from '../log/partition-name.ts'
 const NAME_MAX = 255
 const NO_HEX = '0'.repeat(32)
 
-/** Contains an empty key store that locks a log directory without a metadata log. It is removed at a clean shutdown. It
- *  is named like a deleted partition, because Kafka deletes such a directory and rejects non-partition names. */
+/** The directory with the empty key store that locks a log directory which has no metadata log. It is removed at a
+ *  clean shutdown. It is named like a deleted partition, so that Kafka deletes a leftover: Kafka refuses to start if a
+ *  directory's name is not a partition name. */
 export const LOCK_DIRECTORY: string = `moldau-lock-0.${NO_HEX}-delete`
 
 export type DirectoryFate = 'delete' | 'stray' | 'future'
@@ -22,7 +23,8 @@ export interface PartitionDirectory extends TopicPartition {
   readonly fate: DirectoryFate | null
 }
 
-/** The name of a directory taken out of service. `uniqueHex` distinguishes directories of the same partition. */
+/** The name of a partition's `-delete`, `-stray` or `-future` directory. `uniqueHex` distinguishes several such
+ *  directories of one partition. */
 export function fateName(topicPartition: TopicPartition, fate: DirectoryFate, uniqueHex: string): string {
   const suffix = `-${topicPartition.partition}.${uniqueHex}-${fate}`
   return `${topicPartition.topic.slice(0, NAME_MAX - suffix.length)}${suffix}`

@@ -25,8 +25,8 @@ export class SnapshotCache {
   readonly #store: KeyStore
   readonly #endOfTurn: (fn: () => void) => void
   readonly #onFailure: (error: unknown) => void
-  /** This format contains the names of object fields in each value, so that a value can be decoded without the
-   *  others. */
+  /** With these defaults, msgpackr stores the field names in every value, so each value can be decoded
+   *  independently. */
   readonly #packr = new Packr()
   #waiting = new Map<string, Uint8Array | null>()
   #writing: Map<string, Uint8Array | null> | null = null
@@ -111,9 +111,9 @@ export class SnapshotCache {
   }
 }
 
-/** Directories of the stores that this process has open. LevelDB also refuses to open a store twice. But to detect
- *  this, it opens and closes the lock file a second time, and this releases the lock: when a process closes a file,
- *  POSIX releases all locks of the process on this file, even if the file is still open elsewhere in the process. */
+/** The directories whose store this process has open. This check must come before LevelDB's own check for a second
+ *  open, which opens and closes the lock file again. That would release the lock, because POSIX drops all of a
+ *  process's locks on a file when the process closes any descriptor of it. */
 const held = new Set<string>()
 
 /** The store on disk. Its LOCK file is a hard link to `lockFile`. Kafka locks this file too, so moldau and Kafka cannot
@@ -178,8 +178,8 @@ function locked(lockFile: string): MoldauError {
   )
 }
 
-/** The in-memory counterpart for tests. The content survives a close, each path has its own lock, and a crash loses the
- *  last batches. */
+/** In-memory key stores for tests. As on disk, the content survives a close, each path has its own lock, and a crash
+ *  loses the last batches. */
 export class MemoryKeyStores {
   readonly #batches = new Map<string, ReadonlyMap<string, Uint8Array | null>[]>()
   readonly #locked = new Set<string>()

@@ -1,17 +1,18 @@
 // Marks the logs whose sync failed (rule 5 in storage/README.md). After a failed sync the page cache may contain data
 // that is not on the disk, and a later sync would wrongly report that data as durable. So the next start copies
 // everything beyond the recovery point of a marked log to new files. When the copies are durable, the mark is removed.
-// A file with all marks is written to every configured directory, because the failed disk may not accept it. The file's
-// name contains the id of the log directory, because several log directories may write their files to the same places.
-// If no place can store this file, for example because the disk is full, an empty file marks all logs of the directory.
-// An empty file needs no free disk block.
+//
+// The marks are stored in one file, which is written to every configured directory, because the failed disk may not
+// accept it. Its name contains the id of the log directory, because several log directories may use the same places. If
+// the file cannot be written anywhere, for example because the disk is full, an empty file is created instead, which
+// needs no free disk block. The empty file marks all logs of the directory.
 import path from 'node:path'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 export interface Suspect extends TopicPartition {
-  /** Synced end at the time of the failure; data beyond it may be lost. */
+  /** The log's synced end offset at the time of the failure. Data beyond it may be lost. */
   readonly durableEndOffset: Offset
   readonly reason: string
 }
@@ -31,7 +32,7 @@ export class Suspects {
     this.#emptyMarks = places.map(place => path.join(place, `moldau-suspect-${directoryId}.all`))
   }
 
-  /** `places` begins with the log directory itself. */
+  /** Loads the marks from the directories `places`. The first of these must be the log directory itself. */
   static async load(files: Files, places: readonly string[], directoryId: Uuid): Promise<Suspects> {
     const suspects = new Suspects(files, places, directoryId)
     for (const mark of suspects.#marks) {
@@ -43,7 +44,8 @@ export class Suspects {
     return suspects
   }
 
-  /** Replaces the empty marks by one mark per log, if the disk has space for them. */
+  /** If an empty mark file exists, marks every log of the directory. Then tries to replace the empty files with a
+   *  regular file that lists these logs. */
   async #loadEmptyMarks(directory: string): Promise<void> {
     const found = await Promise.all(this.#emptyMarks.map(mark => this.#files.stat(mark).catch(() => null)))
     if (found.every(each => each === null)) return
@@ -71,13 +73,13 @@ export class Suspects {
     return await this.#marking
   }
 
-  /** Resolves when no mark is being written. The process must not end earlier. */
+  /** Resolves when the pending write of a mark has finished. The process must not exit before that. */
   async marked(): Promise<void> {
     await this.#marking
   }
 
-  /** Durably removes the mark of a partition whose copy is synced. The removal must be durable: if the mark reappeared
-   *  after a power failure, a valid log would be treated as suspect. */
+  /** Removes the mark of a partition once its records have been copied to new files and synced. The removal is synced
+   *  too: if the mark reappeared after a power failure, a valid log would be treated as suspect. */
   async clear(name: string): Promise<void> {
     if (!this.#byName.delete(name)) return
     if (this.#byName.size > 0) await this.#write()

@@ -6,7 +6,7 @@ const QUIET_MS = 1000
 
 interface Count {
   partitions: number
-  /** Further data of the log event, taken from the first partition. */
+  /** Extra fields of the log event, taken from the first partition that was reported. */
   readonly data: object
 }
 

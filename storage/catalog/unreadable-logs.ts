@@ -17,7 +17,7 @@ export class UnreadableLogs {
     if (!PASSING.has((cause as { code?: unknown } | undefined)?.code)) this.#names.add(name)
   }
 
-  /** Called when another log may get the same name. */
+  /** Called when the log is removed, so that a new log with the same name does not count as unreadable. */
   forget(name: string): void {
     this.#names.delete(name)
   }

@@ -1,7 +1,7 @@
 // Compacts one log once. It collects the newest offset of each key in the dirty part of the log. Then it copies each
-// segment without the superseded records, and replaces the segment by the copy. The event loop can do other work after
-// each batch or, if batches are small, after about 1,000 records. Every batch is checked before it is used. A damaged
-// batch ends the compaction of this log.
+// segment without the superseded records, and replaces the segment by the copy. It yields to the event loop between
+// batches, about every 128 KiB or 1,000 records. Every batch is checked before it is used. A damaged batch ends the
+// compaction of this log.
 import { MoldauError } from '../../protocol/failure.ts'
 import {
   baseOffset,
@@ -27,8 +27,8 @@ export interface CleanOptions {
   readonly map: OffsetMap
   readonly ioBufferBytes: number
   readonly nowMs: number
-  /** Called when this number of bytes was processed. Lets the event loop do other work, and waits if the disk
-   *  throughput is limited. */
+  /** Called regularly with the number of bytes processed since the last call. Yields to the event loop, and waits if
+   *  the cleaner's disk throughput is limited. */
   readonly pace: (bytes: number) => Promise<void> | undefined
   readonly isStopped: () => boolean
 }
@@ -41,7 +41,7 @@ export interface CleanResult {
   readonly keys: number
 }
 
-/** After this amount of work, in bytes, the event loop can do other work. Each record counts as RECORD_BYTES more,
+/** The cleaner yields to the event loop after processing this many bytes. Each record counts as an extra RECORD_BYTES,
  *  because hashing its key takes time too. */
 const TURN_BYTES = 128 * 1024
 const RECORD_BYTES = 100
@@ -132,7 +132,8 @@ class Round {
         map.latestOffset = lastOffset(buffer, at)
       }
     }
-    // The map covers the whole range, even if an earlier compaction has removed the last records of the range.
+    // Mark the whole range as covered. The last batch read may end earlier, if a previous compaction removed the
+    // records at the end of the range.
     map.latestOffset = Math.max(map.latestOffset, firstUncleanableOffset - 1)
   }
 
@@ -171,25 +172,26 @@ class Round {
       const isChanged = await this.#copy(group, cleaned)
       this.bytesKept += cleaned.sizeInBytes
       if (isChanged) {
-        // A recovery from an earlier snapshot would not find the end of the transactions whose markers are removed.
+        // Delete the producer snapshots from before the removed markers. A recovery that started from one would never
+        // see those transactions end.
         await this.#log.snapshots.deleteBelow(this.#compaction.removedMarkerOffset + 1)
         await cleaned.finish()
-        // If compaction continued without this group, it could remove a tombstone while the group still contains
-        // records that this tombstone deletes.
+        // If the group could not be replaced, abandon the compaction. Continuing could remove a tombstone in a later
+        // segment while this group still has the records that the tombstone deletes.
         if (!(await cleaned.replace(group))) throw abandoned()
         return
       }
     } catch (error) {
-      await cleaned.discard().catch(() => {}) // An error here would hide the first one.
+      await cleaned.discard().catch(() => {}) // Ignored, so that the original error is thrown.
       throw error
     }
     await cleaned.discard()
   }
 
-  /** Copies the remaining records of a group. Returns true if the copy differs from the original. The last batch always
-   *  stays, if necessary without records. Otherwise there could be a gap between segments, and recovery would take it
-   *  for a torn tail. (Kafka keeps only the batch that ends at the high watermark, and accepts gaps.) consumer-read.ts
-   *  moves consumers past such empty batches. */
+  /** Copies the records that survive compaction from a group of segments. Returns true if the copy differs from the
+   *  original. The last batch is always kept, even if it becomes empty. Otherwise there could be a gap between
+   *  segments, which recovery would mistake for an incomplete write. (Kafka keeps only the batch that ends at the high
+   *  watermark, and accepts gaps.) consumer-read.ts moves consumers past these empty batches. */
   async #copy(group: Segment[], cleaned: CleanedSegment): Promise<boolean> {
     let isChanged = group.length > 1
     let last: FoundBatch | undefined
@@ -240,7 +242,7 @@ class Round {
     throw new MoldauError('ERR_CORRUPT_BATCH', `no whole batch at position ${position} of ${segment.file.path}`)
   }
 
-  /** True if the log was closed or truncated. The data that was read may then no longer belong to it. */
+  /** True if the log was closed or truncated during this compaction, so the data read so far may be stale. */
   get #isOvertaken(): boolean {
     return this.#log.isOffline || isCutSince(this.#log, this.#cuts)
   }

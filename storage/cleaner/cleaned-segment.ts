@@ -15,8 +15,8 @@ export function abandoned(): MoldauError {
   return new MoldauError('ERR_CLOSED', 'the log was closed, moved or truncated while it was being compacted')
 }
 
-/** Whether a truncation of the log has begun since some data was read. The data may then no longer belong to the log.
- *  `cuts` is the number of truncations that were completed when the data was read. */
+/** Whether a truncation is running or has completed since the caller saved `log.truncation.count` as `cuts`. If so,
+ *  data that the caller has read since then may be stale. */
 export function isCutSince(log: LogState, cuts: number): boolean {
   return log.truncation.isRunning || log.truncation.count !== cuts
 }
@@ -69,7 +69,7 @@ export class CleanedSegment {
     this.#bufferedBytes = 0
   }
 
-  /** Makes the segment durable under its `.cleaned` names. */
+  /** Writes the remaining batches and the indexes, and syncs them to disk. The files keep the suffix `.cleaned`. */
   async finish(): Promise<void> {
     const { files } = this.#log.options
     this.#write()
@@ -102,7 +102,7 @@ export class CleanedSegment {
     const place = this.#place
     this.#log.options.clock.after(this.#log.config.fileDeleteDelayMs, () => {
       for (const segment of group) {
-        // An error is ignored: the next start deletes the remaining files, and the next write reports a broken disk.
+        // Errors are ignored: the next start deletes leftover files, and a broken disk is detected by the next write.
         deleteMarkedFiles(place, segment).catch(() => {})
       }
     })
@@ -117,7 +117,8 @@ export class CleanedSegment {
     this.#checkPlace()
     const index = this.#placeOf(group)
     if (index < 0) {
-      // If the files were deleted under these names, a crash could leave an index that replaces that of an old segment.
+      // Retention has removed part of the group, so the copy will be discarded. Rename it back first: a crash while
+      // `.swap` files are being deleted could leave an index that recovery would install over an old segment's index.
       this.#rename('swap', 'cleaned')
       await files.syncDirectory(this.#directory)
       return false
@@ -160,8 +161,8 @@ export class CleanedSegment {
     if (isCutSince(this.#log, this.#cuts)) throw abandoned()
   }
 
-  /** A truncation is no reason to stop here: if it begins during the replacement, it waits until the replacement has
-   *  ended. */
+  /** Throws `abandoned` if the log was closed or moved. Unlike #check, it ignores truncations, because a truncation
+   *  that begins during the swap waits for the swap to finish. */
   #checkPlace(): void {
     if (this.#isGone) throw abandoned()
   }

@@ -38,8 +38,8 @@ export interface CleanerOptions {
   readonly highWatermarkOf: (log: Log) => Offset
   /** For each log, the offset at which its last compaction ended (cleaner-offset-checkpoint). */
   readonly recorded: { get(name: string): Offset | undefined; record(log: Log, offset: Offset): Promise<void> }
-  /** Writes the synced ends and recovery points to their files. Compaction leaves gaps between offsets, and recovery
-   *  accepts them only below these points. */
+  /** Writes the synced end offsets and recovery points to their checkpoint files. Called before each compaction,
+   *  because compaction leaves gaps between offsets, and recovery accepts gaps only below the checkpointed offsets. */
   readonly recordDurable?: () => Promise<void>
   readonly onEvent: (level: 'info' | 'warn' | 'error', event: CleanerEvent, data: object) => void
 }
@@ -63,7 +63,7 @@ interface Trouble {
 
 /** Longest delay before a failed compaction is retried. */
 const LONGEST_REST_MS = 600_000
-/** Number of logs that are examined before the event loop can do other work. */
+/** The number of logs to examine before yielding to the event loop. */
 const SLICE = 256
 
 export class Cleaner {
@@ -180,7 +180,8 @@ export class Cleaner {
       const tookMs = Math.round(clock.monotonicMs() - startedMs)
       onEvent('info', 'log-cleaned', { partition: partitionName(log.topicPartition), ...result, tookMs })
     } catch (error) {
-      // The log was closed, moved or truncated during the compaction, which is not an error.
+      // ERR_CLOSED means that the log was closed, moved or truncated during the compaction. That is not logged as a
+      // failure.
       if (!isFailure(error, 'ERR_CLOSED')) this.#failed(log, error)
       else if (!this.#isStopping && !log.isOffline) this.#rest(log, error)
     } finally {
@@ -209,7 +210,7 @@ export class Cleaner {
     return new Promise(resolve => this.#o.clock.endOfTurn(resolve))
   }
 
-  /** Lets the event loop do other work after this number of bytes. Waits longer if log.cleaner.io.max.bytes.per.second
+  /** Yields to the event loop after `bytes` were processed. Waits longer if log.cleaner.io.max.bytes.per.second
    *  requires it. */
   #pace(bytes: number): Promise<void> {
     const waitMs = (bytes / this.#o.settings.ioMaxBytesPerSecond) * 1000

@@ -28,7 +28,7 @@ import type { LogConfig } from '../log/config.ts'
 import type { ProducerStates } from '../log/producers.ts'
 import type { OffsetMap } from './offset-map.ts'
 
-/** What the decisions need to know about a segment. */
+/** What the functions in this file need to know about a segment. */
 export interface SegmentView {
   readonly baseOffset: Offset
   readonly sizeInBytes: number
@@ -53,7 +53,7 @@ export interface Cleanable {
   /** Everything below this offset has already been compacted. */
   readonly firstDirtyOffset: Offset
   readonly firstUncleanableOffset: Offset
-  /** Share of dirty bytes in all bytes below `firstUncleanableOffset`. */
+  /** The fraction of the bytes below `firstUncleanableOffset` that are dirty. */
   readonly dirtyRatio: number
   readonly cleanableBytes: number
   readonly isDue: boolean
@@ -106,8 +106,8 @@ function hasWaitedTooLong(dirty: readonly SegmentView[], config: LogConfig, nowM
   return dirty.some(segment => segment.firstTimestamp > 0 && segment.firstTimestamp < oldest)
 }
 
-/** Groups consecutive segments. Each group becomes one segment of at most segment.bytes. Otherwise segments would
- *  become smaller with each compaction. `ends[i]` is the end offset of segment i. */
+/** Groups consecutive segments. Each group is merged into one segment of at most segment.bytes, so that compaction does
+ *  not leave ever smaller segments. `ends[i]` is the end offset of segment i. */
 export function groupSegments<S extends SegmentView>(
   segments: readonly S[],
   ends: readonly Offset[],
@@ -142,8 +142,9 @@ export interface CompactionRules {
   readonly deleteRetentionMs: number
 }
 
-/** Whether a batch must stay even if none of its records remains. This is the case if its header contains the last
- *  sequence number of a producer that may continue, or the epoch of a producer without a batch in that epoch. */
+/** Whether a batch must be kept even if all its records are removed, because producer state is rebuilt from its header.
+ *  That applies to the last batch of a known producer, which has its last sequence number. It also applies to a marker
+ *  with the producer's current epoch, if the producer has written no batch in that epoch. */
 export function holdsProducerState(producers: ProducerStates, buffer: Buffer, at: number): boolean {
   const state = producers.get(producerId(buffer, at))
   if (state === undefined) return false
@@ -186,8 +187,8 @@ export function compactBatch(buffer: Buffer, at: number, rules: CompactionRules,
   return rewritten(buffer, at, cursor, kept, setsHorizon ? horizon : undefined)
 }
 
-/** Whether a record stays, as in Kafka's Cleaner.shouldRetainRecord. Records without a key were written before the
- *  topic was compacted, and are removed. */
+/** Whether a record stays, as in Kafka's Cleaner.shouldRetainRecord. Records without a key are removed; they can only
+ *  date from before compaction was enabled for the topic. */
 function recordStays(cursor: RecordCursor, buffer: Buffer, at: number, rules: CompactionRules): boolean {
   const { map, nowMs } = rules
   const offset = baseOffset(buffer, at) + cursor.offsetDelta

@@ -1,14 +1,14 @@
 // Maps each key in a part of a log to its newest offset, in limited memory (OffsetMap in Kafka's log cleaner). The map
-// stores 16 bytes of a key's SHA-256 instead of the key. If two keys had the same 16 bytes, a record would be lost.
-// With SHA-256, clients cannot construct such keys. An entry takes 24 bytes outside the JavaScript heap. A large map
-// consists of shards, which grow one at a time, so that growing does not block the event loop for long.
+// stores 16 bytes of a key's SHA-256 instead of the key. A collision would lose a record, but with SHA-256 clients
+// cannot construct one. An entry takes 24 bytes outside the JavaScript heap. A large map consists of shards, which grow
+// one at a time, so that growing does not block the event loop for long.
 import { hash } from 'node:crypto'
 import type { Offset } from '../../protocol/types.ts'
 
 const ENTRY_BYTES = 24
 const HASH_WORDS = 4
 const FIRST_SLOTS = 64
-/** Maps of at least this size are split into shards. */
+/** A map with at least this many slots is split into shards. */
 const LARGE_SLOTS = 65536
 const SHARDS = 64
 

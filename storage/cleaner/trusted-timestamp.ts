@@ -21,10 +21,10 @@ import type { Segment } from '../log/segment.ts'
 import type { LogState } from '../log/state.ts'
 import { matchesBatch } from '../log/trusted-time-entry.ts'
 
-/** Number of bytes that are decompressed and checked before the event loop can do other work. */
+/** The number of bytes to decompress and check before yielding to the event loop. */
 const SLICE_BYTES = 64 * 1024
-/** A batch that decompresses to more bytes than this is not checked, because that would block the event loop. Instead,
- *  the time of the last write to the segment counts as its timestamp. */
+/** A batch that decompresses to more bytes than this is not checked, because that would block the event loop. The time
+ *  of the segment's last write is used as the batch's timestamp instead. */
 const DECOMPRESSED_BYTES = 4 * 1024 * 1024
 
 /** Verifies the segments that look older than retention.ms, beginning with the oldest, and corrects their timestamps.
@@ -60,9 +60,10 @@ async function isSettled(log: LogState, segment: Segment, nowMs: TimestampMs): P
   }
 }
 
-/** Whether the segment is older than retention.ms according to the last write to its file. In this case the file need
- *  not be read completely, because records are normally older than the last write to their file. Only a record with a
- *  timestamp in the future can be newer. So the batch with the largest timestamp in the time index is checked. */
+/** A shortcut that avoids reading the whole segment: returns true if the file's modification time is older than
+ *  retention.ms and the segment's largest timestamp is confirmed. Records are normally older than the last write to
+ *  their file, unless they have timestamps in the future. To catch those, the largest timestamp in the time index is
+ *  compared with the batch that it points to. */
 async function isOldByItsFile(log: LogState, segment: Segment, nowMs: TimestampMs): Promise<boolean> {
   const { files } = log.options
   const stat = await files.stat(segment.file.path)
@@ -94,13 +95,14 @@ async function largestOf(log: LogState, segment: Segment): Promise<{ timestamp: 
   } finally {
     files.close(fd)
   }
-  // Records after a damaged batch cannot be read. They may be as new as the last write to the file.
+  // Records after a damaged batch cannot be read, so assume that they are as new as the last write to the file.
   return end === segment.writtenBytes
     ? largest
     : { ...largest, timestamp: Math.max(largest.timestamp, segment.writtenMs) }
 }
 
-/** Uses the timestamp in the batch header if the records cannot be read. */
+/** The largest timestamp of the records in a batch. Falls back to the batch header if the records are corrupt, and to
+ *  the segment's last write time if the batch is too large to decompress. */
 function largestTimestampIn(batch: Buffer, { writtenMs }: Segment): TimestampMs {
   if (timestampTypeOf(batch, 0) === 'LogAppendTime' || batch.length === BATCH_HEADER_BYTES)
     return maxTimestamp(batch, 0)
