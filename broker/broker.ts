@@ -1,7 +1,7 @@
-// Starts and stops one broker. Each part starts after the parts that it needs. The listening sockets open first, and
-// requests wait. Then follow the disk, the metadata log, the partitions and the coordinators. The registration
-// comes last, because clients are sent to this broker from then on. The broker stops in the reverse order, after it has
-// answered all accepted requests.
+// Starts and stops one broker. Each component starts after its dependencies. The listening sockets open first, but
+// requests are not handled yet. Then the broker opens the log directories, the metadata log, the partitions and the
+// coordinators. It registers with the controller last, because clients are sent to it from then on. The broker stops in
+// the reverse order, after it has answered all accepted requests.
 
 import type { MoldauError } from '../protocol/failure.ts'
 import { prepareCompression } from '../protocol/records/compression.ts'
@@ -35,13 +35,13 @@ export interface BrokerOptions {
   readonly config: BrokerConfig
   readonly logger: Logger
   readonly clock?: Clock
-  /** The clock that determines the time of records and the sessions of group members. By default it is `clock`. A test
-   *  can advance it separately, so that the sessions of brokers do not end. */
+  /** The clock for record timestamps and for the session timeouts of group members. Defaults to `clock`. A test can
+   *  advance it separately, without making broker sessions expire. */
   readonly dataClock?: Clock
   readonly random?: Random
   readonly files?: Files
   readonly network?: Network
-  /** Set if the broker runs in a container: connections from the host machine arrive from this address. */
+  /** If the broker runs in a container: the source address of connections from the host machine. */
   readonly hostGateway?: string | null
   /** The code that answers the requests of clients. Tests replace parts of it to cause errors. */
   readonly handlers?: readonly Handler[]
@@ -51,7 +51,7 @@ export interface BrokerOptions {
   /** Called when the broker cannot continue, for example after its last log directory failed. The function should end
    *  the process. */
   readonly onFatal: (reason: MoldauError) => void
-  /** Called once, when the ports are open. The rest of the start may still wait for other nodes. */
+  /** Called once, when the ports are open. The rest of the startup may still wait for other nodes. */
   readonly onListening?: (outside: Outside) => void
   /** Called when all parts of the broker exist and none of them has started. The simulator's checkers observe the
    *  broker from then on. */
@@ -166,8 +166,8 @@ async function startBehind(
       running?.shareState.coordinator.storageFailed()
       running?.groups.storageFailed()
       running?.services.transactions.storageFailed()
-      // Without the log directory, no metadata can be committed any more. So all requests that wait for the controller
-      // fail now.
+      // Without the log directory, no metadata can be committed, so fail all requests that are waiting for the
+      // controller.
       running?.controller.stop(error)
       onFatal(error)
     }
@@ -192,7 +192,7 @@ async function startBehind(
   }
 }
 
-/** The last part of the start: loads the metadata, opens every log, registers the broker, and only then lets the broker
+/** The last phase of startup: loads the metadata, opens every log, registers the broker, and only then lets the broker
  *  lead partitions. */
 async function enter(
   { config, files, logger, security }: Parts,
@@ -208,7 +208,8 @@ async function enter(
   tellMinInsyncReplicas(config, logger)
   const node = { nodeId: config.nodeId, clusterId: catalog.clusterId, directory: catalog.directory }
   if (!config.isBroker) {
-    // If the metadata log is lost, this file shows that the directory is not newly formatted.
+    // A controller has no broker epoch, but writes the epoch file anyway. If the metadata log is lost later, the file
+    // shows that the directory has been used and is not newly formatted.
     await storeBrokerEpoch(files, catalog.directory, -1, false)
     progress.stage = 'registration'
     await registration.registerController()
@@ -233,8 +234,8 @@ async function enter(
   logger.info(node, 'broker-started')
 }
 
-/** Stops serving clients. This broker first gives its leaderships to other brokers. Meanwhile it still responds, and
- *  tells clients who the new leaders are. */
+/** Stops serving clients. The broker first hands its leaderships over to other brokers. During the handover it still
+ *  answers requests, so that clients learn the new leaders. */
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
   // Log directory moves stop first, because stopping one may need a request to the controller.
@@ -245,8 +246,8 @@ async function leave(listeners: Listeners, running: Running): Promise<void> {
     await partitions.settled()
     await controller.metadataLog.handOver()
   }
-  // `listeners.close` waits until all requests are answered. Some of them wait in a coordinator for other members or
-  // for markers, so the coordinators answer these now.
+  // `listeners.close` waits until all requests are answered. Some requests are waiting in a coordinator for other group
+  // members or for transaction markers, so make the coordinators answer them now.
   const drained = listeners.close()
   await Promise.all([shares.close(), shareState.close(), groups.close(), transactions.close()])
   await drained
@@ -268,8 +269,8 @@ function brokerOf(
       await leave(listeners, running)
       await partitions.stop()
     } finally {
-      // This also runs if a step above has failed. If the cause is a failed sync, `catalog.close` waits until the
-      // affected log is marked on the disk.
+      // Release the resources even if a step above has failed. If that step failed on a sync, `catalog.close` waits
+      // until the failure of the affected log is recorded on disk.
       channel.close()
       controller.stop()
       stalls.stop()

@@ -1,5 +1,6 @@
-// Fetches that wait. A fetch that finds fewer bytes than fetch.min.bytes waits, and is examined again when one of its
-// partitions has more to read: for followers after every append, for consumers when the readable end has advanced.
+// Delayed fetches. A fetch that finds fewer bytes than fetch.min.bytes waits, and is retried when one of its partitions
+// has more to read. A follower's fetch is retried after every append. A consumer's fetch is retried when the high
+// watermark (or, with read_committed, the last stable offset) has advanced.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { bytesBetween, isSegmentBehind } from '../../storage/log/reader.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
@@ -9,11 +10,11 @@ import { type FetchPlan, locate, type Pass, readAll, readableEnd } from './read.
 import type { Result } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
 
-/** A fetch that is examined repeatedly until it has enough records, its time is up, or its connection has ended. */
+/** A fetch that is retried until it has enough records, it times out, or its connection closes. */
 export class LongPoll<Response> extends Later<Response> implements Waiting {
   readonly #plan: FetchPlan
   readonly #respond: (results: readonly Result[]) => Response
-  /** The sets in which the fetch waits; null while it is not waiting. */
+  /** The waiter sets that this fetch is registered in; null while it is not waiting. */
   #among: Waiters[] | null = null
   #deadline: Deadline | null = null
   #isOver = false
@@ -24,7 +25,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     this.#respond = respond
   }
 
-  /** Continues with the outcome of the first pass. */
+  /** Takes the result of a read pass, and either responds or keeps waiting. */
   begin(pass: Pass | Promise<Pass>): this {
     if (pass instanceof Promise) {
       pass.then(
@@ -78,18 +79,18 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
       const { partition } = locate(targets[index] as FetchTarget, this.#plan)
       if (partition) among.push(replicaId < 0 ? partition.consumers : partition.followers)
       if (partition && replicaId >= 0 && selectsReplicas) {
-        // Like a consumer, the follower is woken when the high watermark advances.
+        // This follower may serve consumers, so also wake it when the high watermark advances.
         among.push(partition.consumers)
         if (partition.highWatermark !== results[index]?.highWatermark) isNews = true
       }
-      // The partition may have received records while another one was read from the disk.
+      // This partition may have received records while the pass was reading another partition from disk.
       if (partition === null || readableEnd(this.#plan, partition) !== results[index]?.readableEnd) isNews = true
     }
     if (isNews) {
       services.wokenFetches.add(this)
       return
     }
-    // The records that this pass has read are not enough. Their memory is released, and a later pass reads them again.
+    // This pass found too few records. Release their memory during the wait; a later pass reads them again.
     context.holds?.letGo()
     responseMemory.clear()
     this.#park(among, throttledMs)
@@ -118,15 +119,15 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
   }
 }
 
-/** Whether the fetch is answered with what this pass has read. */
+/** Whether to respond with the results of this pass, instead of waiting for more records. */
 export function isDone(pass: Pass): boolean {
   const { services, deadlineMs, context } = pass.plan
   return isEnough(pass) || services.clock.monotonicMs() >= deadlineMs || context.signal.aborted
 }
 
-/** Whether to respond at once: if there are enough bytes, an error or a divergence, or if the request is empty
- *  (ReplicaManager.fetchMessages). A follower gets a new log start offset at once, because DeleteRecords waits until
- *  all live followers have applied it. */
+/** Whether to respond at once. That is the case if there are enough bytes, if a partition has an error or a diverging
+ *  epoch, or if the request is empty (ReplicaManager.fetchMessages). A new log start offset is also sent to a follower
+ *  at once, because DeleteRecords waits until all live followers have applied it. */
 function isEnough(pass: Pass): boolean {
   const { plan, results } = pass
   const { targets, replicaId } = plan
@@ -142,16 +143,16 @@ function isEnough(pass: Pass): boolean {
   return hasMinBytes(pass)
 }
 
-/** Whether the result lets the follower serve more records to its consumers. */
+/** Whether the result raises the follower's high watermark, so that it can serve more records to its consumers. */
 function raisesHighWatermark(target: FetchTarget, { highWatermark }: Result): boolean {
   const known = target.toldHighWatermark >= 0 ? target.toldHighWatermark : target.reportedHighWatermark
   return known < Math.min(highWatermark, target.fetchOffset)
 }
 
-/** Whether there are as many bytes as fetch.min.bytes asks for. As in DelayedFetch.scala, the available bytes of a
- *  partition count up to the partition's limit, and a consumer that is a segment behind does not wait. A consumer whose
- *  response is full does not wait either. The response may hold fewer bytes than were counted, because only whole
- *  batches are sent or because memory is short. */
+/** Whether fetch.min.bytes is satisfied. As in DelayedFetch.scala, each partition contributes its available bytes,
+ *  capped at its byte limit, and a consumer that is a segment behind does not wait. A consumer whose response is full
+ *  does not wait either. The response may be smaller than the bytes counted here, because only whole batches are sent
+ *  or because memory is short. */
 function hasMinBytes({ plan, results, leftBytes }: Pass): boolean {
   const { targets } = plan
   const { minBytes } = plan.request

@@ -30,8 +30,8 @@ export const READ_COMMITTED = 1
 /** The first version of the request with which clients may read from followers (KIP-392; FetchParams.java,
  *  fetchOnlyLeader). */
 const REPLICAS_SINCE = 11
-/** Records up to this size are copied into one buffer that several fetches share. Copying them is cheaper than sending
- *  the pieces. */
+/** A read up to this size is copied into one buffer that several fetches share. For so few bytes, one copy is cheaper
+ *  than sending the pieces separately. */
 const SHARED_BYTES_MAX = 64 * 1024
 
 /** The parts of the broker that a fetch uses. */
@@ -44,7 +44,8 @@ export interface FetchServices {
   readonly wokenFetches: WokenFetches
 }
 
-/** Returns the error code if the client may not read a topic, otherwise NONE. The name of an unknown id is null. */
+/** Returns the error code if the client may not read a topic, otherwise NONE. `name` is null if the request has an
+ *  unknown topic id. */
 export type TopicRefusal = (name: string | null) => number
 
 /** What a fetch asks for, and its limits. These values do not change while the fetch waits. */
@@ -69,16 +70,17 @@ export interface FetchPlan {
 /** One attempt to read all partitions of a fetch. A fetch that has to wait needs several passes. */
 export class Pass {
   readonly plan: FetchPlan
-  /** Whether this is the first pass of the fetch. Only the first pass reports to the leader how far the follower is. */
+  /** Whether this is the first pass of the fetch. Only the first pass records a follower's fetch offset in the leader's
+   *  state. */
   readonly isFirst: boolean
   /** The results so far, one for each target, in the requested order. */
   readonly results: Result[] = []
   /** The unused part of `maxBytes`. */
   leftBytes: number
-  /** PacedWaiters wakes consumers in rounds. If this consumer has to wait for the next round, although there may be
-   *  records already, it waits in this set. Otherwise null. */
+  /** Set if this consumer has to wait for the next round in which PacedWaiters wakes consumers, even if there are
+   *  records to read already. The value is the set to wait in. */
   restsWith: PacedWaiters | null = null
-  /** The time until a throttled partition that was left out may be read. */
+  /** Time until the throttle allows reading a partition that this pass skipped. */
   throttledMs = Number.POSITIVE_INFINITY
   /** True if the response must not wait for more bytes. */
   isUrgent = false
@@ -110,8 +112,8 @@ export function locate(target: FetchTarget, { services, replicaId, context, requ
     : located
 }
 
-/** Reads partitions in the requested order. The first partition with records may exceed the limits, so that a large
- *  batch can be delivered. */
+/** Reads partitions in the requested order. The first partition with records may exceed the byte limits, so that a
+ *  batch larger than the limits can still be delivered. */
 export function readAll(plan: FetchPlan, isFirst: boolean): Pass | Promise<Pass> {
   // Releases the records of an earlier pass, because this pass reads them again.
   plan.context.holds?.letGo()
@@ -183,8 +185,8 @@ function preferredReplica(plan: FetchPlan, { leadership }: Partition, fetchOffse
   return nearestFollower(leadership, plan.services.metadata.image, { rackId, listenerName, fetchOffset })
 }
 
-/** The leader's throttle for this follower, or null. A follower that the high watermark depends on is never throttled,
- *  because that would delay producers. */
+/** The leader's replication throttle for this follower, or null. If the high watermark depends on the follower, it is
+ *  never throttled, because that would delay producers. */
 function limitOf({ replicaId, services }: FetchPlan, { leadership, topicPartition }: Partition): ByteLimit | null {
   if (replicaId < 0 || leadership === null || !services.leaderThrottle.isActive) return null
   const follower = leadership.followers.get(replicaId)
@@ -248,7 +250,7 @@ function readRecords(
 function withAborted(result: Result, { log }: Partition, from: Offset): Result {
   const { records, readEnd: endOffset, leaderId, leaderEpoch } = result
   if (records.length === 0 && !result.span) return result
-  // Retention may have deleted the segment during the read, and its index of aborted transactions with it.
+  // Retention may have deleted the segment, including its index of aborted transactions, during the read.
   if (from < log.logStartOffset) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
   try {
     const aborted = abortedIn(log.state, from, { records, endOffset })
@@ -279,8 +281,7 @@ function readShared(
   minOneMessage: boolean
 ): SharedRead | ReadResult | Promise<ReadResult> {
   const o = { upto, maxBytes, minOneMessage, holds }
-  // Consumers only get batches with records, but followers get every batch. A follower therefore cannot use what was
-  // read for a consumer.
+  // Consumer reads skip empty batches, but followers need every batch. So a follower cannot use the shared read.
   if (replicaId >= 0) return partition.log.read(from, o)
   if (sendsFiles && holds && isLargeRead(partition.log.state, from, upto, maxBytes)) {
     const isReadCommitted = request.isolationLevel === READ_COMMITTED
@@ -295,8 +296,8 @@ function readShared(
   const read = readForConsumer(partition.log, from, o)
   if (read instanceof Promise) return read
   const { records, sizeInBytes, endOffset } = read
-  // A result can exceed `maxBytes` only for the first partition of a request. Such a result is not shared, because the
-  // partition may not be the first one in another request.
+  // Do not share a result that exceeds `maxBytes`. Only the first partition of a request may exceed the limit, and this
+  // partition may not be the first in another request.
   if (sizeInBytes === 0 || sizeInBytes > Math.min(maxBytes, SHARED_BYTES_MAX)) return read
   const joined = {
     partition,
@@ -311,8 +312,8 @@ function readShared(
   return joined
 }
 
-/** Whether the leader answers this request. Consumers always get an answer. A follower must be a replica of the
- *  partition and use its current registration (Partition.scala, followerReplicaOrThrow; KIP-903). */
+/** Whether the leader serves this fetch. Consumers are always served. A follower must be a replica of the partition and
+ *  must not send a stale broker epoch (Partition.scala, followerReplicaOrThrow; KIP-903). */
 function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition): boolean {
   if (replicaId < 0) return true
   if (leadership === null || !leadership.followers.has(replicaId)) return false
@@ -320,7 +321,7 @@ function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition):
 }
 
 /** Reports to the partition that the follower has synced the leader's records up to the fetch offset. This must happen
- *  before the read. Otherwise records that are appended during the read would make the follower look late. */
+ *  before the read. Otherwise records that are appended during the read would make the follower appear to lag. */
 function noteFollower({ request, replicaId }: FetchPlan, target: FetchTarget, partition: Partition): void {
   const { fetchOffset: from, logStartOffset, partitionMaxBytes } = target
   const { replicaEpoch: brokerEpoch } = request.replicaState
@@ -333,9 +334,9 @@ export function readableEnd({ request, replicaId }: FetchPlan, partition: Partit
   return request.isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark
 }
 
-/** Checks whether the fetcher has records that were never committed (KIP-320). This is the case if the epoch of its
- *  last batch ends earlier in this log. Returns null if the logs agree, and 'unknown' if this log does not contain that
- *  epoch. The fetcher then gets OFFSET_OUT_OF_RANGE (Partition.scala, readRecords). */
+/** Checks whether the fetcher's log diverges from this log (KIP-320): this log lacks the fetcher's last epoch, or that
+ *  epoch ends before the fetch offset. Returns null if the logs agree. Returns 'unknown' if no end offset can be found
+ *  for that epoch, in which case the fetcher gets OFFSET_OUT_OF_RANGE (Partition.scala, readRecords). */
 function divergence(target: FetchTarget, partition: Partition): Result['divergingEpoch'] | 'unknown' {
   if (target.lastFetchedEpoch < 0) return null
   const found = partition.log.epochs.endOffsetFor(target.lastFetchedEpoch, partition.logEndOffset)

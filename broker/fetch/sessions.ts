@@ -6,12 +6,12 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { INT64_MAX } from '../../protocol/schema.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 
-/** A session that was unused for this long may be replaced (KafkaBroker.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS). */
+/** A session that was unused for this long may be evicted (KafkaBroker.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS). */
 const EVICTION_MS = 120_000
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
 
-/** A requested partition, and what the last response contained for it. */
+/** A requested partition, and the offsets that the last response reported for it. */
 export interface FetchTarget {
   /** Key within the session. */
   readonly key: string
@@ -25,7 +25,7 @@ export interface FetchTarget {
   logStartOffset: number
   /** The high watermark that a follower had when it added the partition. INT64_MAX if it reported none (KIP-1166). */
   readonly reportedHighWatermark: number
-  /** The values in the last response, or -1 for a value that the next response must contain. */
+  /** The offsets sent in the last response. -1 forces the next response to include this partition. */
   toldHighWatermark: number
   toldLastStableOffset: number
   toldLogStartOffset: number
@@ -36,7 +36,8 @@ export interface FetchedPartition {
   readonly highWatermark: number
   readonly lastStableOffset: number
   readonly logStartOffset: number
-  /** Bytes that count for fetch.min.bytes. This can be 0 although there are records (storage/log/consumer-read.ts). */
+  /** The bytes that count towards fetch.min.bytes. Can be 0 even if there are records
+   *  (storage/log/consumer-read.ts). */
   readonly sizeInBytes: number
   readonly records?: readonly Buffer[]
   /** Null or absent if the log of the fetching client does not diverge from the leader's. */
@@ -68,7 +69,7 @@ export interface SessionRequest {
   readonly forgotten: readonly { topic: string | null; topicId: Uuid; partition: number }[]
 }
 
-/** The partitions of one request. Decides which results the response includes. */
+/** The partitions that one request fetches. `finish` decides which of them the response includes. */
 export interface FetchContext {
   readonly targets: readonly FetchTarget[]
   /** Stores the results in the session, and returns the session id for the response. */
@@ -93,7 +94,7 @@ export class FetchSessions {
   open(request: SessionRequest, nowMs: number): FetchContext | { errorCode: number } {
     const { sessionId, sessionEpoch } = request
     const found = this.#sessions.get(sessionId)
-    // Another user must neither close a session nor learn its topics.
+    // Treat a session of another principal as unknown, so that a client can neither close it nor learn its topics.
     const session = found?.principal === request.principal ? found : undefined
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
       if (session !== undefined) this.#sessions.delete(sessionId)
@@ -152,9 +153,9 @@ export class FetchSessions {
     }
   }
 
-  /** Removes another session if there is no room for a new one. Returns false if this is not allowed. Any session may
-   *  replace an unused one, a follower's session may replace a consumer's, and a larger session may replace an old
-   *  smaller one. */
+  /** Evicts a session if the cache is full. Returns false if no session may be evicted. Any new session may evict one
+   *  that was unused for EVICTION_MS. A follower's session may evict a consumer's. A larger session may evict a smaller
+   *  one of the same kind that is older than EVICTION_MS. */
   #makeRoom(request: SessionRequest, nowMs: number): boolean {
     if (this.#sessions.size < this.#slots()) return true
     const [oldest] = this.#sessions.values()
@@ -171,7 +172,7 @@ export class FetchSessions {
   }
 }
 
-/** Creates the target for a partition that no response has contained yet. */
+/** Creates the target for a partition that has not been in any response yet. */
 export function newTarget(
   topic: string | null,
   topicId: Uuid,
@@ -223,7 +224,8 @@ function update(session: Session, wanted: FetchTarget): void {
   known.currentLeaderEpoch = wanted.currentLeaderEpoch
   known.lastFetchedEpoch = wanted.lastFetchedEpoch
   known.logStartOffset = wanted.logStartOffset
-  // A follower ignores the high watermark in a response that makes it truncate its log.
+  // The follower may not have the high watermark that was last sent, because it ignores that value in a response that
+  // makes it truncate. If it reports a lower value, store that, so that the high watermark is sent again.
   if (wanted.reportedHighWatermark < known.toldHighWatermark) known.toldHighWatermark = wanted.reportedHighWatermark
 }
 

@@ -1,5 +1,5 @@
-// Examines waiting fetches after an append. All fetches that were woken in one iteration of the event loop are examined
-// together at its end. Records that several of them ask for are read only once.
+// Retries delayed fetches after an append. All fetches that were woken in one iteration of the event loop are retried
+// together at the end of that iteration. If several fetches ask for the same records, the records are read only once.
 import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -17,14 +17,14 @@ export interface SharedRead {
   readonly endOffset: Offset
 }
 
-/** The fetches that were woken in this iteration of the event loop. Each is examined only once, after all appends of
- *  the iteration. */
+/** The fetches that were woken in this iteration of the event loop. Each is retried only once, after all appends of the
+ *  iteration. */
 export class WokenFetches {
   readonly #clock: Clock
   #due: Waiting[] = []
   /** The result of the previous fetch, which the next fetch of the same iteration may use. Null between iterations. */
   shared: SharedRead | null = null
-  /** Whether more than one fetch is examined in this iteration. */
+  /** Whether more than one fetch is retried in this iteration. */
   isShared = false
 
   constructor(clock: Clock) {

@@ -1,6 +1,6 @@
 // Turns the bytes of a request into the bytes of its response. If a frame is not a Kafka request, its connection is
-// closed and one line is logged, as in Kafka. An ApiVersions request of an unsupported version gets a response of
-// version 0, so that newer clients can adapt (KIP-511).
+// closed and one line is logged, as in Kafka. An ApiVersions request of an unsupported version gets a version 0
+// response, so that newer clients can retry with a supported version (KIP-511).
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import {
@@ -30,7 +30,7 @@ const API_VERSIONS = 18
 export class Dispatch {
   readonly #services: Services
   readonly #handlers = new Map<number, Handler>()
-  /** The index is the API key. */
+  /** Indexed by API key. */
   readonly #times: RequestTimes[] = []
   readonly #controllerListeners: ReadonlySet<string>
 
@@ -140,7 +140,7 @@ export class Dispatch {
     try {
       const response = await this.#services.channel.forward(frame, context, here)
       if (metered === null) return response
-      // The response is decoded, because this broker has to read and to set its throttle time.
+      // Decode the controller's response, because this broker has to read and update the throttle time in it.
       const { body } = decodeResponse(found.api, header.apiVersion, Buffer.concat(response).subarray(4))
       return encode(found.api, header, body, metered)
     } catch (error) {

@@ -107,10 +107,9 @@ export function replicaOf(request: Request): number {
   return request.replicaState.replicaId === CONSUMER ? request.replicaId : request.replicaState.replicaId
 }
 
-/** Whether the request names another registered broker as its sender. The broker epoch in the request must not be older
- *  than the one in this broker's metadata. A client can send such a request too. This does no harm, because the result
- *  only decides which memory limit applies to the response. Whether the sender may read uncommitted records is checked
- *  in fetch/read.ts (isServed). */
+/** Whether the request claims to come from another registered broker, with a broker epoch that is not stale. A client
+ *  can make the same claim. That is harmless, because the result only selects the memory limit for the response.
+ *  Whether the sender may read uncommitted records is checked in fetch/read.ts (isServed). */
 function isOfBroker({ replicaState: { replicaId, replicaEpoch } }: Request, { metadata, nodeId }: Needs): boolean {
   const broker = metadata.image.brokers.get(replicaId)
   return broker !== undefined && replicaId !== nodeId && replicaEpoch >= broker.brokerEpoch
@@ -128,7 +127,7 @@ function respond(
 ): Response<typeof fetch> {
   const { targets } = session
   if (context.isOverQuota?.()) {
-    // The client does not get the results, so the session must not store them.
+    // A client over its quota gets an empty response, so the session must not record the results as sent.
     return { sessionId: request.sessionEpoch > 0 && targets.length > 0 ? request.sessionId : 0, responses: [] }
   }
   const { sessionId, include } = session.finish(results)
@@ -170,7 +169,7 @@ function partitionResponse(
     abortedTransactions:
       request.isolationLevel === READ_COMMITTED || isUnknown(result.errorCode) ? result.aborted : null,
     preferredReadReplica: result.preferredReadReplica,
-    // The encoder only reads the length of a large value, and passes it on to net/outlet.ts.
+    // A file span can stand in for a Buffer: the encoder only reads its length and passes it on to net/outlet.ts.
     records: result.span ? [result.span as unknown as Buffer] : result.records
   }
   if (!hasMoved && result.divergingEpoch === null) return response
@@ -181,8 +180,8 @@ function partitionResponse(
   }
 }
 
-/** Counts the request once for each partition, except for partitions that this broker does not lead or does not
- *  know. */
+/** Counts the request in the topic metrics, once for each partition, except for partitions that this broker does not
+ *  lead or does not know. */
 function count(
   targets: readonly FetchTarget[],
   results: readonly Result[],
@@ -217,8 +216,8 @@ function knownCode(errorCode: number, apiVersion: number): number {
   return isUnheardOf ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode
 }
 
-/** Whether the partition does not exist, or the client may not read it. In these cases, Kafka returns an empty list of
- *  aborted transactions (FetchResponse.java). */
+/** Whether the error means that the partition does not exist, or that the client may not read it. In these cases, Kafka
+ *  returns an empty list of aborted transactions (FetchResponse.java). */
 function isUnknown(errorCode: number): boolean {
   return (
     errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||

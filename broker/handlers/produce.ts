@@ -39,12 +39,13 @@ interface TopicResponse {
 }
 
 const ACKS_ALL = -1
-/** The request waits at least this long for acknowledgements, even if the client's time-out is shorter. In Kafka, the
- *  time-out begins after the leader's write. Here it also includes this broker's own sync, which may take this long. */
+/** The minimum time that a request waits for acknowledgements, even if the client's timeout is shorter. In Kafka, the
+ *  timeout only covers replication after the leader's write. Here it also covers the leader's own sync, which may take
+ *  this long. */
 const LEAST_WAIT_MS = 1_000
 const BATCH_HEADER_BYTES = 61
-/** The first version that may contain zstd. Clients that only support older versions might not be able to read the
- *  topic (KIP-110). */
+/** The first Produce version that may contain zstd batches. A client that uses an older version might not be able to
+ *  read zstd back from the topic (KIP-110). */
 const ZSTD_SINCE = 7
 const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
@@ -52,7 +53,7 @@ const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.KAFKA_STORAGE_ERROR
 ])
-/** Admin clients with this name may write to internal topics (AdminUtils.ADMIN_CLIENT_ID). */
+/** Clients with this client id may write to internal topics (AdminUtils.ADMIN_CLIENT_ID). */
 const ADMIN_CLIENT_ID = '__admin_client'
 
 const NO_ERRORS: PartitionResponse['recordErrors'] = []
@@ -73,8 +74,8 @@ export const onProduce = handler(produce, (request, context, services: Needs) =>
   return pending.answer()
 })
 
-/** A request that waits for acknowledgements. The response is sent when the last one has arrived, or at the time
- *  limit. */
+/** A Produce request that waits for acknowledgements. The response is sent when all partitions are acknowledged, or
+ *  when the request times out. */
 class Pending {
   readonly request: Request
   readonly context: RequestContext
@@ -102,7 +103,7 @@ class Pending {
   }
 
   /** Called if a batch cannot be appended at once, because its validation takes long, its transaction must be verified,
-   *  or an earlier batch is waiting. */
+   *  or an earlier batch for the partition is still pending. */
   appending(response: PartitionResponse, partition: Partition, result: Promise<AppendResult>): PartitionResponse {
     this.#unappended ??= new Set()
     this.#unappended.add(response)
@@ -278,7 +279,8 @@ function accepted(
   return response
 }
 
-/** Counts errors. Errors after which the client looks for the leader again are left out. */
+/** Counts failed partitions in the topic metrics. NOT_LEADER_OR_FOLLOWER is not counted, because the client just
+ *  retries at the new leader. */
 function countFailures(responses: readonly TopicResponse[], { metadata, measures }: Needs): void {
   for (const { name, topicId, partitionResponses } of responses) {
     for (const { errorCode } of partitionResponses) {
@@ -290,8 +292,8 @@ function countFailures(responses: readonly TopicResponse[], { metadata, measures
   }
 }
 
-/** An idempotent producer needs the log start offset when its batch is refused (KIP-360). The offset is -1 if the batch
- *  was refused before it reached the log (ReplicaManager.appendToLocalLog). */
+/** Fills in the response for a refused batch. It includes the log start offset, which an idempotent producer needs
+ *  (KIP-360). The offset is -1 if the batch was refused before it reached the log (ReplicaManager.appendToLocalLog). */
 function refused(
   response: PartitionResponse,
   result: AppendResult & { kind: 'refused' },
@@ -334,8 +336,8 @@ function emptyResponse(index: number): PartitionResponse {
   }
 }
 
-/** With acks=0, there is no response. An error closes the connection instead, and the client then refreshes its
- *  metadata. */
+/** With acks=0 there is no response, so an error is signalled by closing the connection. That makes the client refresh
+ *  its metadata. */
 export function unacknowledged(responses: readonly { partitionResponses: readonly PartitionResponse[] }[]): null {
   const failed = responses.flatMap(topic => topic.partitionResponses).find(each => each.errorCode !== ErrorCode.NONE)
   if (failed) throw new MoldauError('ERR_CLOSED', `a produce with acks=0 failed: ${failed.errorMessage}`)

@@ -1,8 +1,8 @@
 // Limits the memory for requests and responses of all connections: partly received frames, requests in progress, and
 // responses that are not sent yet. If memory is short, the broker stops reading from connections that have a request in
 // progress, and sends smaller responses. Responses that are being written, and one small request for each connection,
-// never wait for memory, because finishing them frees memory. So every request is handled in the end. A peer is
-// disconnected if it holds memory for which others wait, and neither sends nor reads.
+// never wait for memory, because finishing them frees memory. So every request is handled eventually. A peer that has
+// stopped sending or reading is disconnected if other connections are waiting for the memory that it holds.
 import assert from 'node:assert/strict'
 import type { Clock } from '../runtime/clock.ts'
 import { type PeerKind, ResponseAccount } from './responses.ts'
@@ -10,11 +10,11 @@ import { type Holder, Share, StallWatch, type Waiter } from './share.ts'
 
 /** Frames up to this size need no reservation, since they arrive in one or two reads. */
 export const SMALL_FRAME_BYTES = 64 * 1024
-/** While others wait for memory, all partly received frames are checked at this interval. A connection is closed if its
- *  frame has not grown since the previous check. */
+/** While any frame waits for memory, all partly received frames are checked at this interval. A connection is closed if
+ *  its frame has not grown since the previous check. */
 const RECEIVING_STALL_MS = 10_000
 
-/** The minimum of memory for requests and responses, even if the settings say less. */
+/** Requests and responses get at least this much memory, even if the settings leave less. */
 const LEAST_BYTES = 16 * 1024 * 1024
 
 export interface BudgetOptions {
@@ -33,12 +33,12 @@ export interface Account {
 
 export class MemoryBudget {
   // Of the memory that is left after `cacheBytes`, half is for large requests, a quarter for responses to clients, an
-  // eighth for small requests, and an eighth for responses to followers. Metadata for other controllers is small: it
-  // has a limit, but no reserved part.
+  // eighth for small requests, and an eighth for responses to followers. Responses on the controller listener are
+  // small, so they have a limit but no reserved share.
   readonly #largeLimit: number
   readonly #smallLimit: number
-  /** Part of the memory for large requests. Very large requests may not use this part, so that other large requests can
-   *  continue. */
+  /** The part of `#largeLimit` that is kept for medium requests, so that very large requests cannot block them. A
+   *  request above this size counts as very large. */
   readonly #mediumShare: number
   readonly #receiving: StallWatch
   readonly #giants: Share
@@ -105,13 +105,13 @@ export class MemoryBudget {
   }
 
   readonly #given = (): void => {
-    // Memory that becomes free goes to very large frames first. While one of them uses memory or waits for it, the
-    // limit for all other frames is lower.
+    // Grant freed memory to very large frames first. While a very large frame holds or waits for memory, medium frames
+    // are limited to `#mediumShare`.
     this.#giants.grant()
     this.#mediums.grant()
   }
 
-  // Figures for the metrics.
+  // Values for /metrics.
 
   get accounts(): readonly Account[] {
     const requestBytes = this.#giants.usedBytes + this.#mediums.usedBytes
@@ -186,7 +186,7 @@ export class RequestReservation {
     return this.#waiter !== null
   }
 
-  /** Called when the frame has arrived completely. From here on the peer cannot delay it. */
+  /** Called when the frame has arrived completely. The connection is then no longer checked for stalls. */
   received(): void {
     this.#isReceived = true
     if (this.#holder !== null) this.#stalls.delete(this.#holder)

@@ -5,8 +5,8 @@ import { type MemoryBudget, type RequestReservation, SMALL_FRAME_BYTES } from '.
 import type { ResponseAccount, ResponseReservation } from './responses.ts'
 import type { Holder } from './share.ts'
 
-/** Up to this size, unsent bytes are not counted: they need little memory, and the stream does not report when it has
- *  sent them. */
+/** Unsent bytes below this size are not counted. They need little memory, and the broker is not notified when such a
+ *  small write completes. */
 const UNCOUNTED_BYTES = 64 * 1024
 
 export interface ConnectionMemoryOptions {
@@ -26,8 +26,8 @@ export class ConnectionMemory {
   /** Reservation of the partly received frame. */
   #front: RequestReservation | null = null
   #answerBytes = 0
-  /** Counts the unsent bytes. Clients, followers and controllers have separate memory limits. The latest response of
-   *  this connection determines which limit is used. */
+  /** The account that the unsent bytes are charged to. Clients, followers and controllers have separate accounts. The
+   *  connection uses the account of its latest response. */
   #answers: ResponseAccount
   #isHoldingAnswer = false
   #isClosed = false
@@ -84,7 +84,7 @@ export class ConnectionMemory {
     else this.#o.budget.giveSmall(bytes)
   }
 
-  /** Called when no frame is being received any more. */
+  /** Releases the reservation of the partly received frame, if there is one. */
   passed(): void {
     if (this.#front === null) return
     this.#front.giveBack()

@@ -5,13 +5,13 @@ import assert from 'node:assert/strict'
 import type { Clock } from '../runtime/clock.ts'
 import { type Holder, Share, StallWatch } from './share.ts'
 
-/** Every response may have this size, even if memory is short. The operating system accepts that many bytes even if the
- *  peer does not read, so the memory is free again soon. */
+/** A response may always have this size, even if memory is short. The socket buffer accepts this many bytes even if the
+ *  peer does not read, so the memory is soon free again. */
 const SMALL_ANSWER_BYTES = 64 * 1024
-/** Responses may exceed their limit by this much. After that, the next large response waits. */
+/** Responses may exceed their memory limit by this much in total. Beyond that, the next large response has to wait. */
 const ANSWERS_OVER_BYTES = 32 * 1024 * 1024
-/** While others wait for memory, all unsent responses are checked at this interval. A connection is closed if its peer
- *  has read nothing since the previous check. */
+/** While any response waits for memory, all unsent responses are checked at this interval. A connection is closed if
+ *  its peer has read nothing since the previous check. */
 const SENDING_STALL_MS = 30_000
 const NOT_READ = 'the peer did not read a response while other responses waited for its memory'
 
@@ -48,8 +48,8 @@ export class ResponseAccount {
     return this.#share.waiting.size === 0 && this.#fit()
   }
 
-  /** Calls `begin` when another large response may begin. Those who have waited longest come first. The returned
-   *  function ends the wait. */
+  /** Calls `begin` when there is memory for another large response. Callers are served in FIFO order. The returned
+   *  function cancels the wait. */
   whenFit(begin: () => void): () => void {
     const { waiting } = this.#share
     const waiter = this.#share.take(0, begin)
@@ -62,8 +62,8 @@ export class ResponseAccount {
     return this.#share.usedBytes < this.limitBytes + ANSWERS_OVER_BYTES
   }
 
-  /** Returns how many bytes a response may have: at most half of the free memory, so that later responses get some
-   *  too. */
+  /** Returns how many bytes a response may have: at most half of the free memory, so that memory is left for later
+   *  responses. */
   shareOf(wanted: number, isFirst: boolean): number {
     const share = Math.floor((this.limitBytes - this.#share.usedBytes) / 2)
     if (share >= SMALL_ANSWER_BYTES) return Math.min(wanted, share)
@@ -76,7 +76,7 @@ export class ResponseAccount {
     if (bytes < 0) this.#share.grant()
   }
 
-  /** Called when the peer of this connection has a response to read. */
+  /** Starts checking a connection for stalls, because it has response bytes that its peer has not read. */
   heldBy(holder: Holder): void {
     this.#sending.add(holder)
   }

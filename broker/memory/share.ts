@@ -1,12 +1,12 @@
-// One share of the memory for requests and responses. Memory is granted in order of arrival. While some connections
-// wait for memory, others that hold memory without any progress are closed.
+// One share of the memory for requests and responses. Memory is granted in order of arrival. While any connection is
+// waiting for memory, connections that hold memory and make no progress are closed.
 import type { Clock, Timer } from '../runtime/clock.ts'
 
 /** A connection that holds memory until its peer has sent the rest of a request or read the rest of a response. */
 export interface Holder {
-  /** Increases whenever the peer has sent or read some bytes. */
+  /** Changes whenever the peer sends or reads bytes. If it stays the same between two checks, the peer has stalled. */
   readonly movedBytes: number
-  /** Called when other connections have waited too long for memory. */
+  /** Closes the connection. Called if it has stalled while other connections wait for memory. */
   abandon(reason: string): void
 }
 
@@ -28,7 +28,8 @@ export class Share {
     this.#fits = fits
   }
 
-  /** True if the bytes are granted at once. Otherwise `granted` is called later, unless the waiter is dropped. */
+  /** Returns true if the bytes are granted at once. Otherwise returns a waiter, and calls `granted` later unless the
+   *  waiter is removed from `waiting`. */
   take(bytes: number, granted: () => void): Waiter | true {
     if (this.waiting.size === 0 && this.#fits(bytes)) {
       this.usedBytes += bytes
@@ -40,8 +41,8 @@ export class Share {
     return waiter
   }
 
-  /** `granted` may return memory, which calls this function again. The inner call returns at once and leaves the next
-   *  waiters to the loop of the outer call, because deep recursion could exhaust the stack. */
+  /** Grants memory to the waiters in order. A `granted` callback may free memory and so re-enter this method. The inner
+   *  call returns at once and the outer loop continues, because deep recursion could overflow the stack. */
   grant(): void {
     if (this.#isGranting) return
     this.#isGranting = true
@@ -58,7 +59,7 @@ export class Share {
   }
 }
 
-/** Closes connections that make no progress while others wait for their memory. */
+/** Closes connections that make no progress while other connections wait for memory. */
 export class StallWatch {
   readonly #clock: Clock
   readonly #everyMs: number

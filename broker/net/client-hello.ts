@@ -8,8 +8,8 @@ const HANDSHAKE = 0x16
 const HEAD_BYTES = 5
 export const RECORD_BYTES_MAX = 16 * 1024
 
-/** Resolves with all received bytes and leaves the stream paused, or with null if the stream has closed. Rejects with
- *  ERR_WRONG_PROTOCOL. */
+/** Resolves with all received bytes, and leaves the stream paused. Resolves with null if the stream has closed. Rejects
+ *  with ERR_WRONG_PROTOCOL if the client does not use TLS. */
 export function readClientHello(stream: ByteStream): Promise<Buffer | null> {
   return new Promise((resolve, reject) => {
     let received = Buffer.alloc(0)

@@ -15,16 +15,16 @@ import { ANONYMOUS, type Caller } from './request-context.ts'
 import { type Answer, abandon, DeferredRequest, DONE, type Response, type Slot } from './slot.ts'
 import { REQUEST_COST_BYTES, type TurnWork } from './turn-work.ts'
 
-/** The API key of Produce. Its frames are received into pooled memory, which is not reused while the log needs the
- *  batches in it. */
+/** The API key of Produce. Produce frames are received into pooled memory, which is not reused while the log still
+ *  needs their batches. */
 const PRODUCE = 0
 /** Limits of one connection. The broker stops reading from a connection that reaches them. */
 const MAX_PENDING_REQUESTS = 256
 const MAX_PENDING_BYTES = 32 * 1024 * 1024
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024
-/** The broker first closes only its sending side. If the peer has not closed the connection after this time, the broker
- *  closes it completely. Go clients read only while they wait for a response, so they do not notice that one side is
- *  closed. After the complete close, their next request fails at once, and they use another broker. */
+/** How long the broker waits after a half-close for the peer to close its side, before closing the socket fully. Go
+ *  clients read only while they wait for a response, so they do not notice a half-close. After the full close, their
+ *  next request fails at once, and they switch to another broker. */
 const CLOSE_MS = 250
 
 /** Handles one frame: returns the bytes of the response, null for none, or a promise. A failure closes the connection
@@ -55,7 +55,7 @@ export class Connection {
   readonly localAddress: string
   readonly localPort: number
   readonly canSendFiles: boolean
-  /** A client certificate or a login replaces the anonymous caller. */
+  /** Anonymous until the client authenticates with a certificate or a SASL login. */
   caller: Caller
   readonly #stream: ByteStream
   readonly #options: ConnectionOptions
@@ -73,7 +73,7 @@ export class Connection {
   #paused = false
   /** The number of calls of `hold` that have not been released. */
   #holdCount = 0
-  /** TLS reports that the peer has closed its side even while reading is paused and received requests still wait. */
+  /** True if the peer half-closed while reading was paused (TLS reports that early). The close is handled on resume. */
   #isEndPostponed = false
   /** True if the remaining frames of this connection wait for a later turn of the event loop. */
   #isLate = false
@@ -100,7 +100,7 @@ export class Connection {
       budget: options.budget,
       bufferedBytes: () => this.#reader.bufferedBytes,
       unsentBytes: () => this.#outlet.unsentBytes,
-      // A throttled client must not keep the memory of a partly received request for as long as it is held.
+      // A throttled client is still checked for stalls, so that it cannot keep a partial request in memory for long.
       isRead: () => this.#holdCount > 0 || !this.#isFull(),
       resume: () => this.#work(),
       abandon: reason => this.destroy(new MoldauError('ERR_CLOSED', reason))
@@ -133,15 +133,14 @@ export class Connection {
     return this.#receivedMs
   }
 
-  /** True if nothing was received or sent for `idleMs`, and no request is in progress. Unread responses do not
-   *  matter. */
+  /** True if nothing was received or sent for `idleMs`, and no request is in progress. Unread responses are ignored. */
   isIdle(idleMs: number): boolean {
     const isWaiting = this.#slots.length > 0 && !this.#draining
     return !isWaiting && this.#options.nowMs() - this.#lastActiveMs >= idleMs
   }
 
-  /** Takes no further requests until the returned function is called, which must happen only once. Responses to
-   *  earlier requests are still sent. */
+  /** Pauses request handling until the returned function is called. Call that function only once. Responses to earlier
+   *  requests are still sent. */
   hold(): () => void {
     this.#holdCount++
     return () => {
@@ -190,8 +189,7 @@ export class Connection {
   #stopTaking(): void {
     this.#draining = true
     this.#memory.passed()
-    // The socket is read to the end and the data is discarded, because a paused socket would not notice that its peer
-    // has closed.
+    // Keep reading and discard the data, because a paused socket would not notice that its peer has closed.
     this.#stream.resume()
     this.#abort.abort()
   }
@@ -371,7 +369,7 @@ export class Connection {
   }
 
   #close(): void {
-    // The peer may still be reading a response that the operating system has not accepted completely.
+    // Do not close while bytes are unsent, because the peer may still be reading a response.
     if (this.#stream.writableLength === 0) this.#stream.destroy()
     else this.#closing = this.#options.after(CLOSE_MS, () => this.#close())
   }
@@ -381,7 +379,7 @@ export class Connection {
     this.#hasEnded = true
     for (const each of this.#slots) if (each.done) abandon(each)
     this.#slots = []
-    // These requests have not begun, and get no response.
+    // Deferred requests that have not started get no response, so free their memory now.
     for (const slot of this.#deferred.clear()) this.#memory.answered(slot.bytes, slot.room)
   }
 

@@ -1,5 +1,5 @@
-// The requests of one connection whose responses may be large (Fetch). They begin one at a time, each when there is
-// memory for its response.
+// A connection's queue of requests that may have large responses (Fetch). The requests run one at a time, and each
+// starts only when there is memory for its response.
 import type { MemoryBudget } from '../memory/budget.ts'
 import { type ResponseAccount, ResponseReservation } from '../memory/responses.ts'
 import type { Answer, DeferredRequest, Slot } from './slot.ts'
@@ -31,7 +31,7 @@ export class DeferredQueue {
     this.#waiting.push({ slot, request })
   }
 
-  /** Does nothing until `finished` has been called for the previous request. */
+  /** Starts the next request. Does nothing until `finished` has been called for the previous request. */
   beginNext(): void {
     const next = this.#waiting[0]
     if (this.#isBusy || next === undefined) return

@@ -36,7 +36,7 @@ export function answerIn({ errorCode, responseData }: ResponseOf<typeof envelope
     // After this error, the client negotiates versions again with this broker (ForwardingManager.scala).
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support that version')
   }
-  // This error is not the client's fault, but a problem between the brokers.
+  // Any other error is a problem between this broker and the controller, so its code is not passed to the client.
   if (errorCode !== ErrorCode.NONE) throw new Error(`the controller refused an envelope: ${errorName(errorCode)}`)
   const size = Buffer.alloc(4)
   size.writeInt32BE(responseData?.length ?? 0)

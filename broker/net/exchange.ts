@@ -17,15 +17,15 @@ export interface ExchangeOptions {
   readonly onEnd?: (failure: MoldauError) => void
 }
 
-/** A response up to this size gets all of its memory as soon as its size is known. The announced size is trusted,
- *  because this side has requested the response. */
+/** For a response up to this size, the whole buffer is allocated as soon as the size is known. The announced size can
+ *  be trusted, because this side asked for the response. */
 const TRUSTED_BYTES = 16 * 1024 * 1024
-/** Position after the frame's size, the API key and the version. */
+/** Position of the correlation id in a request frame: after the size, the API key and the version. */
 const CORRELATION_AT = 8
 
 interface Waiting {
   readonly correlationId: number
-  /** If set, the response is received into pooled memory, which is not reused before this object releases it. */
+  /** If set, the response is received into pooled memory, which stays valid until `holds` is released. */
   readonly holds: Holds | undefined
   readonly resolve: (frame: Buffer) => void
   readonly reject: (error: Error) => void
@@ -39,7 +39,7 @@ export class Exchange {
   #waitingFrom = 0
   #nextCorrelationId = 0
   #failure: MoldauError | null = null
-  /** During a login: the writes that wait for its end, in order. */
+  /** Writes that are queued until the login in progress completes. Null if no login is in progress. */
   #afterLogin: (() => void)[] | null = null
 
   /** The stream may still be connecting; requests are sent once it is connected. */
@@ -84,13 +84,13 @@ export class Exchange {
     return decodeResponse(api, version, await this.exchange(parts, holds)).body
   }
 
-  /** Sends a request without a response: Produce with acks=0. */
+  /** Sends a request that gets no response: Produce with acks=0. */
   sendOneWay<A extends Api>(api: A, version: number, request: RequestDraft<A>): void {
     this.write(encodeRequest(api, version, this.#correlate(), this.#o.clientId, request))
   }
 
-  /** Sends an encoded frame, whose size and header are in the first buffer, and returns the response frame without its
-   *  size. Correlation ids may have any value. */
+  /** Sends an encoded frame and returns the response frame without its size field. The first buffer must contain the
+   *  size and the header. The caller may choose any correlation id. */
   exchange(frame: Buffer | readonly Buffer[], holds?: Holds): Promise<Buffer> {
     if (this.#o.login === undefined) return this.#exchange(frame, holds)
     return new Promise(resolve => this.#whenLoggedIn(() => resolve(this.#exchange(frame, holds))))
@@ -105,7 +105,7 @@ export class Exchange {
     })
   }
 
-  /** Sends any bytes. */
+  /** Sends raw bytes, without expecting a response. */
   write(bytes: Buffer | readonly Buffer[]): void {
     if (this.#o.login === undefined) this.#write(bytes)
     else this.#whenLoggedIn(() => this.#write(bytes))
@@ -151,7 +151,7 @@ export class Exchange {
     this.#stream.uncork()
   }
 
-  /** Fails all requests in flight and all later ones. The stream is not changed. */
+  /** Fails all requests in flight and all later ones. Does not close the stream. */
   fail(reason: MoldauError): void {
     if (this.#failure) return
     const failure = this.#afterLogin === null ? reason : (this.#o.login as Login).explain(reason)
@@ -170,7 +170,7 @@ export class Exchange {
     this.#stream.destroy()
   }
 
-  /** Called when the peer has closed its side. Requests without a response fail. */
+  /** Called when the peer has closed its side. Fails all requests in flight. */
   #lost(): void {
     if (this.#failure) return
     this.abandon(new MoldauError('ERR_DISCONNECTED', 'the broker closed the connection'))
@@ -210,7 +210,7 @@ export class Exchange {
   }
 }
 
-/** Converts a system error of a stream. */
+/** Converts a socket error to a MoldauError. */
 export function failureOf(error: Error): MoldauError {
   const code = systemCode(error) === 'ECONNREFUSED' ? 'ERR_REFUSED' : 'ERR_DISCONNECTED'
   return new MoldauError(code, error.message, { cause: error })

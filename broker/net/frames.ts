@@ -5,19 +5,19 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { memoryPool } from '../../protocol/memory-pool.ts'
 
 const SIZE_BYTES = 4
-/** The size, and two bytes with the API key. */
+/** The 4-byte size field plus the 2-byte API key. */
 const HEAD_BYTES = 6
 /** For a frame up to this size, all memory is allocated as soon as the size is known. */
 const TRUSTED_BYTES = 1024 * 1024
-/** For a larger frame, all memory is allocated when a sixteenth of the frame has arrived and memory for the whole frame
- *  is reserved. */
+/** A frame above TRUSTED_BYTES is allocated in full only after 1/16 of it has arrived, and only if the memory budget
+ *  has room for the whole frame. */
 const MEANT_SHARE = 16
 const NOTHING = Buffer.alloc(0)
 
 export interface FrameOptions {
   /** socket.request.max.bytes */
   readonly maxBytes: number
-  /** Returns true if frames with this API key use pooled memory. Such a frame is valid until the next call of this
+  /** Returns true if frames with this API key use pooled memory. A pooled frame is valid until the next call to this
    *  reader, or longer if the caller holds its slab (protocol/memory-pool.ts). All other frames belong to the
    *  caller. */
   readonly isPooled?: (firstInt16: number) => boolean
@@ -109,7 +109,7 @@ export class FrameReader {
     this.#isRestOurs = true
   }
 
-  /** Ends reading. */
+  /** Stops reading and releases all buffered bytes. */
   close(): void {
     this.#letGo()
     memoryPool.offFull(this.#leave)
@@ -126,7 +126,8 @@ export class FrameReader {
     this.#given = null
   }
 
-  /** Begins the next frame. Returns false until the head of the frame has arrived. */
+  /** Reads the size of the next frame and allocates memory for it. Returns false if the size and the API key have not
+   *  arrived yet. */
   #begin(): boolean {
     const available = this.#rest.length - this.#at
     if (available < SIZE_BYTES) return false
@@ -158,8 +159,8 @@ export class FrameReader {
     return this.#isMeant(here) ? this.#size : Math.min(this.#size, Math.max(TRUSTED_BYTES, here))
   }
 
-  /** True if enough of the frame has arrived to allocate the rest. So a peer that announces a large frame but sends few
-   *  bytes gets little memory. */
+  /** True if enough of the frame has arrived to justify allocating all of it. This keeps a peer from getting much
+   *  memory by announcing a large frame and sending only a few bytes. */
   #isMeant(here: number): boolean {
     return this.#o.hasRoom !== undefined && here >= this.#size / MEANT_SHARE
   }
@@ -171,7 +172,7 @@ export class FrameReader {
 
   #grow(size: number): void {
     const before = this.#frame
-    // Taking memory may fill a slab. The pool would then call `#leave`, which must not move the frame during this copy.
+    // Unregister `#leave` first: the allocation may fill a slab, and `#leave` would then move the frame mid-copy.
     if (this.#isFramePooled) memoryPool.offFull(this.#leave)
     this.#frame = this.#memory(size)
     before.copy(this.#frame, 0, 0, this.#filled)
@@ -194,7 +195,8 @@ function checkedSize(size: number, maxBytes: number): number {
   )
 }
 
-/** Recognises HTTP and TLS by the first four bytes, because browsers and TLS clients do connect to this port. */
+/** Recognises HTTP and TLS by the first four bytes, because browsers and TLS clients sometimes connect to this port by
+ *  mistake. */
 function foreignProtocol(size: number): string | null {
   const head = Buffer.alloc(SIZE_BYTES)
   head.writeInt32BE(size)

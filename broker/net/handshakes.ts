@@ -1,11 +1,12 @@
-// Limits what clients can take from a broker before they are authenticated: time, memory and the event loop.
+// Limits the resources that unauthenticated clients can use: connection time, memory, and time on the event loop.
 import type { Clock, Timer } from '../runtime/clock.ts'
 
 /** Time limit for the TLS handshake and the SASL login of a connection together. */
 export const HANDSHAKE_MS = 30_000
-/** Each unfinished handshake may hold about 100 KiB. */
+/** Maximum number of unfinished handshakes. Each may hold about 100 KiB. */
 export const HANDSHAKES_MAX = 2048
-/** The signature of a TLS handshake blocks the event loop for up to a few milliseconds. */
+/** Maximum number of TLS handshakes per turn of the event loop. Each needs a signature, which blocks the loop for up to
+ *  a few milliseconds. */
 const SIGNATURES_IN_TURN = 2
 
 interface Handshake {
@@ -15,7 +16,7 @@ interface Handshake {
 
 export class Handshakes {
   readonly #clock: Clock
-  /** By the address of the client, oldest first. */
+  /** The unfinished handshakes of each client address, oldest first. */
   readonly #byAddress = new Map<string, Set<Handshake>>()
   readonly #waiting: (() => void)[] = []
   #count = 0
@@ -24,7 +25,7 @@ export class Handshakes {
     this.#clock = clock
   }
 
-  /** Returns the function to call when the client is authenticated or its connection has ended. */
+  /** Starts tracking a handshake. Call the returned function when the client has authenticated or disconnected. */
   begin(address: string, close: (reason: string) => void): () => void {
     if (this.#count >= HANDSHAKES_MAX) this.#makeRoom()
     const ofAddress = this.#byAddress.get(address) ?? new Set()
@@ -52,7 +53,7 @@ export class Handshakes {
     })
   }
 
-  /** Clock.endOfTurn is not used, because it runs several rounds without reading the sockets in between. */
+  /** Uses setImmediate, because Clock.endOfTurn runs several rounds of callbacks without reading sockets in between. */
   #nextTurn(): void {
     setImmediate(() => {
       for (const resolve of this.#waiting.splice(0, SIGNATURES_IN_TURN)) resolve()
@@ -60,7 +61,8 @@ export class Handshakes {
     })
   }
 
-  /** Closes the oldest handshake of the address that has most, so that one machine cannot keep the others out. */
+  /** Finds the client address with the most unfinished handshakes and aborts its oldest, so that one machine cannot
+   *  lock out other clients. */
   #makeRoom(): void {
     const [oldest] = [...this.#byAddress.values()].reduce((most, each) => (each.size > most.size ? each : most))
     oldest?.abort(`more than ${HANDSHAKES_MAX} handshakes are unfinished`)

@@ -1,6 +1,6 @@
 // The listening sockets of one broker and their connections. Applies the limits, closes idle connections, and sends the
-// responses of all connections at the end of each turn of the event loop. A new connection passes the limits, the quota for
-// new connections, and the TLS handshake, in this order.
+// responses of all connections at the end of each turn of the event loop. A new connection is checked against the
+// connection limits, then against the connection rate quota, and then does the TLS handshake.
 
 import type { X509Certificate } from 'node:crypto'
 import { isBug, isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -43,7 +43,7 @@ export interface SaslEndpoint {
   guard(next: OnFrame, onLoggedIn: () => void, onFailed: (error: Error) => void): OnFrame
 }
 
-/** A socket from its acceptance until it is closed. */
+/** An accepted socket, tracked until it is closed. */
 interface Accepted {
   /** Replaced by the decrypted stream after a TLS handshake. */
   stream: ByteStream
@@ -54,7 +54,7 @@ interface Accepted {
 
 export interface Limits {
   readonly maxFrameBytes: () => number
-  /** The limit of one listener or, without a name, of the broker. */
+  /** The connection limit of the named listener, or of the whole broker if no name is given. */
   readonly maxConnections: (listenerName?: string) => number
   /** The number of connections that the limit of open files allows. */
   readonly maxSockets: number
@@ -74,7 +74,7 @@ export interface ListenerOptions {
 }
 
 const BACKLOG = 1024
-/** How long requests in progress and unread responses may delay the stop. */
+/** How long requests in progress and unread responses may delay shutdown. */
 const DRAIN_MS = 1500
 const REFUSALS_QUIET_MS = 10_000
 
@@ -139,7 +139,7 @@ export class Listeners {
   #accept(stream: ByteStream, endpoint: Endpoint): void {
     const address = plainAddress(stream.remoteAddress)
     const refusal = this.#refusal(address, endpoint.name)
-    // A socket that was reset before it was accepted has no address, so ACLs that deny a host could not apply to it.
+    // Also refuse a socket without an address (it was reset before the accept), because host ACLs cannot apply to it.
     if (refusal !== null || this.#closing || address === '') {
       stream.destroy()
       if (refusal) this.#tellRefused(address, refusal)
@@ -147,7 +147,7 @@ export class Listeners {
     }
     const accepted: Accepted = { stream, endpoint, address, endHandshake: () => {} }
     this.#count(accepted, 1)
-    // An error is followed by 'close'.
+    // Errors need no handling here, because 'close' always follows.
     stream.on('error', () => {}).once('close', () => this.#count(accepted, -1))
     const isAdmitted = this.#options.admit?.(address, endpoint.name) ?? true
     if (isAdmitted === true && endpoint.protocol === 'PLAINTEXT') this.#open(accepted)
@@ -216,7 +216,8 @@ export class Listeners {
     this.#tellUnauthenticated(accepted, error)
   }
 
-  /** A client with wrong settings reconnects many times a second, so each address gets one line a minute. */
+  /** Logs a failed handshake or login, at most once a minute per address, because a misconfigured client reconnects
+   *  many times a second. */
   #tellUnauthenticated({ endpoint, address }: Accepted, error: Error): void {
     const { logger } = this.#options
     const { name, protocol } = endpoint

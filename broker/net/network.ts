@@ -23,7 +23,8 @@ export interface ByteStream {
   setNoDelay(noDelay?: boolean): unknown
   /** `done` is called when the operating system has accepted the bytes, or with the error that ended the stream. */
   write(bytes: Uint8Array | string, done?: (error?: Error | null) => void): boolean
-  /** Only plain TCP sockets have it. It is -1 after the close, and must not be kept, because the number is reused. */
+  /** The file descriptor; only plain TCP sockets have one. It is -1 after the socket closes. Do not cache it, because
+   *  the operating system reuses the number. */
   readonly descriptor?: number
   cork(): void
   uncork(): void
@@ -75,14 +76,14 @@ export interface Login {
 
 export interface Network {
   /** Rejects with the system's error (`code`: EADDRINUSE, EACCES, ...). `onError` is called if one connection could not
-   *  be accepted; the listener stays. */
+   *  be accepted; the listener stays open. */
   listen(
     options: ListenOptions,
     onStream: (stream: ByteStream) => void,
     onError: (error: Error) => void
   ): Promise<Listening>
-  /** The stream emits 'connect', or 'error' (`code`: ECONNREFUSED, ETIMEDOUT, ...) and 'close'. Data written before is
-   *  sent after the connection is made. */
+  /** The stream emits 'connect', or 'error' (`code`: ECONNREFUSED, ETIMEDOUT, ...) and 'close'. Data written while
+   *  connecting is sent once the connection is established. */
   connect(host: string, port: number): ByteStream
   /** Present if the connections use TLS or SASL. */
   loginAt?(address: Address): Login
@@ -147,12 +148,12 @@ export const nodeNetwork: Network = {
   connect: (host, port) => receiving({ noDelay: true }).connect({ host, port, noDelay: true })
 }
 
-/** The code of a system's error: ECONNREFUSED, EADDRINUSE, ... */
+/** The code of a system error: ECONNREFUSED, EADDRINUSE, ... */
 export function systemCode(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException | null)?.code
 }
 
-/** Shows IPv4 addresses on an IPv6 socket as IPv4. */
+/** Converts an IPv4-mapped IPv6 address (::ffff:a.b.c.d) to plain IPv4. */
 export function plainAddress(address: string | undefined): string {
   return (address ?? '').replace(/^::ffff:/, '')
 }

@@ -14,9 +14,10 @@ const PIECE_BYTES = 1024 * 1024
 /** If at most this many bytes are left, they are sent as one piece. Otherwise a response with 1 MiB of records and a
  *  header would need a second, tiny piece. */
 const LAST_PIECE_BYTES = 1.5 * PIECE_BYTES
-/** A socket takes up to 4 MiB by default (net.ipv4.tcp_wmem). */
+/** Maximum bytes of a file span to send at once. A socket buffers up to 4 MiB by default (net.ipv4.tcp_wmem). */
 const SPAN_PIECE_BYTES = 4 * PIECE_BYTES
-/** Node.js reports that a full socket has room again only by finishing a write. So this much of a span is copied. */
+/** When the socket is full, this many bytes of a file span are copied and sent with a normal write. The completion of a
+ *  write is the only way in which Node.js signals that the socket is writable again. */
 const COPIED_SPAN_BYTES = 16 * 1024
 
 /** The responses of one call of `flush`, if they are too large for one write and are sent in pieces. */
@@ -151,7 +152,7 @@ export class Outlet {
         return
       }
     } catch (error) {
-      // The size of the response has been sent, so the client can only be told by the end of the connection.
+      // The response size is already sent, so the only way to report the error is to close the connection.
       stream.destroy(error as Error)
     }
     queueMicrotask(() => this.#taken())
@@ -170,7 +171,7 @@ export class Outlet {
   }
 }
 
-/** Removes the next piece from the parcel and returns it. The piece ends before a span. */
+/** Removes up to `bytes` bytes from the front of the parcel and returns them. Stops early at a file span. */
 function cut(parcel: Parcel, bytes: number): Buffer[] {
   const piece: Buffer[] = []
   for (let left = bytes; left > 0; ) {

@@ -47,7 +47,7 @@ export class PeerLink {
     this.#o = options
   }
 
-  /** True if there is a connection without a known problem. */
+  /** True if the connection exists and has not failed. */
   get isConnected(): boolean {
     return this.#isConnected
   }
@@ -149,7 +149,7 @@ export async function probeProcess(
   limitMs: number
 ): Promise<'answered' | 'refused' | 'silent'> {
   const timeoutMs = (): number => limitMs
-  // ApiVersions needs no login, whose round trips would count against the time limit.
+  // Skip the login. ApiVersions does not need it, and its round trips would count against the timeout.
   const withoutLogin = { connect: (host: string, port: number) => network.connect(host, port) }
   const link = new PeerLink({ network: withoutLogin, clock, clientId: 'probe', address: () => address, timeoutMs })
   try {

@@ -9,10 +9,10 @@ import { type ByteStream, systemCode } from './network.ts'
 
 export type { SecureContext, SecureContextOptions }
 
-/** The methods of a TLS socket from which the peer is identified. */
+/** The methods of a TLS socket that identify the peer. */
 export interface TlsPeer {
   getPeerX509Certificate(): X509Certificate | undefined
-  /** Whether the trust store vouches for the peer's certificate. */
+  /** Whether the peer's certificate was verified against the trust store. */
   readonly authorized: boolean
 }
 
@@ -34,7 +34,7 @@ export interface Encrypted {
   readonly certificate: X509Certificate | undefined
 }
 
-/** Loaded at the first use, so that a broker without TLS starts sooner. */
+/** Loads node:tls on first use, so that a broker without TLS starts faster. */
 export function nodeTls() {
   return process.getBuiltinModule('node:tls')
 }
@@ -68,7 +68,7 @@ export function acceptTls(
     socket.on('error', error => (systemCode(error)?.startsWith('ERR_SSL') ? refuse(tlsReason(error)) : resolve(null)))
     socket.once('secure', () => {
       socket.off('end', close)
-      // rejectUnauthorized only demands that a certificate is sent. The result of its verification is read here.
+      // Here rejectUnauthorized only requires that a certificate is sent, so check the verification result explicitly.
       const fault = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
       const certificate = clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
       if (certificate === undefined && clientAuth === 'required') refuse('the client has sent no certificate')
@@ -93,7 +93,7 @@ export function connectTls(plain: ByteStream, host: string, { context, checksHos
   return streamOf(socket, plain)
 }
 
-/** OpenSSL's messages also contain addresses and source files. `reason` is the part for people. */
+/** Returns the human-readable part of an OpenSSL error. The full message also has addresses and source file names. */
 export function tlsReason(error: Error): string {
   return (error as { reason?: string }).reason ?? /SSL routines:[^:]*:([^:]+)/.exec(error.message)?.[1] ?? error.message
 }
@@ -120,7 +120,8 @@ function transportOf(plain: ByteStream): Duplex {
   return transport
 }
 
-/** A TLS socket cannot be reset, and over an adapter it does not know its addresses. */
+/** Adapts a TLS socket to ByteStream. A TLS socket cannot send a TCP reset, so it is destroyed instead. If it does not
+ *  run on a real socket, it has no addresses, so they are copied from `plain`. */
 function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
   socket.resetAndDestroy = () => socket.destroy()
   if (plain instanceof Socket) return withOwnBuffer(socket)
@@ -130,12 +131,12 @@ function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
   return socket
 }
 
-/** Lets the socket decrypt into one buffer, instead of a new one for each record. This saves a third of the processor
- *  time for receiving. Node ignores its option `onread` for TLS over an existing socket, so the same fields are set here.
- *  If a version of Node lacks them, the socket stays as it is. */
+/** Makes the socket decrypt into one reused buffer, instead of a new buffer for each TLS record. This saves a third of
+ *  the CPU time for receiving. Node ignores the `onread` option for TLS over an existing socket, so this function sets
+ *  the internal fields behind that option. If a Node version lacks those fields, the socket is left unchanged. */
 function withOwnBuffer(socket: TLSSocket): TLSSocket {
   const switchOver = (): void => {
-    // Later records would overtake those that the stream has buffered.
+    // Do not switch while the stream has buffered data, because later data would be delivered ahead of it.
     if (socket.readableLength > 0) return
     socket.off('data', switchOver)
     const symbols = Object.getOwnPropertySymbols(socket)

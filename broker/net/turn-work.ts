@@ -4,14 +4,14 @@
 // passes while this process is not running.
 import type { Clock } from '../runtime/clock.ts'
 
-/** Limit for received bytes. The count may begin in the middle of a turn, so one turn can handle up to twice as many
- *  bytes. The same turn also has to write to files and send responses. */
+/** Limit on the bytes received per turn. It leaves time for the file writes and responses of the same turn. Counting
+ *  may start in the middle of a turn, so a turn can receive up to twice this amount. */
 export const TAKEN_BYTES = 512 * 1024
 /** Limit for sent bytes of large responses. Copying this many bytes takes one or two milliseconds. */
 export const SENT_BYTES = 4 * 1024 * 1024
-/** What a request costs besides its bytes, expressed in bytes. */
+/** The fixed overhead of one request, expressed as an equivalent number of bytes. */
 export const REQUEST_COST_BYTES = 4 * 1024
-/** Number of connections that continue in one turn, each with up to 256 KiB. */
+/** Maximum number of postponed connections that resume in one turn. Each may have up to 256 KiB to handle. */
 const GOING_ON_MAX = 32
 
 export class TurnWork {
@@ -27,12 +27,12 @@ export class TurnWork {
     this.#turnBytes = turnBytes
   }
 
-  /** True if nothing more may begin in this turn. */
+  /** True if the limit for this turn is used up. */
   get isOver(): boolean {
     return this.#isWatched && this.#leftBytes <= 0
   }
 
-  /** Counts finished work. Returns false if nothing more may begin in this turn. */
+  /** Counts finished work against the limit. Returns false if the limit for this turn is used up. */
   spend(bytes: number): boolean {
     this.#leftBytes -= bytes
     if (this.#leftBytes > 0) return true

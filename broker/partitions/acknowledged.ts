@@ -1,6 +1,6 @@
-// Waits until the high watermark of a partition includes every acknowledged record. Needed by requests for the end of a
-// partition: with acks=1, records are acknowledged before they are synced, and the high watermark follows as soon as
-// this broker has synced them.
+// Waits until the high watermark of a partition covers every acknowledged record. Requests for a partition's latest
+// offset need this: with acks=1, a record is acknowledged before it is synced, but the high watermark only advances
+// after the sync.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from './partition.ts'

@@ -49,8 +49,7 @@ function recordBytes({ responses }: ResponseOf<typeof fetch>): number {
 
 function countedChanges(measures: Measures, metadata: MetadataCache, alterPartition: AlterPartition): AlterPartition {
   return async request => {
-    // The response may arrive after the metadata has changed, so the sizes of the old in-sync sets are read before the
-    // request.
+    // Read the sizes of the old in-sync sets now, because the metadata may change before the response arrives.
     const before = new Map<string, number>()
     for (const { topicId = '', partitions = [] } of request.topics ?? []) {
       for (const { partitionIndex = 0 } of partitions) {

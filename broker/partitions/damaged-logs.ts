@@ -50,7 +50,7 @@ export class DamagedLogs {
     return leader !== NO_LEADER && leader !== nodeId && !isr.includes(nodeId) && !elr.includes(nodeId)
   }
 
-  /** Keeps the files on the disk under another name (storage/README.md, rule 4). */
+  /** Renames the damaged log's files instead of deleting them (storage/README.md, rule 4). */
   async setAside(topic: Topic, index: number): Promise<void> {
     const { catalog, logger } = this.#o
     const leader = topic.partitions[index]?.leader

@@ -27,27 +27,29 @@ export interface ReplicaDirectoriesOptions extends DirectoryReportsOptions {
   readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
-/** The replica counts per directory are cached for 1 ms per this many replicas, so that recounting stays cheap. */
+/** Counting the replicas in each directory takes longer with more replicas, so the counts are cached longer too: for
+ *  (number of replicas / REPLICAS_PER_MS) milliseconds. */
 const REPLICAS_PER_MS = 20
 
 type Replica = readonly [topic: Topic, index: number, assigned: Uuid]
 
 export class ReplicaDirectories {
   readonly reports: DirectoryReports
-  /** For each move that has caught up, the new directory. The metadata must name it during the switch. */
+  /** The target directory of each replica move whose copy has caught up. The metadata must name that directory while
+   *  the copy replaces the log. */
   readonly switching = new Map<Partition, Catalog>()
   readonly #o: ReplicaDirectoriesOptions
   readonly #known: readonly Uuid[]
-  /** Set if log.dirs names one directory. */
+  /** The only log directory, if log.dirs lists just one. */
   readonly #only: Catalog | undefined
-  /** Directories that the metadata named at the start, and that this process has not opened. */
+  /** Directories that the metadata assigned replicas to at startup, but that this process has not opened. */
   readonly #missing = new Set<Uuid>()
-  /** Reported directories that the metadata does not show yet. */
+  /** Directory assignments that were reported to the controller but are not in the metadata yet. */
   readonly #awaited = new Map<string, Uuid>()
   readonly #onAgreed = new Set<() => void>()
   /** Directories that AlterReplicaLogDirs has named for replicas that do not exist yet. */
   readonly #preferred = new Map<string, Catalog>()
-  /** The topics with a replica that could not be opened before the metadata was current. */
+  /** Topics with a replica whose opening was postponed until the metadata has caught up. */
   readonly #postponed = new Set<Uuid>()
   readonly #lost: TopicCounts
   #counts = new Map<Uuid, number>()
@@ -66,8 +68,9 @@ export class ReplicaDirectories {
     this.#lost = new TopicCounts(o.clock, data => o.logger.error(data, 'replicas-lost'))
   }
 
-  /** The directory ids for BrokerRegistration. They include missing directories, which the first heartbeat reports as
-   *  offline. Otherwise the controller would treat their replicas as empty, although the disk may be mounted again. */
+  /** The directory ids for BrokerRegistration. Missing directories are included, and the first heartbeat reports them
+   *  as offline. If they were left out, the controller would treat their replicas as empty, although the disk may only
+   *  be unmounted. */
   get registered(): Uuid[] {
     return [...this.#known, ...this.#missing]
   }
@@ -82,7 +85,7 @@ export class ReplicaDirectories {
     return catalog.online.filter(each => isCordonedDirectory(config, each.directory)).map(each => each.directoryId)
   }
 
-  /** Called when the metadata is current. Returns the replicas that have to be placed again. */
+  /** Called when the metadata has caught up. Returns the replicas whose directory has to be determined again. */
   async caughtUp(): Promise<[Topic, number][]> {
     const { catalog, metadata, nodeId } = this.#o
     const only = this.#only
@@ -103,19 +106,22 @@ export class ReplicaDirectories {
     return undecided
   }
 
-  /** Files of a deleted topic with the same name must not count as files of the replica. */
+  /** Sets aside files left by a deleted topic of the same name, so that they are not mistaken for this replica's
+   *  files. */
   async #setAsideOlderTopics([topic, partition, assigned]: Replica): Promise<void> {
     const topicPartition = { topic: topic.name, partition }
     const name = partitionName(topicPartition)
     for (const member of this.#o.catalog.online) {
       if (member.directoryId === assigned || !member.holdsUnopened(name)) continue
-      // The catalog reports an unreadable file when it opens the log, and a failed removal as its own failure.
+      // Errors can be ignored here: the catalog itself reports failed removals, and unreadable files when it opens a
+      // log.
       const topicId = await member.topicIdOf(name).catch(() => null)
       if (topicId !== null && topicId !== topic.topicId) await member.remove(topicPartition, 'stray').catch(() => {})
     }
   }
 
-  /** Renames the partition directories that no replica uses. Those of offline replicas may still be needed. */
+  /** Renames the partition directories that no replica uses. Skips the directories of offline replicas, which may still
+   *  be needed. */
   setAsideStrays(): Promise<void> {
     const { catalog, metadata } = this.#o
     return catalog.setAsideStrays(name => {
@@ -136,7 +142,8 @@ export class ReplicaDirectories {
     return this.#plan(topic, index)?.kind === 'offline'
   }
 
-  /** Called for each changed partition. Reports the directory of the replica if the metadata names another one. */
+  /** Called for each changed partition. Reports the directory of the replica to the controller if the metadata names a
+   *  different directory. */
   review(topic: Topic, index: number): void {
     if (!this.#isCaughtUp) return
     const assigned = this.#assigned(topic, index)
@@ -216,7 +223,8 @@ export class ReplicaDirectories {
     const only = this.#only
     const isImplied = isUnassigned(assigned) ? this.#impliesDirectory : this.#isReplaced && assigned !== LOST_DIRECTORY
     const isHome = isImplied || (assigned === only?.directoryId && only.futures.size === 0)
-    // Old metadata may not show that the replica was moved to a directory that has been removed since.
+    // Before the metadata has caught up, also require that the replica's files are in this directory. Stale metadata
+    // may not show that the replica moved to another directory, which has since been removed from log.dirs.
     if (
       only &&
       isHome &&
@@ -243,7 +251,7 @@ export class ReplicaDirectories {
     })
   }
 
-  /** Chooses the directory with the fewest replicas. A cordoned or full one is chosen only if there is no other. */
+  /** Chooses the directory with the fewest replicas. Cordoned and full directories are a last resort. */
   #choose(key: string): Uuid | null {
     const { catalog, config } = this.#o
     const { online } = catalog

@@ -14,7 +14,7 @@ import type { ReplicaDirectories, ReplicaDirectoriesOptions } from './directorie
 import type { Partition } from './partition.ts'
 
 const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
-/** How long a stopping broker waits until the controller has recorded the old directory of a replica again. */
+/** At shutdown, how long an interrupted move waits for the controller to record the replica's old directory again. */
 const STOP_MS = 2000
 
 /** cancelled: the replica stays or moves elsewhere. removed: the replica is deleted. stopped: the broker stops. */
@@ -39,7 +39,7 @@ export interface FutureReplica extends TopicPartition {
 export class DirectoryMoves {
   readonly #o: ReplicaDirectoriesOptions
   readonly #directories: ReplicaDirectories
-  /** The unfinished moves of each partition. All but the last one are ending. */
+  /** The unfinished moves of each partition. Only the last can be active; the earlier moves are being cancelled. */
   readonly #moves = new Map<Partition, Move[]>()
   readonly #turns = new Turns()
   readonly #copies: Lane
@@ -54,7 +54,8 @@ export class DirectoryMoves {
     this.#copies = new Lane(Math.max(1, o.config.get('num.replica.alter.log.dirs.threads') ?? o.catalog.members.length))
   }
 
-  /** Begins a move, and cancels a move to another directory. If the replica is in `target`, it stays there. */
+  /** Starts moving the replica to `target`, and cancels any move to a different directory. If the replica is already in
+   *  `target`, it stays there. */
   request(partition: Partition, target: Catalog): void {
     const earlier = this.#moves.get(partition) ?? []
     if (this.#isStopped || earlier.some(each => each.target === target && each.ending === null)) return
@@ -69,8 +70,8 @@ export class DirectoryMoves {
     })
   }
 
-  /** Begins the unfinished moves of the previous process again. Called when the metadata names the right
-   *  directories. */
+  /** Restarts the moves that were unfinished when the broker last stopped. Called once the metadata has the correct
+   *  directory for every replica. */
   async resume(): Promise<void> {
     const { catalog, metadata, openPartition } = this.#o
     for (const member of catalog.online) {
@@ -79,7 +80,8 @@ export class DirectoryMoves {
         const topic = metadata.image.topicsByName.get(found.topic)
         const partition = topic && openPartition(topic.topicId, found.partition)
         if (partition && !member.owns(partition.log) && !this.#moves.has(partition)) this.request(partition, member)
-        // If the original is lost, the copy may be all that is left of its records.
+        // If the original log is lost, keep the copy as a stray directory, because it may hold the only remaining
+        // records.
         else await dropFuture(member, found, topic && !partition ? 'stray' : 'delete')
       }
     }
@@ -137,11 +139,11 @@ export class DirectoryMoves {
       else logger.info({ ...facts, why: move.ending }, 'replica-move-ended')
       move.ending ??= 'cancelled'
       const isRecorded = await this.#withdraw(move, source)
-      // If the original cannot be read, the copy may be all that is left of its records.
+      // If the original log is unreadable, keep the copy as a stray directory: it may hold the only remaining records.
       const fate = partition.log.isOffline || isFailure(error, 'ERR_LOG_CORRUPT') ? 'stray' : 'delete'
       if (!this.#isStopped) await dropFuture(target, partition.topicPartition, fate)
-      // Empty the copy: a restart copies everything again, and Apache Kafka would accept a segment with a partial
-      // batch.
+      // At shutdown, keep the copy's directory but empty it. A restart copies everything again anyway. And if Apache
+      // Kafka were started on this directory, it would accept a copied segment that ends in a partial batch.
       else if (isRecorded && fate === 'delete') await future.copy.clear().catch(() => {})
     }
   }
@@ -153,8 +155,8 @@ export class DirectoryMoves {
     checkRunning(move)
   }
 
-  /** Undoes `#announce`. Returns false if the metadata may still name the new directory. Apache Kafka would then
-   *  replace the log by the copy. */
+  /** Undoes `#announce` by reporting the source directory again. Returns false if the metadata may still name the
+   *  target directory. In that case, Apache Kafka started on these directories would replace the log with the copy. */
   async #withdraw(move: Move, source: Catalog): Promise<boolean> {
     const { metadata, clock } = this.#o
     const { partition } = move

@@ -10,7 +10,7 @@ import type { Logger } from '../runtime/logger.ts'
 
 const REPORTS_PER_REQUEST = 2000
 const RETRY_MS = 200
-/** One of this many consecutive failures is logged. */
+/** While requests keep failing, a warning is logged only once per this many failures. */
 const FAILURES_PER_WARNING = 50
 
 export interface DirectoryChannel {
@@ -92,7 +92,8 @@ export class DirectoryReports {
       this.#retry = clock.after(RETRY_MS, () => void this.#send())
       return
     }
-    // A partition-level error means that the metadata has changed. The broker decides again when it reads the change.
+    // A report with a partition-level error is not retried. The error means that the metadata has changed, and the
+    // broker checks the replica's directory again when it applies that change.
     for (const report of sent) {
       const key = replicaKey(report.topicId, report.index)
       if (this.#reports.get(key) !== report) continue

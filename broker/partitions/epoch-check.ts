@@ -1,5 +1,5 @@
-// Compares the leader epoch in a request with the leader epoch that this broker knows. If one of them is older, the
-// request gets an error (KIP-320).
+// Compares the leader epoch in a request with the leader epoch that this broker knows. If they differ, the request gets
+// an error (KIP-320).
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
 import type { Located } from './partitions.ts'
@@ -12,8 +12,8 @@ function epochError(claimed: LeaderEpoch, leaderEpoch: LeaderEpoch): number {
   return claimed < leaderEpoch ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.UNKNOWN_LEADER_EPOCH
 }
 
-/** Returns the error for a request with this epoch, or NONE. An error in the epoch comes before NOT_LEADER_OR_FOLLOWER
- *  (Partition.scala, getLocalLog). */
+/** Returns the error for a request with this epoch, or NONE. An epoch error takes precedence over
+ *  NOT_LEADER_OR_FOLLOWER (Partition.scala, getLocalLog). */
 export function refusalOf(claimed: LeaderEpoch, { errorCode, leaderEpoch }: Located): number {
   if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return errorCode
   return epochError(claimed, leaderEpoch) || errorCode

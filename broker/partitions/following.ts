@@ -50,9 +50,9 @@ export class Following {
   onChange: () => void = () => {}
   #hasEnded = false
   #cutting: Promise<void> | null = null
-  /** Number of changes of the log start offset that are not durable yet. */
+  /** Number of log start offset updates that are not synced to disk yet. */
   #startsUnderWay = 0
-  /** Records that were received and have to wait for a truncation. */
+  /** Fetched records that can only be appended after the truncation in progress. */
   #records: Buffer | null = null
 
   constructor(options: FollowingOptions) {
@@ -60,8 +60,7 @@ export class Following {
     this.leaderId = options.leaderId
     this.leaderEpoch = options.leaderEpoch
     const { log, highWatermark } = options
-    // If this broker has led in an epoch without appending a record, no other log contains that epoch. So the epoch is
-    // removed.
+    // Drop leader epochs in which this broker led but appended no records, because no other replica's log has them.
     log.epochs.truncateFromEnd(log.logEndOffset)
     const { leaderId, leaderEpoch } = options
     this.#follower = follow({ leaderId, leaderEpoch, log: this.#logState(), highWatermark })
@@ -80,8 +79,8 @@ export class Following {
     return this.#cutting ?? Promise.resolve()
   }
 
-  /** True if the disk has less free space than its reserve. Replicas of client data may not use the reserve, but
-   *  internal topics may (storage/README.md, rule 8). */
+  /** True if the free disk space has fallen below the reserved amount. Ordinary topics may not use the reserved space,
+   *  but internal topics may (storage/README.md, rule 8). */
   get isShortOfRoom(): boolean {
     const { topicPartition, diskSpace } = this.#o.log.state.options
     return !INTERNAL_TOPICS.has(topicPartition.topic) && diskSpace.isLow
@@ -89,8 +88,8 @@ export class Following {
 
   /** Returns what to fetch, or null if there is nothing to fetch now. */
   ask(): FetchAsk | null {
-    // The leader decides from this replica's log start offset whether a DeleteRecords request is done. So the offset
-    // must be durable before a fetch reports it.
+    // Do not fetch while a new log start offset is not yet on disk. A fetch reports that offset, and the leader relies
+    // on it to complete DeleteRecords requests.
     return this.#hasEnded || this.#startsUnderWay > 0 ? null : askOf(this.#follower)
   }
 
@@ -225,7 +224,7 @@ export class Following {
         this.onChange()
       },
       error => {
-        // If the log went offline, storage has already reported that. A programming error has not been reported yet.
+        // Log only programming errors. The storage layer has already reported a log that went offline.
         if (isBug(error)) logger?.error({ err: error, ...this.#name(), ...how, from }, 'log-cut-failed')
         this.#cutting = null
         this.storageFailed()

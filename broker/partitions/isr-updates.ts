@@ -1,4 +1,4 @@
-// Sends proposed in-sync sets to the controller. One AlterPartition request is in flight per broker. The next one
+// Sends proposed in-sync sets to the controller. One AlterPartition request is in flight per broker. The next request
 // contains everything that was proposed in the meantime (AlterPartitionManager.scala, KIP-497). A request with an
 // unknown outcome is sent again, and its partition epoch tells the controller whether it was applied before.
 
@@ -35,9 +35,9 @@ interface Pending {
 /** The pause after a failure. It doubles with each consecutive failure, up to the maximum. */
 const SHORTEST_BACK_OFF_MS = 20
 const LONGEST_BACK_OFF_MS = 1_000
-/** The controller's final answers: after one of them, a proposal is not sent again. Each error in this list means that
- *  this broker or the controller has an outdated state of the partition, so only newer metadata helps (Partition.scala,
- *  handleAlterPartitionError). After any other error, the proposal is sent again. */
+/** Errors after which a proposal is not retried. Each means that this broker or the controller has stale state for the
+ *  partition, which only newer metadata can fix (Partition.scala, handleAlterPartitionError). All other errors are
+ *  retried. */
 const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.NONE,
   ErrorCode.OPERATION_NOT_ATTEMPTED,
@@ -50,8 +50,9 @@ const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.NEW_LEADER_ELECTED
 ])
 
-/** Converts the controller's response to an input for the leader. Returns null if the error does not show whether the
- *  controller accepted the ISR change. The change then stays pending until the metadata shows the result. */
+/** Converts the controller's response to an input for the leader's state machine (replication/leader.ts). Returns null
+ *  if the error does not show whether the controller accepted the ISR change. The change then stays pending until the
+ *  metadata shows the result. */
 export function inputOf(proposal: IsrProposal, answer: PartitionAnswer, nowMs: number): Input | null {
   const { errorCode, isr, partitionEpoch, leaderRecoveryState } = answer
   const proposedAt = proposal.partitionEpoch
@@ -84,7 +85,7 @@ export class IsrUpdates {
   propose(topicId: Uuid, index: number, proposal: IsrProposal, answered: (answer: PartitionAnswer) => void): void {
     if (this.#isStopped) return
     this.#waiting.set(keyOf(topicId, index), { topicId, index, proposal, answered })
-    // The request is not sent immediately, so that it contains all proposals of the current turn.
+    // Delay the request, so that it includes all proposals made in this turn of the event loop.
     if (!this.#isSending && this.#timer === null) this.#schedule(0)
   }
 
@@ -126,7 +127,7 @@ export class IsrUpdates {
     }
     this.#isSending = false
     if (this.#isStopped) return
-    // Proposals without an answer are sent again, unless there is a newer one.
+    // Retry the unanswered proposals, except where the partition already has a newer proposal.
     for (const [key, pending] of asked) if (!this.#waiting.has(key)) this.#waiting.set(key, pending)
     this.#inFlight = new Map()
     this.#failures = errorCode === ErrorCode.NONE ? 0 : this.#failures + 1
@@ -161,8 +162,8 @@ export class IsrUpdates {
     return { brokerId: this.#o.nodeId, brokerEpoch, topics }
   }
 
-  /** Passes each final answer to its proposal. All other answers are errors, after which the proposal is sent again.
-   *  Returns the last of these errors, or NONE. */
+  /** Passes each success or non-retriable error to the callback of its proposal. Proposals with other errors are
+   *  retried. Returns the last retriable error, or NONE. */
   #answer(response: Response): number {
     let failure: number = ErrorCode.NONE
     for (const { topicId, partitions } of response.topics) {

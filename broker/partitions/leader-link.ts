@@ -1,5 +1,5 @@
-// The connection of a replica fetcher to a leader: sends the requests and limits their time. If the fetcher gets new
-// partitions while a fetch waits at the leader, the fetch is interrupted.
+// The connection of a replica fetcher to a leader: sends the requests and enforces their timeouts. If the fetcher gets
+// new partitions while a fetch waits at the leader, the fetch is interrupted.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
@@ -41,13 +41,12 @@ const FETCH_VERSION = 18
 const LIST_OFFSETS_VERSION = 11
 const LATEST = -1
 const EARLIEST = -2
-/** A fetch leaves out partitions with a busy log. Such a fetch waits at the leader for at most this time, so that the
- *  next fetch can soon include these partitions. */
+/** The maximum wait time of a fetch that omits partitions because their logs are syncing or truncating. It is short, so
+ *  that the next fetch can soon include those partitions. */
 export const SHORT_WAIT_MS = 20
-/** A fetch tells the leader how long the response may be delayed (maxWaitMs). After this delay, the follower waits for
- *  PATIENCE_MS more. It closes the connection after that, long before replica.socket.timeout.ms. Large responses and
- *  slow networks may need more time, so PATIENCE_MS is doubled after the first time-out and again after the second, but
- *  not further. */
+/** How long the follower waits for a response beyond the fetch's maxWaitMs before it closes the connection. This is
+ *  much shorter than replica.socket.timeout.ms. Large responses and slow networks may need more time, so the value
+ *  doubles after each of the first two consecutive timeouts. */
 const PATIENCE_MS = 3_000
 const DOUBLED_AT_MOST = 2
 /** When partitions are added, a fetch that waits at the leader is interrupted after INTERRUPT_AFTER_MS, but not more
@@ -113,8 +112,8 @@ export class LeaderLink {
   }
 
   /** Interrupts a fetch that waits at the leader, because newly added partitions would have to wait for its response.
-   *  The connection of the fetch is closed, and the next fetch contains all partitions. This happens after a short
-   *  pause, in which more partitions may be added, and only if `isNeeded` still returns true then. */
+   *  First waits briefly, in case more partitions are added. Then, if `isNeeded` still returns true, closes the
+   *  connection. The next fetch contains all partitions. */
   interruptSoon(isNeeded: () => boolean): void {
     if (!this.#isWaiting || this.#interrupt !== null) return
     const waited = this.#o.clock.monotonicMs() - this.#interruptedMs

@@ -19,8 +19,8 @@ export class OffsetWaiters {
     return this.#waiters.length === 0
   }
 
-  /** Searches from the end, because requests usually arrive in the order of their offsets. Only a duplicate batch has
-   *  an earlier offset. */
+  /** Searches for the insertion point from the end, because requests usually arrive in the order of their offsets. Only
+   *  a duplicate batch has an earlier offset. */
   add(offset: Offset, waiter: Waiter): void {
     const offsets = this.#offsets
     let at = offsets.length
@@ -46,7 +46,7 @@ export class OffsetWaiters {
     this.#tell(this.#waiters.length, errorCode)
   }
 
-  /** Calls back the first `count` requests. The callbacks may add new ones. */
+  /** Calls back the first `count` requests. A callback may add new waiters. */
   #tell(count: number, errorCode: number): void {
     let told = this.#waiters
     if (count === told.length) {

@@ -1,5 +1,5 @@
-// Opens partitions, and contains all open partitions of this broker. A partition without data on the disk and without
-// replicas on other brokers is opened when it is first used. Until then it only exists in the metadata.
+// Opens partitions, and holds all open partitions of this broker. A partition that has no data on disk and no other
+// replicas is opened lazily, on first use. Until then it only exists in the metadata.
 import { isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
@@ -102,8 +102,8 @@ export class OpenPartitions {
     return !this.get(topic.topicId, index) && !this.#o.catalog.has({ topic: topic.name, partition: index })
   }
 
-  /** Opens a partition for its first use. Returns null if its log cannot be opened, or if the partition is not one of
-   *  those that are opened at their first use (`mayWait`). */
+  /** Opens a partition lazily, on first use. Returns null if the partition does not qualify for lazy opening
+   *  (`mayWait`), or if its log cannot be opened. */
   begin(topic: Topic, index: number): Partition | null {
     if (!this.mayWait(topic, index)) return null
     const log = this.#o
@@ -112,7 +112,8 @@ export class OpenPartitions {
     return log ? this.#add(topic, index, log) : null
   }
 
-  /** Opens a partition. Returns null if its log cannot be opened. Then only this partition is offline. */
+  /** Opens a partition. Returns null if its log cannot be opened. The partition is then offline; other partitions are
+   *  not affected. */
   async open(topic: Topic, index: number): Promise<Partition | null> {
     const { homeOf, logger } = this.#o
     const catalog = homeOf(topic, index)
@@ -133,8 +134,8 @@ export class OpenPartitions {
   #add(topic: Topic, index: number, log: Log): Partition {
     const { topicId } = topic
     const highWatermark = this.#o.catalog.memberOf(log).highWatermarkOf(log.topicPartition)
-    // If a literal begins with a spread and adds fields, V8 gives each such object its own hidden class. With many
-    // partitions, every access to the options would then miss the inline caches.
+    // Keep the spread last. If an object literal starts with a spread and adds fields, V8 gives each object its own
+    // hidden class. With many partitions, every access to the options would then miss the inline caches.
     const partition = new Partition({ topicId, log, highWatermark, ...this.#shared })
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()
     this.#byTopicId.set(topicId, partitions.set(index, partition))

@@ -118,7 +118,7 @@ export class Partition {
     return this.#leader?.highWatermark ?? this.#following?.highWatermark ?? this.#highWatermark
   }
 
-  /** The offset that the high watermark reaches as soon as this broker has synced all records that it has written. */
+  /** The value that the high watermark will have once this broker has synced all records written so far. */
   get acknowledgedEnd(): Offset {
     return this.#leader ? highWatermarkOnceSynced(this.#leader, this.log.writtenEndOffset) : this.highWatermark
   }
@@ -143,8 +143,7 @@ export class Partition {
     return this.#leader !== null && isUnderMinIsr(this.#leader)
   }
 
-  /** Like `hasTooFewReplicas`, but counts only replicas that can accept new records. Replicas with a full disk
-   *  cannot. */
+  /** Like `hasTooFewReplicas`, but does not count replicas that cannot accept records because their disk is full. */
   get hasTooFewTakers(): boolean {
     return this.#leader !== null && hasTooFewTakers(this.#leader)
   }
@@ -185,8 +184,8 @@ export class Partition {
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
       this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
       if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
-      // A loading coordinator waits for commits only while enough replicas are in sync. So it has to know about the new
-      // in-sync set.
+      // Notify the coordinator of the new in-sync set: while it loads, it waits for commits only if enough replicas are
+      // in sync.
       this.#tellCoordinator()
       return
     }
@@ -203,8 +202,8 @@ export class Partition {
       highWatermark: this.#highWatermark,
       nowMs
     })
-    // If this broker was already the leader, it still has all appended records and will acknowledge them. So waiting
-    // requests of producers do not fail.
+    // If this broker also led the previous epoch, it still has all appended records and will acknowledge them, so
+    // pending Produce requests need not fail.
     if (goesOn) this.#wakeAll()
     else this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#step({ kind: 'synced', syncedEndOffset: this.log.syncedEndOffset })
@@ -370,7 +369,7 @@ export class Partition {
 
   #advanced(to: Offset): void {
     this.#highWatermark = to
-    // Frees the memory of ended transactions, which no fetch does on a follower.
+    // Frees the state of ended transactions. A leader's fetches also do so, but a follower may serve none.
     this.log.state.producers.stableOffset(to)
     this.#committed.release(to)
     this.#tellCoordinator()

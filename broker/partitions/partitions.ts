@@ -60,7 +60,7 @@ export class Partitions {
   readonly #fetchers: ReplicaFetchers | null = null
   readonly #isrUpdates: IsrUpdates | null = null
   #ticking: Timer | null = null
-  /** False until this process is registered. Until then the metadata still describes an earlier process. */
+  /** False until this process has registered. Until then, the metadata describes the broker's previous process. */
   #isRegistered = false
   /** True once the metadata contains this process's registration. Only then may this process lead and follow. */
   #hasEntered = false
@@ -129,7 +129,7 @@ export class Partitions {
   }
 
   /** Called after the registration. Resolves when the metadata names the right directory for every replica. Until then
-   *  the broker must stay fenced, because the controller could elect a replica whose records are lost. */
+   *  the broker must stay fenced; otherwise the controller could elect a replica that has lost its records. */
   async reportDirectories(): Promise<void> {
     this.directories.reports.start()
     while (!this.directories.isAgreed) await this.settled()
@@ -146,8 +146,8 @@ export class Partitions {
     this.#enqueue(() => this.#placeAll(allPartitions(this.#options.metadata.image)))
   }
 
-  /** Called when this process is registered. If later metadata names this broker as a leader, this process is meant,
-   *  and not an earlier one. */
+  /** Called when this process has registered. From now on, leaderships that the metadata gives to this broker belong to
+   *  this process, not to the broker's previous process. */
   allowLeading(): void {
     this.#isRegistered = true
     this.#enqueue(() => this.#enter())
@@ -165,7 +165,7 @@ export class Partitions {
     if (replication) await this.#placeAll(allPartitions(metadata.image))
   }
 
-  /** Works in slices, so that other work continues while ten thousand partitions are updated. */
+  /** Updates the partitions in time slices, so that thousands of them do not block the event loop. */
   async #placeAll(targets: Iterable<[Topic, number]>): Promise<void> {
     const placing: Promise<void>[] = []
     await inSlices(this.#options.clock, targets, ([topic, index]) => {
@@ -230,8 +230,8 @@ export class Partitions {
     return { errorCode, partition: null, topic: topic.name, leaderId, leaderEpoch }
   }
 
-  /** Whether the replica has no usable log. Without its metadata directory, this broker serves no partition, because
-   *  other brokers may already lead partitions that this broker still considers its own. */
+  /** Whether the replica has no usable log. If the metadata directory has failed, all replicas count as offline: this
+   *  broker gets no more metadata, so other brokers may already lead partitions that it thinks it leads. */
   isOffline(topic: Topic, index: number, open: Partition | undefined): boolean {
     if (this.#options.catalog.isOffline) return true
     return open
@@ -306,8 +306,8 @@ export class Partitions {
     const partition = isToBegin ? await this.#openAnew(topic, index) : open
     if (partition === null || this.#stopped) return
     const { leader, leaderEpoch } = registered
-    // This change may be outdated: the partition may already have applied newer metadata or a newer response of the
-    // controller.
+    // Ignore a stale change: the partition already has a newer leader epoch, from later metadata or from a controller
+    // response.
     if (leaderEpoch < partition.leaderEpoch) return
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
     else if (leader === nodeId) await this.#roles.lead(partition, registered)
@@ -337,8 +337,8 @@ export class Partitions {
     await this.moves.forget(partition)
   }
 
-  /** Deletes files without waiting for the deletion, so that it does not delay leaderships. A new topic of the same
-   *  name is handled after the deletion. */
+  /** Starts deleting the files and returns at once, so that leader changes are not delayed. Creating a new topic with
+   *  the same name waits for the deletion. */
   #discard(removed: readonly TopicPartition[]): void {
     const { catalog, logger } = this.#options
     const removals = removed.map(each => catalog.remove(each))
@@ -369,9 +369,9 @@ export class Partitions {
       this.#roles.dropped(name, index)
     }
     for (const partition of partitions.values()) await this.#released(partition)
-    // The names of directories contain the topic's name, but not its id. After a restart, such a directory may already
-    // belong to a newer topic with the same name. So only the files of open partitions are deleted, because their topic
-    // id was checked. Damaged logs are deleted too, because they would block the newer topic.
+    // A directory name contains the topic's name but not its id, so after a restart the directory may belong to a newer
+    // topic of the same name. Therefore delete only the files of open partitions, whose topic id has been checked. Also
+    // delete damaged logs, because they would block the newer topic.
     const indexes = Array.from({ length }, (_, index) => index)
     const ours = indexes.filter(index => partitions.has(index) || this.#damaged.isRefused(name, index))
     this.#discard(ours.map(partition => ({ topic: name, partition })))

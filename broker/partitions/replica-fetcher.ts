@@ -37,8 +37,8 @@ interface Entry extends SessionMember {
 }
 
 const SHORTEST_BACK_OFF_MS = 20
-/** The shortest pause after a failure of a single partition. Usually the new leader of the partition has not read the
- *  latest metadata yet, and is ready a moment later. */
+/** The shortest backoff after a fetch fails for one partition. It is short because the usual cause is brief: the new
+ *  leader has not applied the latest metadata yet. */
 const SHORTEST_PARTITION_BACK_OFF_MS = 2
 /** While the disk is short of space, no records are fetched. The leader is asked only for its log start offset, at this
  *  interval. */
@@ -51,12 +51,12 @@ export class ReplicaFetcher {
   readonly #o: ReplicaFetcherOptions
   readonly #denials: PeerDenials
   readonly #entries = new Map<string, Entry>()
-  /** Partitions for which the session may have outdated values. */
+  /** Partitions whose fetch parameters may have changed, and have to be updated in the fetch session. */
   readonly #changed = new Set<Entry>()
   readonly #backingOff = new Set<Entry>()
   readonly #busy = new Set<Entry>()
-  /** Partitions in the current fetch that get no records, because there is no disk space. They leave the session after
-   *  the response. */
+  /** Partitions for which the current fetch asks for 0 bytes, because their disk is full. They are removed from the
+   *  session after the response. */
   readonly #short = new Set<Entry>()
   /** Partitions of the last response whose records are not synced yet. The next fetch waits for them briefly. */
   readonly #round = new Set<Entry>()
@@ -223,7 +223,7 @@ export class ReplicaFetcher {
   /** Passes the changed partitions to the session. */
   #updateSession(): void {
     const { config } = this.#o
-    // To the leader, 0 bytes mean that this broker's disk is full. So another value is sent if the setting is 0.
+    // Ask for at least 1 byte even if the setting is 0, because the leader takes 0 to mean that this disk is full.
     const wantedBytes = Math.max(1, config.get('replica.fetch.max.bytes'))
     const servesConsumers = selectsReplicas(config.get('replica.selector.class'))
     this.#throttling.admit(this.#changed, wantedBytes)
@@ -234,7 +234,8 @@ export class ReplicaFetcher {
       const isShort = ask !== null && entry.following.isShortOfRoom
       if (isShort) this.#short.add(entry)
       const maxBytes = isShort ? 0 : allowedBytes
-      // The session sends a new limit only for a partition that is added or has another offset.
+      // If the byte limit has changed, remove and re-add the partition. Otherwise the session would not send the new
+      // limit until the fetch offset changes.
       if (maxBytes !== entry.maxBytes) this.#session.set(entry, null)
       entry.maxBytes = maxBytes
       if (servesConsumers) entry.highWatermark = entry.following.highWatermark
@@ -296,8 +297,8 @@ export class ReplicaFetcher {
     if (errorCode !== ErrorCode.NONE) {
       this.#session.refused(errorCode)
       this.#failures++
-      // The first error usually means that the leader has lost the session. The next fetch opens a new session at once.
-      // Only repeated errors cause a pause.
+      // Back off only after repeated errors. The first error usually means that the leader has lost the fetch session,
+      // so the next fetch opens a new session at once.
       return this.#failures === 1
     }
     if (this.#failures > 0) this.#o.logger.info({ leaderId: this.leaderId }, 'replica-fetch-recovered')
@@ -324,8 +325,8 @@ export class ReplicaFetcher {
     return true
   }
 
-  /** Only the first partition with records gets a batch that exceeds its limit. Without a session the leader does not
-   *  rotate the partitions, so the follower does. */
+  /** Moves a partition to the end of the fetch order. Only the first partition with records may get an oversized batch,
+   *  so the partitions must take turns being first. Without a fetch session, the leader does not rotate them. */
   #moveToEnd(entry: Entry): void {
     const key = keyOf(entry.topicId, entry.index)
     if (this.#entries.delete(key)) this.#entries.set(key, entry)

@@ -1,6 +1,6 @@
-// Assigns partitions to replica fetchers. Each leader node has num.replica.fetchers of them, each with one connection.
-// The fetchers for a node are created when this broker begins to follow partitions of that node, and closed when it
-// follows none.
+// Assigns partitions to replica fetchers. There are num.replica.fetchers fetchers for each leader broker, each with one
+// connection. They are created when this broker starts following a partition of that leader, and closed when it no
+// longer follows any.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { ReplicationThrottle } from '../quotas/replication.ts'

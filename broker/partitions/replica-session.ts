@@ -12,8 +12,8 @@ const LARGEST_EPOCH = 2 ** 31 - 1
 export interface SessionMember {
   readonly topicId: Uuid
   readonly index: number
-  /** The values of this partition in the leader's session. Null if the partition is not in the session. Only the
-   *  session writes this field. */
+  /** The fetch parameters that the leader's session has for this partition, or null if the partition is not in the
+   *  session. Only the session writes this field. */
   sent: FetchAsk | null
   /** The maximum number of bytes to fetch. The session reads this value whenever it adds the partition to a request. */
   maxBytes: number
@@ -103,7 +103,8 @@ export class ReplicaSession {
   }
 }
 
-/** Groups only adjacent partitions of a topic, because the leader reads a full request in its order. */
+/** Groups partitions by topic without reordering them, because the leader serves a full fetch in request order. A topic
+ *  can therefore appear in several groups. */
 function inOrder(members: Iterable<SessionMember>): [Uuid, SessionMember[]][] {
   const groups: [Uuid, SessionMember[]][] = []
   for (const each of members) {

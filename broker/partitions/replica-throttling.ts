@@ -1,7 +1,7 @@
 // Applies the follower's replication throttle to the partitions of one replica fetcher. A throttled partition is left
-// out of Fetch requests until bytes are reserved for it, so it does not delay other partitions. It is then included
-// until it receives records. Meanwhile the leader rotates it to the front of the fetch session, where even a batch
-// above the size limit is returned.
+// out of Fetch requests until bytes are reserved for it, so it does not delay other partitions. With a reservation, it
+// stays in the requests until it receives records. This gives the leader time to rotate it to the front of the fetch
+// session, where it can get even a batch above the size limit.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -28,11 +28,12 @@ const WAIT_MS_MIN = 4
 
 export class ReplicaThrottling<Entry extends { readonly partition: Partition }> {
   readonly #o: ReplicaThrottlingOptions
-  /** The partitions without a reservation, the longest waiting first. */
+  /** Throttled partitions that are waiting for a byte reservation, in FIFO order. */
   readonly #waiting = new Set<Entry>()
   readonly #reserved = new Map<Entry, { readonly limit: ByteLimit; readonly bytes: number }>()
   readonly #progress = new Map<Entry, Progress>()
-  /** When the waiting partitions are examined again. Examining thousands before each fetch would delay the others. */
+  /** When to check the waiting partitions next. There may be thousands, so checking them before every fetch would slow
+   *  down the unthrottled partitions. */
   #dueMs = 0
 
   constructor(options: ReplicaThrottlingOptions) {
@@ -45,8 +46,8 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
     return Math.max(WAIT_MS_MIN, this.#dueMs - this.#o.clock.monotonicMs())
   }
 
-  /** Called before each fetch with the partitions that have changed. Reserves bytes for waiting partitions, and adds
-   *  those whose wait is over to `changed`. */
+  /** Called before each fetch with the partitions that have changed. Reserves bytes for waiting partitions, and adds a
+   *  partition to `changed` once it may be fetched. */
   admit(changed: Set<Entry>, wantedBytes: number): void {
     if (!this.#o.throttle.isActive && this.#waiting.size === 0) return
     const nowMs = this.#o.clock.monotonicMs()
@@ -106,8 +107,8 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
     this.#reserved.delete(entry)
   }
 
-  /** A replica that has caught up is not throttled, because that would delay producers: the leader's high watermark
-   *  depends on it even before it joins the ISR (replication/leader.ts). */
+  /** The throttle for this partition, or null. A replica that has caught up is not throttled, because that would delay
+   *  producers: the leader's high watermark waits for it even before it joins the ISR (replication/leader.ts). */
   #limitOf(entry: Entry): ByteLimit | null {
     const { throttle, nodeId, clock, config } = this.#o
     const limit = throttle.limitOf(entry.partition.topicPartition, nodeId)

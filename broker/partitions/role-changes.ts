@@ -58,8 +58,8 @@ export class RoleChanges {
   async lead(partition: Partition, registered: Topic['partitions'][number]): Promise<void> {
     const { config, metadata } = this.#o
     const wasLeader = partition.isLeader && partition.leaderEpoch === registered.leaderEpoch
-    // This broker stops following before it waits for the truncation in progress. Otherwise another truncation could
-    // begin during the wait.
+    // Stop following before waiting for the truncation in progress. Otherwise another truncation could start during the
+    // wait.
     if (partition.isFollower) this.resign(partition, registered.leaderEpoch, registered.leader)
     await partition.settled
     if (partition.log.isOffline) {

@@ -31,9 +31,10 @@ export function leaderRole(registered: Partition, image: MetadataImage, replicaL
   return { leaderEpoch, partitionEpoch, replicas, isr, eligible, replicaLagTimeMaxMs, minIsrMax, isRecovering }
 }
 
-/** The number of replicas, without those that a reassignment is adding. Otherwise a partition with one replica and
- *  min.insync.replicas=2 would refuse writes during its whole move. Adding replicas do count while the partition has
- *  eligible leader replicas, which must have every committed record (KIP-966). */
+/** The upper bound of the effective min.insync.replicas: the number of replicas, not counting replicas that a
+ *  reassignment is adding. If those counted, a partition with one replica and min.insync.replicas=2 would refuse writes
+ *  during its whole reassignment. They do count while the partition has eligible leader replicas, which must have every
+ *  committed record (KIP-966). */
 function minIsrMaxOf({ replicas, addingReplicas, elr }: Partition): number {
   return replicas.length - (elr.length === 0 ? addingReplicas.length : 0)
 }

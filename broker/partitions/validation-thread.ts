@@ -59,7 +59,7 @@ function end(ended: Worker): void {
   void ended.terminate()
 }
 
-/** Validates the batch in this thread. Used if no other thread can be started, or if it has failed. */
+/** Validates the batch on the main thread. This is the fallback if the worker thread cannot start or has failed. */
 function validateHere({ records, config, nowMs }: ToValidate): Validated {
   return validateClientBatch(asBuffer(records), config, nowMs)
 }

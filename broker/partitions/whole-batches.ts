@@ -4,7 +4,7 @@ import type { Log } from '../../storage/log/log.ts'
 
 const PIECE_BYTES = 1024 * 1024
 
-/** Returns complete batches from the one that contains `from` up to `upto`, in chunks of limited size. */
+/** Yields whole batches in chunks of limited size. Starts with the batch that contains `from`, and ends at `upto`. */
 export async function* wholeBatches(log: Log, from: Offset, upto: Offset): AsyncGenerator<Buffer> {
   let next = from
   while (next < upto) {

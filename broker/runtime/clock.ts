@@ -39,8 +39,9 @@ export const systemClock: Clock = {
   endOfTurn
 }
 
-/** A callback at the end of a turn often causes further callbacks: a file write completes produce requests, and their
- *  responses cause socket writes. This many rounds of callbacks run in one turn. All others run in the next turn. */
+/** Maximum rounds of end-of-turn callbacks per turn; further rounds run in the next turn. Several rounds are needed
+ *  because callbacks schedule more callbacks: a file write completes Produce requests, whose responses then need socket
+ *  writes. */
 const ROUNDS = 4
 let due: (() => void)[] = []
 let isRunning = false
@@ -73,7 +74,7 @@ export const systemRandom: Random = {
   uuid() {
     for (;;) {
       const text = randomBytes(16).toString('base64url')
-      // Kafka's tools read a leading '-' as an option (Uuid.randomUuid avoids it for the same reason).
+      // Retry if the id starts with '-', which Kafka's tools would parse as an option (as in Uuid.randomUuid).
       if (!text.startsWith('-') && text !== 'AAAAAAAAAAAAAAAAAAAAAA' && text !== 'AAAAAAAAAAAAAAAAAAAAAQ') return text
     }
   },

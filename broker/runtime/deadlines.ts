@@ -47,7 +47,7 @@ const EXPIRED_MAX = 128
 export class Deadlines {
   readonly #clock: Clock
   readonly #granularityMs: number
-  /** The head of the linked list for each duration in milliseconds. The earliest deadline comes first. */
+  /** For each duration in milliseconds, the head of a linked list of deadlines, earliest first. */
   readonly #lengths = new Map<number, Entry>()
   #lengthsKept = LENGTHS_KEPT
   #timer: Timer | null = null

@@ -24,8 +24,8 @@ export class Later<T> {
     else this.#failed(error)
   }
 
-  /** Registers the only callback. It runs at once if the result exists. Because of this method, the object can also be
-   *  awaited. */
+  /** Registers the only callback. It runs at once if the result exists. Naming it `then` also makes the object
+   *  awaitable. */
   // biome-ignore lint/suspicious/noThenProperty: code that is not time-critical may await this object
   then(done: (value: T) => void, failed: (error: unknown) => void): void {
     assert(this.#done === null, 'only one callback may wait for a result')

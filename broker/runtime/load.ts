@@ -1,19 +1,19 @@
 // The load that clients put on a partition or a broker, as one number that combines bytes and requests. The controller
-// places new leaders by it, and `moldau cluster balance` moves existing ones.
+// uses it to place new leaders, and `moldau cluster balance` uses it to move existing leaders.
 import type { Clock } from './clock.ts'
 import type { Measures } from './measures.ts'
 
 export interface Traffic {
   bytesIn: number
   bytesOut: number
-  /** Appends, and fetches of consumers that returned records. */
+  /** The number of appends plus the number of consumer fetches that returned records. */
   requests: number
 }
 
-/** A request takes roughly as much processor time as this number of bytes. */
+/** The fixed CPU cost of a request is roughly the cost of handling this many bytes. */
 const REQUEST_BYTES = 16 * 1024
 const SAMPLE_MS = 2000
-/** The weight of past load falls to 1/e in this time. */
+/** Time constant of the moving average: the weight of past load falls to 1/e in this time. */
 const MEMORY_MS = 60_000
 
 export function loadOf({ bytesIn, bytesOut, requests }: Readonly<Traffic>): number {
@@ -29,7 +29,7 @@ export function recentLoad(measures: Measures, clock: Clock): () => number {
     const elapsedMs = clock.monotonicMs() - sampledMs
     if (elapsedMs >= SAMPLE_MS) {
       const { bytesIn, bytesOut, produceRequests } = measures.allTopics()
-      // The counter of fetches is left out, because it includes the fetches of idle consumers and followers.
+      // Count only Produce requests, because the fetch counter includes empty fetches of idle consumers and followers.
       const total = loadOf({ bytesIn, bytesOut, requests: produceRequests })
       const perSecond = ((total - sampled) * 1000) / elapsedMs
       average += (perSecond - average) * (1 - Math.exp(-elapsedMs / MEMORY_MS))

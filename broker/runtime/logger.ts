@@ -11,7 +11,7 @@ export interface LogOptions {
   readonly level: LogLevel
   /** Destination; by default standard error with synchronous writes, so that a line survives a crash. */
   readonly to?: { write(line: string): unknown }
-  /** If true, the log has readable lines instead of JSON. */
+  /** If true, the logger writes human-readable lines instead of JSON. */
   readonly readable?: boolean
 }
 
@@ -53,7 +53,7 @@ function errorOnOneLine(error: unknown): unknown {
   return { ...parts, ...(cause === undefined ? {} : { cause }) }
 }
 
-/** `12:01:02.345 warn  topic created topic=orders partitions=3` */
+/** Formats a JSON line like this: `12:01:02.345 warn  topic created topic=orders partitions=3` */
 export function readableLine(json: string): string {
   const { time, level, msg, ...fields } = JSON.parse(json) as Record<string, unknown>
   const words = [String(time).slice(11, 23), String(level).padEnd(5), String(msg ?? '')]

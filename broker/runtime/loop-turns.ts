@@ -25,8 +25,8 @@ export const LONG_TURN_MS = 10
  *  the time on the wall clock is used instead, because reading the wall clock is ten times faster than reading the
  *  processor time. */
 const EXACT_FROM_MS = 4
-/** The exact measurement of a long turn also includes the short turns since the last time `cpuMs` was read. To limit
- *  this error, `cpuMs` is also read when these short turns add up to this time. */
+/** The processor time measured for a long turn also includes all short turns since `cpuMs` was last read. To limit this
+ *  error, `cpuMs` is read again whenever the short turns add up to this many milliseconds. */
 const REREAD_MS = 3
 
 export class LoopTurns {
@@ -134,7 +134,7 @@ export const systemLoop: LoopSource = {
   },
   everyTurn(fn) {
     let isCancelled = false
-    // Because of `unref`, the event loop still waits for events although an immediate is pending.
+    // `unref` lets the event loop sleep while this immediate is pending, so an idle loop does not spin.
     const again = (): void => {
       if (isCancelled) return
       fn()

@@ -1,8 +1,9 @@
 // Runs a replicated state machine, such as the controller or the groups of a partition. `decide` returns records and a
 // response. The records are appended and applied at once, so the next `decide` sees the newest state. The response is
-// held until its records are committed. A response without records may depend on earlier records, so it is held until
-// those are committed (as in Kafka's coordinator runtime, coordinator-common/.../CoordinatorRuntime.java). When the
-// leadership is lost or the log has failed, the state returns to what is committed.
+// held until its records are committed. If `decide` returns no records, its response may still depend on earlier
+// records, so it is held until those are committed (as in Kafka's coordinator runtime,
+// coordinator-common/.../CoordinatorRuntime.java). When the leadership is lost or the log has failed, the state returns
+// to what is committed.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { Later } from './later.ts'
@@ -28,7 +29,7 @@ export interface MachineState<R> {
   /** Reverts all records at or after offset `upto`. Only records below `upto` are committed. */
   rollback(upto: Offset): void
   /** Called when all records below `upto` are committed. These records are never reverted, so the state can discard the
-   *  values that they have replaced. */
+   *  old values that it kept for a rollback. */
   committed(upto: Offset): void
 }
 
@@ -78,8 +79,8 @@ export class Machine<R> {
     return this.#endOffset
   }
 
-  /** Calls `decide` with the newest state, and appends and applies the records at once. The result contains the
-   *  response as soon as the records are committed. */
+  /** Calls `decide` with the newest state, and appends and applies the records at once. The result resolves with the
+   *  response once the records are committed. */
   submit<T>(decide: () => Decision<R, T>): Later<T> {
     if (this.#closed) return failed(this.#closed)
     let decision: Decision<R, T>

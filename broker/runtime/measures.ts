@@ -1,6 +1,6 @@
 // The counters for /metrics that a broker updates while it works: requests and their times by API, records and bytes by
 // topic, changes of in-sync sets. All other metrics are computed when /metrics is read. These counters are updated for
-// every request, so an update takes only some ten nanoseconds and allocates almost no memory.
+// every request, so an update takes only tens of nanoseconds and allocates almost no memory.
 
 /** Upper bounds of the buckets in milliseconds. One more bucket counts all longer durations. */
 export const REQUEST_BUCKETS_MS = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000] as const

@@ -1,8 +1,8 @@
-// Limits log lines that clients can cause as often as they like: one line for each key and minute.
+// Rate-limits log lines that clients can trigger at will, to one line per key per minute.
 import type { Clock } from './clock.ts'
 
 const QUIET_MS = 60_000
-/** Limits the memory, and the number of lines in one minute. */
+/** Maximum number of tracked keys. This bounds both the memory and the number of lines per minute. */
 const KEYS_MAX = 1000
 
 export class QuietPeriods {

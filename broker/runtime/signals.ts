@@ -1,10 +1,10 @@
 // Signals that ask a process to end. One Ctrl-C can arrive twice: the terminal sends it to the whole process group, and
-// a parent such as npm or timeout passes it on too. The copy must not count as a second Ctrl-C, which ends the process
-// without cleaning up.
+// a parent such as npm or timeout passes it on too. The duplicate must not count as a second Ctrl-C, which would end
+// the process without cleaning up.
 
 /** The exit code is 128 plus the number of the signal, as in a shell. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
-/** A signal that follows the first one within this time is a copy of it. */
+/** A signal that arrives within this time after the first signal is treated as a duplicate. */
 const COPY_MS = 500
 
 type EndSignal = keyof typeof EXIT_CODES
@@ -15,7 +15,7 @@ export interface SignalSource {
   uptime(): number
 }
 
-/** Calls `listener` for each of these signals, except for copies of the first one. */
+/** Calls `listener` when one of these signals arrives. Duplicates of the first signal are ignored. */
 export function onEndSignals(
   source: SignalSource,
   names: readonly EndSignal[],
@@ -26,7 +26,7 @@ export function onEndSignals(
     source.on(name, () => {
       if (firstMs !== null && source.uptime() * 1000 - firstMs < COPY_MS) return
       listener(EXIT_CODES[name], name)
-      // The time is taken after the listener, because a copy waits while the listener runs.
+      // Read the time after the listener returns, because a duplicate signal is not delivered while the listener runs.
       firstMs ??= source.uptime() * 1000
     })
   }

@@ -1,5 +1,5 @@
 // Waiters for an event, such as fetches that wait until a partition has more records. With many consumers, every append
-// wakes all of them. So a wait only costs a few entries in sets, and no closures.
+// wakes all of them. Waiting must therefore be cheap: it adds a few entries to sets and allocates no closures.
 import type { Offset } from '../../protocol/types.ts'
 import type { Clock, Timer } from './clock.ts'
 
@@ -41,15 +41,15 @@ export class Waiters {
 
 /** If at least this many fetches are waiting, a partition wakes its consumers in rounds. */
 const CROWD = 8
-/** The pause after a round is this time multiplied by the number of woken consumers, but at most REST_MS_MAX. Waking a
- *  consumer takes about 25 us, a sixth of this time. */
+/** The pause after a round of wake-ups, per woken consumer. The whole pause is capped at REST_MS_MAX. Waking a consumer
+ *  takes about 25 us, a sixth of this value. */
 const REST_MS_EACH = 0.15
 const REST_MS_MAX = 5
 
 /** Waiting consumers of one partition. If there are fewer than CROWD, new records wake them at once. Otherwise the
  *  consumers are woken in rounds, and new records collect during the pauses between the rounds. Without these pauses,
- *  each record would cost a request and a response for each consumer. A consumer that still has to read records from
- *  before the last round does not wait for the next one. */
+ *  each record would cost a request and a response for each consumer. A consumer that has not yet read the records of
+ *  the last round is served without waiting. */
 export class PacedWaiters extends Waiters {
   readonly #clock: Clock
   #restsUntilMs = 0
@@ -71,8 +71,7 @@ export class PacedWaiters extends Waiters {
     } else this.#round()
   }
 
-  /** How long a consumer has to wait for the next round if it has read everything before `from`. Returns 0 if the
-   *  consumer does not have to wait. */
+  /** How long a consumer with fetch offset `from` has to wait for the next round of wake-ups; 0 if it need not wait. */
   restMs(from: Offset): number {
     if (this.#restsUntilMs === 0 || from < this.#toldEnd) return 0
     return Math.max(0, this.#restsUntilMs - this.#clock.monotonicMs())

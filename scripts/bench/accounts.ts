@@ -43,7 +43,7 @@ export function accountsOf(pids: readonly number[]): Accounts {
   }
 }
 
-/** Makes `peakMegabytes` start again from the current memory use, if the system allows that. */
+/** Resets `peakMegabytes` to the current memory use, if the system allows that. */
 export function forgetPeaks(pids: readonly number[]): void {
   for (const pid of pids) {
     try {

@@ -22,7 +22,8 @@ interface Side {
   readonly stage: Stage
 }
 
-/** Only the last ACL allows the load. Of the others, 100 name its topics and about 100 name its user. */
+/** Only the last ACL allows the benchmark's requests. Of the other ACLs, 100 name the benchmark's topics and about 100
+ *  name its user. */
 function aclAt(index: number) {
   const allowing = {
     resourceType: AclResource.TOPIC,

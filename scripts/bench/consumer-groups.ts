@@ -19,7 +19,7 @@ interface Place {
 
 type Result = Pick<Outcome, 'requests' | 'extra'>
 
-/** Members share these connections, because the row is about the coordinator. */
+/** Members share this many connections, because the benchmark measures the coordinator and not connection handling. */
 const CONNECTIONS = 50
 const RESTARTS = 4
 /** How long a member is away when it restarts. */
@@ -100,7 +100,7 @@ async function manyJoin(place: Place): Promise<Result> {
   return { requests: members.length, extra: { joinMs } }
 }
 
-/** The pause is the time for which a partition has no owner while all members restart, on average over the partitions. */
+/** Restarts all members and measures the pause: how long a partition has no owner, averaged over all partitions. */
 async function rollingRestart(place: Place): Promise<Result> {
   const members = Array.from({ length: RESTARTS }, () => newMember(place).start())
   await balanced(members, place)

@@ -1,5 +1,5 @@
-// A member of a consumer group (KIP-848) on a raw connection. Like a real client, it waits for the interval that the
-// broker names, and confirms a new assignment at once.
+// A member of a consumer group (KIP-848) on a raw connection. Like a real client, it uses the heartbeat interval that
+// the broker returns, and acknowledges a new assignment at once.
 import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { consumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
@@ -47,7 +47,7 @@ export class Consumer {
     await ask(this.#pipe, consumerGroupHeartbeat, 1, { ...this.identity, memberEpoch: -1 })
   }
 
-  /** Returns the time until the next heartbeat. */
+  /** Sends one heartbeat. Returns the time until the next heartbeat. */
   async #beat(): Promise<number> {
     const { errorCode, memberEpoch, assignment, heartbeatIntervalMs } = await untilDone('a heartbeat', async () => {
       const response = await ask(this.#pipe, consumerGroupHeartbeat, 1, { ...this.identity, ...this.#news })

@@ -1,5 +1,5 @@
-// Benchmark rows that compare one broker with one broker for each core (moldau.brokers). The load needs a part of the
-// same cores, which limits the ratio.
+// Benchmark rows that compare a single broker with one broker per core (moldau.brokers). The load generator runs on the
+// same cores, which limits the speedup.
 import { join } from 'node:path'
 import { usableCores } from '../../clients/machine/host.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
@@ -55,7 +55,7 @@ const row = (name: string, label: string, shape: ProduceShape): Row => ({
   what: `${label}: one broker, then one broker for each core`,
   durability: 'page-cache',
   unit: 'records',
-  // 1.7 times the rate on two cores.
+  // The goal is a speedup of 1.7 on two cores: cores / speedup = 2 / 1.7 = 1.18.
   goal: { label: `one broker for each core, ${label}`, within: { coresByGain: 1.18 } },
   shows: [
     { name: 'byOne', unit: 'x' },

@@ -54,8 +54,7 @@ export function recordBytesOf(frame: Buffer): number {
   return Math.max(0, frame.readInt32BE(partition + 38 + aborted * 16))
 }
 
-/** Checks that the fixed positions above are right for this broker. For this, one response of each row is decoded
- *  completely. */
+/** Checks the fixed field positions above against a fully decoded response. Done for one response per row. */
 function agree(frame: Buffer): void {
   const { body } = decodeResponse(fetch, FETCH_VERSION, frame)
   const records = body.responses[0]?.partitions[0]?.records

@@ -1,6 +1,6 @@
-// Measures the cost that every broker on this machine has: receiving bytes from a socket (and writing them to a file),
-// or sending bytes from memory or from a file. The bytes are not parsed. Runs as a separate process:
-//   node floor.js take|take-write|give|give-file FILE ANSWER-BYTES
+// Measures the floor, the minimum cost for any broker on this machine: receiving bytes from a socket (and writing them
+// to a file), or sending bytes from memory or from a file. The bytes are not parsed. Runs as a separate process: node
+// floor.js take|take-write|give|give-file FILE ANSWER-BYTES
 import { closeSync, openSync, readSync, rmSync, writeSync, writevSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { encodeResponse } from '../../protocol/frame.ts'

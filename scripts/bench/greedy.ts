@@ -25,7 +25,8 @@ export async function setUpGreedy(scene: Scene): Promise<Stage> {
   probe.close()
   let round = 0
   const measure = async (seconds: number): Promise<Outcome> => {
-    // With a new client id, each round begins with an unused quota, and so includes the burst that this allows.
+    // Use a new client id in each round, so that every round starts with an unused quota and includes the initial
+    // burst.
     const limitedId = `limited-${round++}`
     await setQuota(cluster.pipe, limitedId)
     const alone = await steady.measure(seconds)

@@ -21,8 +21,8 @@ export const KAFKA_PROGRAM: string = process.env.MOLDAU_KAFKA ?? '../shared/peer
 export const SAME_FOR_BOTH = ['group.initial.rebalance.delay.ms=0']
 const lastResorts = new Set<() => void>()
 process.on('exit', () => {
-  // The functions run in the reverse order of their registration. The function that removes a directory is registered
-  // before the functions that end the processes. So the processes end before their directory is removed.
+  // Run the cleanup functions in reverse order of registration. A directory's cleanup is registered before the cleanups
+  // of the processes that use it, so the processes are killed before the directory is removed.
   for (const each of [...lastResorts].reverse()) {
     try {
       each()
@@ -72,8 +72,8 @@ export async function said(child: ChildProcess, what: RegExp): Promise<RegExpExe
 }
 
 export function spawnMoldau({ program, settings, flags }: Launch, more: readonly string[], stdio: 'pipe' | 'ignore') {
-  // The measurements of the event loop come from /metrics. Some benchmark rows measure how a broker starts. These rows
-  // do not need /metrics, so their brokers run without the HTTP server.
+  // The HTTP server provides the event loop measurements (/metrics). Rows that measure startup do not need them, so
+  // their brokers run without the server.
   const http = stdio === 'pipe' ? '127.0.0.1:0' : 'off'
   const all = [`moldau.http.listener=${http}`, 'moldau.log.level=warn', ...SAME_FOR_BOTH, ...more, ...settings]
   const words = [...flags, program, 'start', ...all.flatMap(each => ['--set', each])]
@@ -118,8 +118,7 @@ export class KafkaHome {
     this.#forget()
   }
 
-  /** The broker is not a child of this process, so no event reports its end. This process checks repeatedly whether the
-   *  broker still runs. */
+  /** The broker is not a child of this process, so there is no exit event. Poll until it has exited. */
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (this.isRunning) process.kill(this.pid, signal)
     while (this.isRunning) await new Promise(done => setTimeout(done, 5))

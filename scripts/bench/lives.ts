@@ -58,7 +58,7 @@ async function withHome(scene: LifeScene, live: (home: Home) => Promise<Outcome>
   }
 }
 
-/** Runs `use`. If it throws, the broker is ended. */
+/** Runs `use`, and stops the broker if `use` throws. */
 async function during<T>(life: Life, use: () => Promise<T>): Promise<T> {
   try {
     return await use()

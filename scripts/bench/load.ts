@@ -1,6 +1,6 @@
-// The process that sends the requests of the benchmark. It receives one order at a time, which names a row and a broker
-// to measure. It reads how much CPU time, memory and disk the broker has used, at the beginning and at the end of a
-// measurement.
+// The process that sends the requests of the benchmark. It receives one command (an "order") at a time, which names a
+// benchmark row and the broker to measure. It reads how much CPU time, memory and disk the broker has used, at the
+// beginning and at the end of a measurement.
 
 import { freePort } from '../../clients/free-ports.ts'
 import { prepareCompression } from '../../protocol/records/compression.ts'

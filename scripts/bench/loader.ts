@@ -13,7 +13,7 @@ export class Loader {
   constructor(progress: (text: string) => void) {
     this.#child = fork(join(import.meta.dirname, 'load.js'), {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      // The default format is JSON, which cannot contain NaN.
+      // The default IPC format is JSON, which cannot represent the NaN values in the results.
       serialization: 'advanced'
     })
     // The signal is SIGTERM and not SIGKILL, so that the load process can end the brokers that it has started.

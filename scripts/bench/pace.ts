@@ -1,6 +1,6 @@
-// Two ways to send requests. `saturate` sends the next request of each lane when the previous one is answered. `paced`
-// sends at a fixed rate. It measures latency from the time at which the request was due, so a late sender does not hide
-// a slow broker.
+// Two ways to send requests. `saturate` keeps a fixed number of requests in flight, one per lane. `paced` sends at a
+// fixed rate and measures latency from the time at which the request was due, so a late sender does not hide a slow
+// broker.
 import { Histogram } from './histogram.ts'
 import type { Pipe } from './pipe.ts'
 import type { Outcome } from './workload.ts'
@@ -11,7 +11,7 @@ export interface Tally {
   bytes: number
 }
 
-/** Sends one request after the other on a connection. Several lanes can share a connection. */
+/** A sequence of requests on one connection, with one request in flight at a time. Lanes can share a connection. */
 export interface Lane {
   readonly pipe: Pipe
   /** Returns the next request. Its buffers stay unchanged until the response has come. */
@@ -77,7 +77,7 @@ function keepBusy(lane: Lane, endMs: number, tally: Tally, latency: Histogram): 
   })
 }
 
-/** Sends requests at a fixed rate, on all connections in turn. */
+/** Sends requests at a fixed rate, round-robin over the connections. */
 export async function paced(pools: readonly LanePool[], perSecond: number, seconds: number): Promise<Outcome> {
   const tally: Tally = { requests: 0, records: 0, bytes: 0 }
   const latency = new Histogram()

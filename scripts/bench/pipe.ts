@@ -1,5 +1,6 @@
 // One connection of the load process, with any number of requests in flight. Requests are encoded before the
-// measurement, and responses are checked in the receive buffer. So two cores are enough for a broker and its load.
+// measurement, and responses are checked in the receive buffer. This keeps the load process cheap enough to share two
+// cores with the broker.
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
 
@@ -16,13 +17,14 @@ export interface Access {
 }
 
 export class Pipe {
-  /** The listeners with security, by address. Every row can run on them, because it only passes addresses around. */
+  /** The TLS and login settings of each secured listener, by address. A row only needs the address, so any row can run
+   *  against a secured listener. */
   static readonly access = new Map<string, Access>()
   sentBytes = 0
   receivedBytes = 0
   readonly #socket: Socket
   readonly #waiting: Answered[] = []
-  /** If a response arrives in several pieces, only its first bytes are kept, up to this number. */
+  /** If a response arrives in several pieces, only this many of its leading bytes are kept. */
   readonly #keep: number
   #first = 0
   #size = -1

@@ -46,7 +46,7 @@ export function checkProduced(frame: Buffer, partitions = 1): number {
   return baseOffset
 }
 
-/** The same number of connections to each leader. Requests for a partition always go to its leader. */
+/** Holds an equal number of connections to each leader. Requests for a partition always go to its leader. */
 export class Connections {
   readonly all: Pipe[] = []
   readonly #of = new Map<string, Pipe[]>()
@@ -95,7 +95,8 @@ export class ProduceLane implements Lane {
   readonly #slot = new Slot()
   #turn: { next: number }
 
-  /** `turn` counts the requests. All lanes that use the same frames share it, so that they use the frames in turn. */
+  /** `turn` is a request counter. Lanes with the same frames share the counter, so that they send the frames
+   *  round-robin. */
   constructor(pipe: Pipe, frames: readonly Buffer[], shape: ProduceShape, turn: { next: number }) {
     this.pipe = pipe
     this.#frames = frames
@@ -172,7 +173,7 @@ function firehose(pipes: readonly Pipe[], frame: Buffer, shape: ProduceShape, cl
   return { measure, close }
 }
 
-/** Sends requests without responses. Each connection always has `depth` writes in progress. Returns the number of
+/** Sends requests that get no response. Each connection always has `depth` writes in progress. Returns the number of
  *  requests. */
 async function pour(pipes: readonly Pipe[], next: (n: number) => Buffer, endMs: number, depth: number) {
   let requests = 0

@@ -1,6 +1,6 @@
 // `npm run bench -- profile ROW`: shows which functions and system calls take the time of a benchmark row. Runs the row
 // twice, each time on a new broker. The first run uses V8's sampling profiler, whose file can be opened in the
-// developer tools of a browser. The second run counts system calls. Prints the first ten lines of each.
+// developer tools of a browser. The second run counts system calls. Prints the top ten entries of each run.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -70,7 +70,8 @@ export function callsOf(text: string): string[] {
   return lines.filter(line => !line.trimEnd().endsWith(' total'))
 }
 
-/** The broker runs from separate modules and not from the bundle, because the file names show where a function is. */
+/** Runs the broker from separate modules instead of the bundle, so that the profile shows each function's source
+ *  file. */
 function subjectOf(build: string, options: SubjectOptions): Subject {
   return moldauOf('moldau', build, { ...options, asModules: true })
 }
@@ -102,7 +103,7 @@ async function profiled(row: Row, build: string, place: SubjectOptions, options:
     if (/: round /.test(text)) fromMicros = Number(process.hrtime.bigint() / 1000n)
     options.progress(text)
   }
-  // A row may start two brokers, and both write a profile.
+  // A row may start two brokers, each writing a profile. The pid identifies the profile of the measured broker.
   let pid: number | undefined
   const placeOf: Subject['place'] = async each => {
     const found = await subject.place(each)

@@ -1,6 +1,6 @@
-// Benchmark rows with share groups. Workers take records from a topic that was filled before, and accept all of them.
-// Near the end of the topic, they start again as a new group. They send no heartbeats, because partition leaders do not
-// check the membership.
+// Benchmark rows with share groups. Workers take records from a prefilled topic, and accept all of them. Near the end
+// of the topic, they start again as a new group. They send no heartbeats, because partition leaders do not check the
+// membership.
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
@@ -112,9 +112,9 @@ async function setUpQueue(scene: Scene, shape: QueueShape): Promise<Stage> {
   await createGroup(cluster, topic, topic, partitions)
   const pipes = await Promise.all(Array.from({ length: workers }, () => Pipe.open(scene.bootstrap)))
   const wire = (): number => pipes.reduce((sum, each) => sum + each.sentBytes + each.receivedBytes, 0)
-  // The last records are left, so that no worker waits at the end of a partition.
+  // Stop before the last records, so that no worker has to wait at the end of a partition.
   const endOffset = batches * recordsPerBatch - 2 * workers * shape.maxRecords
-  // Exactly the size of the wanted records, so that no broker reads more of the log than it delivers.
+  // Ask for exactly the size of the wanted records, so that no broker reads more of the log than it delivers.
   const maxBytes = (shape.maxRecords / recordsPerBatch) * batch.length
   let groups = 0
   const measure = async (seconds: number): Promise<Outcome> => {

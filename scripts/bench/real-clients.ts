@@ -1,6 +1,7 @@
 // Benchmark rows whose load comes from franz-go or from Kafka's Java client. The programs in clients/ get the broker's
-// address, a topic, and the fetch size of a partition, which is 0 for a producer. For each number of milliseconds on
-// their input, they work that long and print the number of their records of 1 KiB.
+// address, a topic, and the fetch size of a partition, which is 0 for a producer. They read durations in milliseconds
+// from standard input. For each duration, they produce or consume 1 KiB records for that long and print the record
+// count.
 import { execFileSync, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,7 +19,7 @@ import { AHEAD, CannotRun, type Outcome, type Row, type Scene, type Stage } from
 
 const SOURCES = resolve(import.meta.dirname, '../../../scripts/bench/clients')
 const MIB = 1 << 20
-/** The client compiles its code and connects in this time. */
+/** Warm-up time for the client to connect and for its JIT compiler to run. */
 const CLIENT_WARM_SECONDS = 3
 
 type Command = [program: string, ...words: string[]]

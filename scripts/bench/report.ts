@@ -87,8 +87,8 @@ function ratioCells(row: Row, ratios: Record<string, number>, own: Figures): str
 
 const firstOf = ({ figures }: RowResult): Figures => [...figures.values()][0] ?? {}
 
-/** The results of the first subject divided by those of the second. Null if there are fewer than two subjects; the
- *  floor does not count. */
+/** The results of the first subject divided by those of the second. Null if there are fewer than two subjects, not
+ *  counting the floor (floor.ts). */
 export function ratiosBetween({ figures }: RowResult): Record<string, number> | null {
   const [first, second] = [...figures].filter(([name]) => !name.startsWith('floor'))
   return first === undefined || second === undefined ? null : ratiosOf(first[1], second[1])
@@ -131,7 +131,7 @@ export function jsonOf(results: readonly RowResult[], names: readonly string[]):
   return JSON.stringify({ ...Object.fromEntries(names.map(name => [name, bySubject(name)])), ratios, notes }, null, 2)
 }
 
-/** The results of one subject in the form of the markdown table. */
+/** Formats the results of one subject as a cell of the markdown table. */
 function reached(row: Row, figures: Figures | undefined): string {
   if (figures === undefined) return '-'
   if (row.shows !== undefined) {
@@ -174,7 +174,7 @@ export function markdownOf(results: readonly RowResult[], names: readonly string
   return [head, ...lines].join('\n')
 }
 
-/** Rows that were left out or shortened. */
+/** Returns notes about the rows that were skipped or shortened. */
 export function notesOf(results: readonly RowResult[]): string {
   return results.flatMap(({ row, notes }) => notes.map(note => `${row.name}: ${note.split('\n')[0]}`)).join('\n')
 }

@@ -1,6 +1,6 @@
 // Requests that are encoded before the measurement. Later, only the parts that differ between requests are overwritten:
-// the correlation id, and the sequence of an idempotent producer. The checksum covers that sequence, but it is
-// corrected without reading the batch again.
+// the correlation id, and the sequence of an idempotent producer. The batch's CRC covers the sequence, and is updated
+// incrementally, without reading the batch again.
 import { encodeRequest } from '../../protocol/frame.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { sequenceAfter, setCrc } from '../../protocol/records/batch.ts'
@@ -9,7 +9,7 @@ import type { Codec } from '../../protocol/records/compression.ts'
 
 /** Position of the correlation id in a frame, after the size, the API key and the version. */
 export const CORRELATION_ID_AT = 8
-/** Number of bytes before the end of the correlation id. */
+/** Length of a frame's start, up to and including the correlation id. */
 const HEAD_BYTES = 12
 /** Each request in flight has its own copy of a frame up to this size. For a larger frame, only the first bytes are
  *  copied, and the rest is shared. */

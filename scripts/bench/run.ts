@@ -11,8 +11,8 @@ import { CannotRun, type Measured, type Row, type Scene } from './workload.ts'
 export interface RunOptions {
   readonly seconds: number
   readonly rounds: number
-  /** Warm-up time for each row and subject. A virtual machine compiles its code while it runs. So for a subject on a
-   *  virtual machine, this time is multiplied by 3, or by 9 before the first row. */
+  /** Warm-up time for each row and subject. A subject that runs on the JVM gets 3 times as long, and 9 times as long
+   *  before its first row. */
   readonly warmSeconds: number
   readonly oldBytes: number
   readonly crashBytes: number

@@ -15,10 +15,11 @@ import type { SecuredBroker } from './workload.ts'
 export const CIPHER = 'TLS_AES_256_GCM_SHA384'
 export const MECHANISM = 'SCRAM-SHA-512'
 export const USER = 'bench'
-/** Apache Kafka lists a new user shortly before it accepts the user's logins. */
+/** How long to wait after creating a user: Apache Kafka lists a new user shortly before it accepts the user's
+ *  logins. */
 const PUBLISH_MS = 200
 
-/** The client offers one version, one cipher and one key exchange, so every broker has to use the same. */
+/** The client offers only one TLS version, cipher and key exchange, so that all brokers are compared on equal terms. */
 function tlsOf({ authority }: SecuredBroker): SecureContext {
   return createSecureContext({ ca: authority, minVersion: 'TLSv1.3', ciphers: CIPHER, ecdhCurve: 'X25519' })
 }

@@ -1,5 +1,5 @@
 // Starts the brokers for rows about security. moldau and Apache Kafka get the same settings. Each broker has a listener
-// for every security protocol; the one without security is for the preparation of a row.
+// for every security protocol; the PLAINTEXT listener is used to set up a row.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../clients/free-ports.ts'
@@ -24,7 +24,7 @@ export class SecuredBrokers {
     this.#directory = directory
   }
 
-  /** Ends the brokers of the previous row, and starts new ones. So brokers that are compared have done the same work. */
+  /** Replaces the brokers of the previous row with new ones, so that all compared brokers start from the same state. */
   async replace(kinds: readonly SecuredKind[] = []): Promise<SecuredBroker[]> {
     await this.end()
     return await Promise.all(kinds.map(kind => this.#start(kind)))

@@ -10,7 +10,8 @@ import { prepareAccess } from './secure-client.ts'
 import type { Outcome, Row, Scene, SecuredBroker, Stage } from './workload.ts'
 
 const LOGINS_PER_SECOND = 100
-/** At the rate of the row, the usual warm-up has too few logins for a virtual machine to compile their code. */
+/** Extra logins for the warm-up. At LOGINS_PER_SECOND, the usual warm-up has too few logins to trigger JIT
+ *  compilation. */
 const WARM_LOGINS = 3000
 const HOT_FETCH = { connections: 4, depth: 2, partitionBytes: 1 << 20, logBytes: 32 << 20, inOrder: false }
 

@@ -1,5 +1,5 @@
-// The subjects of the benchmark: moldau from a build folder, Apache Kafka, a broker that runs already, and the floor.
-// The floor is a process that only moves bytes.
+// The subjects of the benchmark: moldau from a build folder, Apache Kafka, an already running broker, and the floor.
+// The floor is a baseline process that only moves bytes (floor.ts).
 import { type ChildProcess, fork } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,12 +13,12 @@ export type Place = Pick<Scene, 'bootstrap' | 'pids' | 'configs' | 'isFloor' | '
 
 export interface Subject {
   readonly name: string
-  /** True if the subject runs on a virtual machine that compiles its code. It then gets more time to warm up. */
+  /** True if the subject runs on the JVM. It then gets more time to warm up, for JIT compilation. */
   readonly isVirtualMachine: boolean
   readonly isFloor: boolean
   /** Returns a running broker with the durability that the row needs, or null if the subject cannot run the row. */
   place(row: Pick<Row, 'durability' | 'floor' | 'name' | 'secured'>): Promise<Place | null>
-  /** How to start a broker, for rows that start and end brokers. Null if the subject is a broker that runs already. */
+  /** How to start a broker, for rows that start and end brokers. Null if the subject is an already running broker. */
   readonly launch: Launch | null
   end(): Promise<void>
 }
@@ -128,7 +128,7 @@ function syncing(durability: Durability): Record<string, string> {
   return durability === 'synced' ? { 'flush.messages': '1' } : {}
 }
 
-/** A broker that runs already, with its own settings. */
+/** An already running broker, which keeps its own settings. */
 export function runningAt(bootstrap: string, pids: readonly number[]): Subject {
   return {
     name: bootstrap,

@@ -1,6 +1,6 @@
-// Benchmark rows with consumers at the end of a log. They measure the time from when a record is due until every
-// consumer has it. One row has one producer and many consumers. The other row has one producer and one consumer at the
-// end of the log, while further consumers read an old topic from its beginning.
+// Benchmark rows with consumers at the end of a log. They measure the time from a record's scheduled send time until
+// every consumer has received it. One row has one producer and many consumers. The other row has one producer and one
+// consumer at the end of the log, while further consumers read an old topic from its beginning.
 import { decodeResponse } from '../../protocol/frame.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { baseOffset, lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
@@ -17,8 +17,8 @@ const RECORD_BYTES = 1024
 const MAX_BYTES = 1 << 20
 const WAIT_MS = 500
 const KEEP_BYTES = 512
-/** A number that occurs only once in a request. The request is encoded with this number as its offset, so that the
- *  position of the offset can be found. */
+/** A marker for finding the fetch offset in an encoded request: the request is encoded with this offset, and the bytes
+ *  are then searched for it. */
 const PLACE_HOLDER = 0x0a0b0c0d0e0f
 const OLD_PARTITIONS = 4
 const LATE_MS = 10_000

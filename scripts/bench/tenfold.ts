@@ -1,4 +1,4 @@
-// Other rows at ten times their size. They show whether time and memory grow faster than the data.
+// Variants of other benchmark rows at ten times the size. They show whether time and memory grow faster than the data.
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { livePartitions } from './lives.ts'
@@ -24,7 +24,8 @@ const producing = (shape: ProduceShape): Partial<Row> => ({
 })
 
 export const TENFOLD: readonly Row[] = [
-  // One CreateTopics request may write at most 10,000 records, including those of the topic and its settings.
+  // 9,990 partitions, because one CreateTopics request may write at most 10,000 metadata records, including the records
+  // for the topic and its settings.
   row('produce-10000p', 'as produce-1000p, 9,990 partitions', 'records', producing({ ...in16k, partitions: 9_990 })),
   ...[1, 10, 100].map(megabytes =>
     row(

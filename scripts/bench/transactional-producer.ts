@@ -55,7 +55,8 @@ export class TransactionalProducer {
     return producer
   }
 
-  /** Writes one batch to each of the first partitions. It must be the only write to them in this transaction. */
+  /** Writes one batch to each partition from 0 to `partitions` - 1. The batch has sequence 0, so it must be the only
+   *  write to these partitions in this transaction. */
   write(name: string, partitions: number): Promise<true> {
     const draft = {
       producerId: this.#producerId,

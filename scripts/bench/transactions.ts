@@ -18,7 +18,8 @@ interface CommitShape {
 }
 
 const READ_COMMITTED = 1
-/** The pause between two inputs of read-process-write. The previous transaction is then complete on both brokers. */
+/** The pause between two input records in the read-process-write row. It is long enough for the previous transaction to
+ *  complete, on either of the compared brokers. */
 const INPUT_PAUSE_MS = 2
 
 /** Repeats each of the transactions for `seconds`, all of them at the same time. */

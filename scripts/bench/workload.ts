@@ -3,8 +3,8 @@
 // repeatedly.
 import type { Histogram, Quantiles } from './histogram.ts'
 
-/** When a record is acknowledged. page-cache: after it was written, on both subjects. synced: after it was synced, on
- *  both subjects. default: as the broker does by default (moldau syncs, Apache Kafka does not). */
+/** When the brokers acknowledge a record. 'page-cache': after the write. 'synced': after the sync to disk. 'default':
+ *  each broker uses its own default (moldau syncs, Apache Kafka does not). */
 export type Durability = 'page-cache' | 'synced' | 'default'
 
 export type SecuredKind = 'with-authorizer' | 'without-authorizer'
@@ -60,7 +60,7 @@ export interface Measured extends Omit<Outcome, 'latency'>, Quantiles {
 export interface Lives {
   /** Prepares a directory before a broker starts on it for the first time. */
   prepare(directory: string, port: number): Promise<void>
-  /** Resolves when the process runs, which is before the broker is ready. `own` are settings of moldau. */
+  /** Resolves when the process runs, which is before the broker is ready. `own` has moldau-specific settings. */
   launch(directory: string, port: number, own?: readonly string[]): Promise<Life>
 }
 
@@ -86,11 +86,11 @@ export interface Stage {
   close(): Promise<void>
 }
 
-/** The goal of a row: limits on moldau's results, divided by those of the other subject. The keys are `rate`, `cpu`,
- *  `p50`, `p99` or the name of a result. */
+/** The goal of a row: limits on the ratios of moldau's results to the other subject's results. The keys are `rate`,
+ *  `cpu`, `p50`, `p99` or the name of a result. */
 export interface Goal {
   readonly label: string
-  /** Limits on moldau's own results, which are not divided. */
+  /** Absolute limits on moldau's results, independent of the other subject. */
   readonly within?: Readonly<Record<string, number>>
   readonly atLeast?: Readonly<Record<string, number>>
   readonly atMost?: Readonly<Record<string, number>>
@@ -113,7 +113,7 @@ export interface Row {
   readonly shows?: readonly { readonly name: string; readonly unit: string }[]
   /** The two results for which the documentation shows ratios. If omitted, these are the rate and the CPU cost. */
   readonly ratios?: { readonly rate: string; readonly cpu: string }
-  /** What the floor does for comparison: receive bytes (take), or send them (give). */
+  /** What the baseline process (floor.ts) does in this row: receive bytes ('take') or send them ('give'). */
   readonly floor?: 'take' | 'give'
   /** Set if the row needs new brokers with TLS and SASL, instead of the broker that the other rows share. */
   readonly secured?: readonly SecuredKind[]
@@ -125,7 +125,8 @@ export interface Row {
   readonly live?: (scene: LifeScene) => Promise<Outcome>
 }
 
-/** One row with page-cache acknowledgements on both brokers, and one with the defaults of each. */
+/** Returns two variants of a row: one in which both brokers acknowledge from the page cache, and one in which each
+ *  broker uses its default durability. */
 export function inBothDurabilities(row: Omit<Row, 'durability'>, goal: Omit<Goal, 'label'>): Row[] {
   return [
     { ...row, durability: 'page-cache', goal: { label: row.what, ...goal } },

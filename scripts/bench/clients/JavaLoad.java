@@ -1,4 +1,5 @@
-// The load of Kafka's Java client for scripts/bench/real-clients.ts, which describes the arguments, the input and the output.
+// Generates load with Kafka's Java client. scripts/bench/real-clients.ts describes the arguments, the input and the
+// output.
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

@@ -1,4 +1,4 @@
-// The load of franz-go for scripts/bench/real-clients.ts, which describes the arguments, the input and the output.
+// Generates load with franz-go. scripts/bench/real-clients.ts describes the arguments, the input and the output.
 package main
 
 import (
