@@ -35,7 +35,8 @@ export type Operation = Exclude<keyof typeof AclOperation, 'ANY' | 'ALL'>
 
 /** The name of the only resource of the type CLUSTER. */
 export const CLUSTER_NAME = 'kafka-cluster'
-/** As a literal resource name, it matches all resources of a type. As a host, it matches all addresses. */
+/** The wildcard. As a literal resource name, it matches all resources of a type. As a host, it matches all
+ *  addresses. */
 export const WILDCARD = '*'
 export const EVERY_USER = 'User:*'
 
@@ -49,7 +50,7 @@ export const OPERATIONS_OF: Readonly<Record<ResourceKind, readonly Operation[]>>
   USER: ['CREATE_TOKENS', 'DESCRIBE_TOKENS']
 }
 
-/** The value of a field with authorized operations if the client did not ask for them (KIP-430). */
+/** The value of an authorized-operations field in a response if the client did not request that field (KIP-430). */
 export const OPERATIONS_NOT_ASKED = -2147483648
 
 export interface Acl {

@@ -25,7 +25,7 @@ export function rangeOf(text: string): AddressRange | null {
   const address = addressOf(host)
   if (address === null) return null
   if (length === undefined) return { first: address, last: address }
-  // For an IPv4 address in IPv6 notation, the length could refer to 32 or to 128 bits.
+  // Refuse a prefix length on an IPv4-mapped address (::ffff:10.0.0.1): it could be meant out of 32 or 128 bits.
   if (host.includes(':') && address < IPV6) return null
   const freeBits = (address < IPV6 ? 32n : 128n) - BigInt(length)
   if (freeBits < 0n) return null
@@ -42,7 +42,7 @@ function ipv4Of(text: string): bigint | null {
 function ipv6Of(text: string): bigint | null {
   const url = `http://[${text}]`
   if (!/^[\da-f:.]+$/i.test(text) || !URL.canParse(url)) return null
-  // The URL parser validates the address, and converts a dotted ending to hexadecimal groups.
+  // The URL parser validates the address, and converts a trailing IPv4 part (::ffff:10.0.0.1) to hexadecimal groups.
   const [head = '', tail = ''] = new URL(url).hostname.slice(1, -1).split('::')
   const digitsOf = (groups: string): string =>
     groups

@@ -47,7 +47,7 @@ function isTextAt(text: string, bytes: Buffer, position: number, n: number): boo
 
 /** Decodes a uuid. The caller has checked that 16 bytes remain. */
 export function uuidAt(bytes: Buffer, position: number): Uuid {
-  // An absent topic id consists of zeros. That is common, so it is returned without creating a string.
+  // The zero uuid (no topic id) is common, so it is returned as a constant instead of a new string.
   if (bytes.readInt32BE(position) === 0 && bytes.readInt32BE(position + 12) === 0) {
     if (bytes.readInt32BE(position + 4) === 0 && bytes.readInt32BE(position + 8) === 0) return ZERO_UUID
   }

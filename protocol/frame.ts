@@ -33,8 +33,8 @@ export interface RequestHeader {
   readonly position: number
 }
 
-/** Reads the header of a request. If the API key or version is unknown, only the first eight bytes have a known format.
- *  They are enough to send an error response. In this case a client id that cannot be read is returned as null. */
+/** Reads the header of a request. If the API key or version is unknown, only the first eight bytes have a known format,
+ *  which is enough to send an error response. An unreadable client id is then returned as null instead of throwing. */
 export function parseRequestHeader(frame: Buffer): RequestHeader {
   if (frame.length < 8) throw malformed('a request shorter than its header', frame.length)
   const apiKey = frame.readInt16BE(0)

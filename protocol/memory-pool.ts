@@ -42,13 +42,13 @@ export class Slab {
     if (--this.#holds === 0) this.#pool.returned(this)
   }
 
-  /** Marks the slab as not reusable. For code that keeps a slice and never releases it. */
+  /** Marks the slab as never to be reused. Called by code that keeps a slice of the slab and will not release it. */
   lend(): void {
     this.#isLent = true
   }
 }
 
-/** A slab, or a part of a file that is sent instead of one. */
+/** Anything that stays held until a response is sent: a slab, or a range of a file that is sent with sendfile(2). */
 export type Holdable = Pick<Slab, 'hold' | 'letGo'>
 
 /** Several slabs that are held separately and released together. */
@@ -80,7 +80,8 @@ export class MemoryPool {
   #idle: Slab[] = []
   #idleBytes = 0
   #sizeInBytes = 0
-  /** The slab in which new requests get memory. The pool itself holds it until it is full. */
+  /** The slab from which new requests are allocated. The pool keeps its own hold on this slab until the slab is
+   *  full. */
   #current: Slab | null = null
   /** Callbacks of connections that are still receiving a request into the current slab. They are called when the slab
    *  is full (see `onFull`). */
@@ -99,8 +100,8 @@ export class MemoryPool {
     return this.#idleBytes
   }
 
-  /** Resets the pool with a new slab size. The garbage collector frees the slabs that are still held. For the
-   *  simulator, whose processes end without releasing memory. */
+  /** Resets the pool with a new slab size. Slabs that are still held are left to the garbage collector. Used by the
+   *  simulator, whose simulated processes end without releasing their memory. */
   renew(slabBytes: number): void {
     for (const slab of this.#slabs.values()) slab.lend()
     this.#slabs.clear()
@@ -136,8 +137,9 @@ export class MemoryPool {
     if (slab !== null) holds.add(slab)
   }
 
-  /** Registers a callback for a connection that is still receiving a request into the current slab. When the slab is
-   *  full, the connection has to move the received bytes and release the slab, so that the slab can be reused. */
+  /** Registers a callback for a connection that is still receiving a request into the current slab. It is called when
+   *  the slab is full, and must copy the received bytes elsewhere and release the slab, so that the slab can be
+   *  reused. */
   onFull(leave: () => void): void {
     this.#leavers.add(leave)
   }
@@ -175,8 +177,8 @@ export class MemoryPool {
 
   /** Called when the last holder has released the slab. */
   returned(slab: Slab): void {
-    // A slab larger than the limit on idle memory is not kept. To make room for it, all other idle slabs would be
-    // freed.
+    // A slab larger than IDLE_BYTES_MAX is not kept for reuse, because it would push all other idle slabs out of the
+    // pool.
     if (slab.isLent || slab.bytes.length > IDLE_BYTES_MAX) {
       this.#forget(slab)
       return

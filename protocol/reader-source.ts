@@ -1,6 +1,6 @@
 // Generates the source code of decoders. The generated code is fast for three reasons: the position is a local
-// variable, Buffer's read methods check the bounds, and one literal creates the whole object. So the objects of all
-// versions have the same hidden class.
+// variable; bounds checks are left to Buffer's read methods; and each object is created by one literal with all its
+// fields, so the objects of all versions share one V8 hidden class.
 
 import {
   ARRAY_ELEMENTS_MAX,
@@ -196,8 +196,8 @@ class ReaderWriter {
       `if (n * ${least} > end - p) throw malformed('${name} has more elements than fit into the bytes left', p)`
     )
     const count = this.#name()
-    // A short array is allocated with its exact size, because a growing array reserves space for seventeen elements at
-    // once. A long array grows while its elements are read. So a large declared length alone does not reserve memory.
+    // A short array is allocated with its exact size, because V8 reserves 17 elements when an empty array grows. A long
+    // array grows as its elements are read, so that a large declared length alone does not allocate memory.
     this.lines.push(`const ${count} = n`, `${local} = n <= ${SIZED_AT_ONCE} ? new Array(n) : []`)
     this.lines.push(`for (let ${index} = 0; ${index} < ${count}; ${index}++) {`, `let ${item}`)
     this.#value(item, element, name)

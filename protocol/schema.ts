@@ -35,8 +35,8 @@ interface Shape {
   readonly nullUpto: number
   /** Tag number (KIP-482), or -1 for an untagged field. */
   readonly tagNumber: number
-  /** The default value. Decoding also returns it at versions without the field. For a struct it is null or undefined;
-   *  undefined means that each inner field has its own default. For an array it is null or []. */
+  /** The default value, which decoding also returns at versions without the field. The default of a struct is null, or
+   *  undefined for "a struct whose fields all have their defaults". The default of an array is null or []. */
   readonly fallback: unknown
   readonly element: Field | null
   readonly fields: Fields | null
@@ -149,8 +149,8 @@ export interface Codec<T = unknown, D = T> {
   write(sink: Sink, draft: D): void
 }
 
-/** Generated code. Code that writes a message omits tagged structs with default values. `fields` contains the schemas
- *  of these structs. */
+/** The generated source code of a codec. `fields` holds the schemas of the tagged structs, which an encoder needs at
+ *  run time to omit a struct that equals its default. */
 export interface Source {
   readonly code: string
   readonly fields: readonly Field[]

@@ -14,7 +14,7 @@ export const SCRAM_MECHANISMS = Object.keys(SCRAM) as readonly ScramMechanism[]
 export const MIN_ITERATIONS = 4096
 export const MAX_ITERATIONS = 16384
 
-/** What a broker stores for a user. It is enough to check a login, but not to log in. */
+/** The credential that a broker stores for a user. It is enough to verify a login, but not to log in as that user. */
 export interface ScramCredential {
   readonly salt: Buffer
   readonly iterations: number
@@ -30,7 +30,7 @@ export function scramMechanismOf(id: number): ScramMechanism | undefined {
   return SCRAM_MECHANISMS.find(each => SCRAM[each].id === id)
 }
 
-/** Takes several milliseconds, in Node's thread pool. */
+/** Derives the salted password with PBKDF2. Takes several milliseconds, and runs in Node's thread pool. */
 export function saltPassword(
   mechanism: ScramMechanism,
   password: string,

@@ -39,7 +39,7 @@ export function putText(bytes: Buffer, position: number, limit: number, value: s
 
 function putLongText(bytes: Buffer, position: number, limit: number, value: string, compact: boolean): number {
   const n = Buffer.byteLength(value)
-  // Kafka refuses longer texts in both directions (MessageDataGenerator), also with compact lengths.
+  // Kafka refuses to write or read a longer string, even with a compact length prefix (MessageDataGenerator).
   if (n > 0x7fff)
     throw new MoldauError('ERR_TOO_LARGE', `a text of ${n} bytes is too long for a message; the limit is 32767`)
   if (position + 5 + n > limit) throw FULL
@@ -66,12 +66,12 @@ const SEXTETS = Uint8Array.from(
   (_, char) => (Buffer.from(`${String.fromCharCode(char)}A`, 'base64url')[0] ?? 0) >> 2
 )
 
-/** For so few bytes, this loop is faster than the native decoder of Buffer. */
+/** Writes the 16 bytes of a base64url uuid. For so few bytes, this loop is faster than Buffer's native decoder. */
 export function putUuid(bytes: Buffer, position: number, value: string): void {
   if (value.length !== 22) assert.fail(`not a uuid: ${value}`)
   for (let index = 0, bits = 0; index < 22; index++) {
     bits = (bits << 6) | (SEXTETS[value.charCodeAt(index)] as number)
-    // Of four characters, each but the first completes a byte.
+    // Four base64 characters make three bytes: the second, third and fourth character each complete one byte.
     if (index % 4 > 0) bytes[position++] = bits >> (6 - 2 * (index % 4))
   }
 }
@@ -227,7 +227,7 @@ export class Sink {
 
   /** Zigzag-encoded, 64 bits. */
   varlong(value: number): void {
-    // The encoding doubles the value, and the result would be inexact beyond 2^52. So the low six bits are encoded
+    // Zigzag encoding doubles the value, which would lose precision beyond 2^52. So the low six bits are encoded
     // separately.
     let magnitude = value < 0 ? -(value + 1) : value
     let byte = ((magnitude % 64) << 1) | (value < 0 ? 1 : 0)

@@ -32,8 +32,8 @@ class WriterWriter {
   readonly #version: number
   readonly #flexible: boolean
   #names = 0
-  /** Statements that are not emitted yet: they write values of fixed size, and #runBytes is the total size. `flush`
-   *  emits them with a single check of the free space. */
+  /** Pending statements that write fixed-size values, #runBytes bytes in total. `flush` emits them after a single check
+   *  for free space. */
   #run: string[] = []
   #runBytes = 0
 

@@ -57,8 +57,8 @@ export function int64(buffer: Buffer, at: number): number {
   return buffer.readInt32BE(at) * TWO_32 + buffer.readUInt32BE(at + 4)
 }
 
-/** An int64 beyond 2^53 is rounded when it is read. The rounded number can be 2^63, which does not fit into an int64.
- *  So a number that does not fit is replaced by the nearest int64. */
+/** Writes an int64, clamping the value to the int64 range. Clamping is needed because values beyond 2^53 are rounded
+ *  when they are read, and the rounded value can be 2^63, which does not fit. */
 export function putInt64(buffer: Buffer, value: number, at: number): void {
   const high = Math.floor(value / TWO_32)
   if (high > 0x7fffffff) {

@@ -119,8 +119,8 @@ export class RecordsWriter {
       this.#varint(value)
       return
     }
-    // The zigzag encoding doubles the value, and the result would be inexact beyond 2^52. So the low six bits are
-    // encoded separately.
+    // Zigzag encoding doubles the value, which would lose precision beyond 2^52. So the low six bits are encoded
+    // separately.
     const magnitude = value < 0 ? -value - 1 : value
     let rest = Math.floor(magnitude / 64)
     this.#bytes[this.#length++] = (magnitude % 64) * 2 + (value < 0 ? 1 : 0) + (rest > 0 ? 128 : 0)

@@ -47,9 +47,9 @@ export function decompress(codec: Codec, bytes: Buffer, maxBytes: number): Buffe
   }
 }
 
-/** The size of the output buffer. The last four bytes of gzip data contain the uncompressed size. With a buffer that is
- *  one byte larger than this size, decompression takes a single step, which halves its time. If the declared size is
- *  wrong, decompression takes longer, but the result is correct. */
+/** Chooses the size of zlib's output buffer from the uncompressed size that gzip declares in its last four bytes. With
+ *  a buffer one byte larger than that, decompression takes a single step, and half the time. A wrong declared size only
+ *  makes decompression slower. */
 function gzipChunkBytes(bytes: Buffer): number {
   const declared = bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
   return Math.min(Math.max(declared + 1, bytes.length, 64), GZIP_CHUNK_BYTES_MAX)

@@ -1,5 +1,5 @@
 // LZ4 frames as Kafka's Java client accepts them (KafkaLZ4BlockInputStream.java): version 1 with independent blocks.
-// The frame is parsed first to enforce the size limit, which the native package does not support.
+// The native package cannot limit the decompressed size, so this file parses each frame first and checks the limit.
 import { MoldauError } from '../failure.ts'
 import { optional } from './native.ts'
 
@@ -82,8 +82,8 @@ function parseFrame(bytes: Buffer): Frame {
   return { blocks, maxBlockBytes, end: need(at, 0) }
 }
 
-/** Throws ERR_TOO_LARGE if the decompressed data would exceed the limit. Blocks have a maximum size. The exact sizes
- *  are computed only if blocks of the maximum size would exceed the limit. */
+/** Throws ERR_TOO_LARGE if the decompressed data would exceed `maxBytes`. The exact size is computed only if the upper
+ *  bound (number of blocks times the maximum block size) exceeds the limit. */
 function checkSize(frame: Frame, maxBytes: number): void {
   if (frame.blocks.length * frame.maxBlockBytes <= maxBytes) return
   let total = 0
@@ -159,7 +159,7 @@ function decompressBlock(block: Buffer, maxBytes: number): Buffer {
   return out
 }
 
-/** A valid frame of uncompressed blocks. */
+/** Wraps the bytes in a valid LZ4 frame without compressing them. */
 function storedFrame(bytes: Buffer): Buffer {
   const head = Buffer.from([4, 34, 77, 24, OUR_FLAGS, OUR_BLOCK_SIZE, 0])
   head[6] = headerChecksum(head.subarray(4, 6))

@@ -36,7 +36,7 @@ export interface LogRecord {
 export interface DecodeLimits {
   /** Limit on the decompressed size of the records. */
   readonly maxBytes?: number
-  /** Earlier records are left out, which is much cheaper than decoding them. */
+  /** Records below this offset are skipped, which is much cheaper than decoding them. */
   readonly fromOffset?: Offset
 }
 
@@ -65,8 +65,8 @@ export class RecordCursor {
   readonly #count: number
   #seen = 0
   #at = 0
-  /** The end of the current record. While the length of the record is being read: the end of the payload. Reading
-   *  beyond this position is an error. */
+  /** Reading beyond this position is an error. It is the end of the current record, or the end of the payload while the
+   *  record's length field is being read. */
   #limit = 0
 
   constructor(buffer: Buffer, position: number, limits: DecodeLimits = {}) {

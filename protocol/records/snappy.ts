@@ -6,8 +6,8 @@ import { optional } from './native.ts'
 
 const MAGIC = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00])
 const HEADER = Buffer.concat([MAGIC, Buffer.from([0, 0, 0, 1, 0, 0, 0, 1])])
-/** A block is followed by the length of the next block, or by the magic bytes of the next frame. This number results if
- *  the magic bytes are read as a length. */
+/** The magic bytes of a frame, read as an int32. A block is followed either by the next block's length or by a new
+ *  frame, and this value tells the two apart. */
 const MAGIC_AS_LENGTH = MAGIC.readInt32BE(0)
 /** The default of SnappyOutputStream. */
 const BLOCK_BYTES = 32768
@@ -29,8 +29,8 @@ export function compressSnappy(bytes: Buffer): Buffer {
   const parts: Buffer[] = [HEADER]
   for (let from = 0; from < bytes.length; from += BLOCK_BYTES) {
     const plain = bytes.subarray(from, from + BLOCK_BYTES)
-    // This option makes the package return a copy. Without it the package returns external memory, which takes five
-    // times as long.
+    // `copyOutputData` makes the native package copy its result into an ordinary Buffer. Without the option it returns
+    // a Buffer backed by external memory, and the call takes five times as long.
     const block = native()?.compressSync(plain, { copyOutputData: true }) ?? literalBlock(plain)
     const length = Buffer.allocUnsafe(4)
     length.writeInt32BE(block.length)
@@ -98,7 +98,7 @@ function declaredLength(block: Buffer): number {
   throw damaged('a block has no valid size')
 }
 
-/** A valid block that consists of one literal. */
+/** Wraps the bytes in a valid Snappy block without compressing them: the block is a single literal. */
 export function literalBlock(plain: Buffer): Buffer {
   const head: number[] = []
   let rest = plain.length

@@ -1,12 +1,12 @@
 // Zstandard. Uses node:zlib if it supports Zstandard (Node.js 22.15 and later), otherwise WebAssembly, which takes
-// about 10 ms to load. The WebAssembly package allocates the size that a frame declares, so the frame is checked first.
+// about 10 ms to load. The WebAssembly package allocates whatever size a frame declares, so that size is checked first.
 import zlib from 'node:zlib'
 import { MoldauError } from '../failure.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE = 0x184d2a50
 const MAX_BLOCK_BYTES = 131072
-/** Beginning another frame takes as long as decompressing this many bytes. */
+/** The fixed cost of a frame: setting up its decompression takes as long as decompressing this many bytes. */
 const FRAME_BYTES = 1024
 /** The default level of Kafka and of zstd. */
 const DEFAULT_LEVEL = 3
@@ -99,7 +99,8 @@ function decompressFrame(bytes: Buffer, { largestBytes }: Frame, maxBytes: numbe
     return ready().decompress(bytes, Math.min(largestBytes, maxBytes))
   } catch (error) {
     if (error instanceof MoldauError) throw error
-    // If the frame declares no size, decompression can fail because the decompressed data exceeds the limit.
+    // A frame without a declared size also fails when its output exceeds the limit. So if the frame could be that
+    // large, report it as too large rather than as damaged.
     throw largestBytes > maxBytes ? tooLarge() : damaged('the frame is damaged', error)
   }
 }

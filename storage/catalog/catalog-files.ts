@@ -61,7 +61,7 @@ export class CatalogFiles {
     this.#highWatermarks = highWatermarks
     this.#syncedEnds = syncedEnds
     this.#cleanerPoints = cleanerPoints
-    // If the directory of a log is missing, its synced end is the only evidence that the log existed.
+    // Keep the recorded synced ends: if a log's directory is missing, they are the only evidence that the log existed.
     this.retain(syncedEnds.names())
   }
 
@@ -102,9 +102,9 @@ export class CatalogFiles {
     }
   }
 
-  /** Called before a new log is created. Throws if this topic already had a log under this name, because the new log
-   *  would assign the same offsets again. The directory of the old log may be missing. Or its partition.metadata is
-   *  damaged, so that the directory seems to belong to another topic. */
+  /** Called before a new log is created. Throws if the checkpoint files show that this partition of the same topic
+   *  already had synced records, because a new log would assign their offsets again. This happens if the old log's
+   *  directory is missing, or if its partition.metadata is damaged and names another topic. */
   checkNothingLost(name: string, topicId: Uuid | null, found: Uuid | null | undefined): void {
     const entry = this.#syncedEnds.entry(name)
     const end = topicId !== null && entry?.topicId === topicId ? entry.offset : 0
@@ -197,9 +197,9 @@ export class CatalogFiles {
     await this.writeRecoveryPoints(logs)
   }
 
-  /** Called before a log is truncated to `to`. Lowers the log's offsets in the files. The high watermark and the log
-   *  start offset are above `to` only after an unclean leader election. If the log start offset in the file were above
-   *  the log end, the next recovery would delete the whole log. */
+  /** Lowers the log's offsets in the checkpoint files, before the log is truncated to `to`. The high watermark and the
+   *  log start offset need lowering only after an unclean leader election. A recorded log start offset above the log
+   *  end offset would make the next recovery delete the whole log. */
   async lower(name: string, to: Offset, logs: Logs): Promise<void> {
     const log = logs.get(name)
     if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count })
@@ -223,8 +223,8 @@ export class CatalogFiles {
     if (this.#cleanerPoints.mayName(name)) await this.#cleanerPoints.update(() => this.#cleaned(logs, () => undefined))
   }
 
-  /** Makes created and renamed entries of the log directory durable. Concurrent calls share one sync. A call never uses
-   *  a sync that began before the call, because that sync may not cover the caller's changes. */
+  /** Syncs the log directory, so that created and renamed entries in it are durable. Concurrent calls share one sync,
+   *  but never one that is already running, because a running sync may not cover the caller's changes. */
   syncDirectory(): Promise<void> {
     this.#nextDirectorySync ??= this.#directorySync.then(() => {
       this.#nextDirectorySync = null
@@ -238,7 +238,8 @@ export class CatalogFiles {
   #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
     const entries: OffsetEntry[] = []
     for (const [name, log] of logs) {
-      // `isUnmade` is also set while a directory move pauses a log's writes. Such a log must stay in the checkpoints.
+      // Skip logs that are not on disk yet. `isUnmade` alone does not identify them, because it is also true while
+      // writes are paused for a move to another log directory.
       if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
       const { topic, partition } = log.topicPartition
       entries.push({ topic, partition, offset: offsetOf(log, name) })
@@ -250,9 +251,9 @@ export class CatalogFiles {
     return entries
   }
 
-  /** Limits an offset to the target of a truncation in progress. The truncation has ended when the number of completed
-   *  truncations has changed. The log end offset does not show this, because appends can bring the log back to its old
-   *  end. */
+  /** Caps an offset at the target of the log's running truncation, if there is one. The end of the truncation is
+   *  detected by the count of completed truncations. The log end offset would not do, because appends can restore its
+   *  old value. */
   #capped(log: Log, offset: Offset): Offset {
     const { name } = log
     const cap = this.#caps.get(name)

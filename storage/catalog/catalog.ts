@@ -37,7 +37,7 @@ import { Suspects } from './suspects.ts'
 
 export type { CatalogEvent, CatalogOptions, CatalogSettings } from './catalog-options.ts'
 
-/** Number of logs that are opened or closed concurrently: enough to use the disk, without blocking the event loop. */
+/** Number of logs opened or closed concurrently: enough to keep the disk busy, without blocking the event loop. */
 const AT_ONCE = 16
 
 type Found = Pick<Catalog, 'cleanShutdown' | 'wasUnused'> & { home: LogDirectory; suspects: Suspects; names: string[] }
@@ -289,7 +289,7 @@ export class Catalog {
         await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
       }
     } finally {
-      // The mark of a failed sync must be written before the process ends.
+      // If a sync has failed, wait until that is recorded on disk, so that the next startup knows about it.
       await this.parts.failure.settled()
       await this.snapshots.close()
     }
@@ -338,20 +338,20 @@ export class Catalog {
     }
   }
 
-  /** Keeps the files of a log unchanged, and does not open them in this process. */
+  /** Marks a log as unusable: its files are left unchanged, and this process will not open it. */
   refuse(name: string, error: MoldauError): void {
     this.#refused.set(name, error)
     this.#unclaimed.delete(name)
     this.#o.onEvent('error', 'log-corrupt', { directory: path.join(this.directory, name), err: error })
   }
 
-  /** Null if the directory of the partition names no topic. */
+  /** The topic id of the partition's log, or null if its directory has none in partition.metadata. */
   async topicIdOf(name: string): Promise<Uuid | null> {
     const open = this.parts.logs.get(name)
     return open ? open.state.options.topicId : await readTopicId(this.#o.files, path.join(this.directory, name))
   }
 
-  /** A new path for a directory of the partition that is not in service. */
+  /** A unique path for a directory of the partition that is not in service (`-delete`, `-stray` or `-future`). */
   pathFor(topicPartition: TopicPartition, fate: DirectoryFate): string {
     const uniqueHex = Buffer.from(this.#o.random.uuid(), 'base64url').toString('hex')
     return path.join(this.directory, fateName(topicPartition, fate, uniqueHex))

@@ -1,7 +1,7 @@
 // Moves a running log to another log directory (KIP-113). Its files are copied to a directory with the suffix
-// `-future`. For the last bytes the log is held: it accepts batches, but does not write them. The copy then gets the
-// name of the partition, the original is renamed for deletion, and the log writes the waiting batches to the copy. So
-// after a crash, every directory with the name of the partition contains all acknowledged records.
+// `-future`. While the last bytes are copied, the log's writes are paused: it accepts batches, but only queues them.
+// Then the copy is renamed to the partition's name, the original is renamed for deletion, and the queued batches are
+// written to the copy. So after a crash, every directory with the partition's name contains all acknowledged records.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
@@ -12,9 +12,10 @@ import { asFailure } from './directory-failure.ts'
 import { LogCopy, type Pace } from './log-copy.ts'
 import { partitionName } from './partition-names.ts'
 
-/** The copy has caught up when a round copies at most this many bytes. */
+/** The log is copied in rounds. The copy counts as caught up when a round has copied at most this many bytes. */
 const CAUGHT_UP_BYTES = 4 * 1024 * 1024
-/** Under heavy load the rounds stay larger. If they no longer shrink, this size is accepted. */
+/** Under heavy load, rounds may never get as small as CAUGHT_UP_BYTES. Once they stop shrinking, a round of at most
+ *  this size also counts as caught up. */
 const STEADY_BYTES = 64 * 1024 * 1024
 
 export class FutureLog {
@@ -47,7 +48,7 @@ export class FutureLog {
   /** Copies the log, and then replaces it by the copy. `beforeSwitch` is called when the copy has caught up. If the
    *  promise rejects, the log is still in its old directory. */
   async move(pace: Pace, beforeSwitch: () => Promise<void>): Promise<void> {
-    // Compaction would replace segments that are already copied.
+    // Pause compaction of this log during the move, because it would replace segments that are already copied.
     const cleaners = [this.#source.cleaner, this.#target.cleaner]
     try {
       for (const cleaner of cleaners) await cleaner.pause(this.#log)
@@ -76,7 +77,8 @@ export class FutureLog {
     await checked(0)
   }
 
-  /** Returns false if other work on the files of the log has come in between. */
+  /** Tries to switch the log to the copy. Returns false if the caller has to try again, for example because a
+   *  checkpoint or retention has worked on the log's files in the meantime. */
   async #trySwitch(pace: Pace): Promise<boolean> {
     const log = this.#log.state
     const { first } = log.segments
@@ -95,10 +97,11 @@ export class FutureLog {
         log.options = options
       })
     })
-    // A new log start offset must be stored in the directory that has the log after the switch.
+    // If the log start offset changes during the switch, delay recording it until the switch is over, so that it goes
+    // to the checkpoint file of the right log directory.
     log.options = { ...options, recordLogStart: () => held.then(() => log.options.recordLogStart?.()) }
     await held
-    // Starts the syncs that were due while the log was held. The writer reports their failure.
+    // Start the syncs that became due while writes were paused. If they fail, the writer reports that itself.
     log.writer.flush().catch(() => {})
     await switched
     return this.#target.owns(this.#log)
@@ -129,7 +132,8 @@ export class FutureLog {
     try {
       await checkpoints.syncDirectory()
     } catch (error) {
-      // The next start may or may not find the new name. So both directories stay, and neither gets more records.
+      // The rename may or may not be durable, so it is unknown which directory the next startup will use. Keep both,
+      // and take the log offline so that neither gets more records.
       this.#source.refuse(this.#name, asFailure(error))
       log.state.writer.fail(error, 'sync')
       return await failure.lose(asFailure(error))

@@ -39,8 +39,8 @@ export interface LogOpenerOptions {
 
 export class LogOpener {
   readonly #o: LogOpenerOptions
-  /** Limits how many directories are created concurrently. The catalog's own slots could cause a deadlock here: closing
-   *  a log occupies one of them, and may have to create the log's directory first. */
+  /** Limits how many directories are created concurrently. Sharing the catalog's Slots could deadlock: closing a log
+   *  occupies a slot there, and may first have to create the log's directory, which would need a second slot. */
   readonly #slots: Slots
   readonly #syncs: Slots
 
@@ -67,9 +67,9 @@ export class LogOpener {
     return Log.openUnmade({ make, ...this.optionsOf(topicPartition, topicId, config, true) })
   }
 
-  /** Durably creates the directory and its partition.metadata. If `first` is given, this file is created before
-   *  partition.metadata, so that one directory sync covers both files. The log directory is synced concurrently. If a
-   *  crash leaves only some of the files, they do no harm. */
+  /** Durably creates a partition's directory and its partition.metadata. `first` names an empty file to create before
+   *  partition.metadata, so that one directory sync covers both. The parent directory is synced concurrently. It is
+   *  harmless if a crash leaves only some of these files. */
   async make(name: string, topicId: Uuid | null, first?: string): Promise<void> {
     const { storage, checkpoints } = this.#o
     const { files } = storage

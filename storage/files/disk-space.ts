@@ -12,8 +12,8 @@ const RESERVE_SHARE = 0.01
 /** Appends resume when free space exceeds the reserve by this factor. Otherwise the broker could refuse and accept
  *  appends in quick succession. */
 const CLEARANCE = 1.1
-/** `onFilling` is called when free space falls below the reserve times this factor. That is 10 % of a small disk, and
- *  2.5 GiB of a large one. */
+/** `onFilling` is called when free space falls below the reserve times this factor. With the default reserve, that
+ *  threshold is 10 % of the disk or 2.5 GiB, whichever is smaller. */
 const WARNING = 10
 /** Free space is checked again after appends have used this fraction of the free space above the reserve, and at least
  *  BYTES_BEFORE_CHECK_MIN bytes. */
@@ -59,8 +59,8 @@ export class DiskSpace {
     return this.#isLow || isBeyond
   }
 
-  /** Whether free space was below the reserve at the last check. If so, reading this property starts further checks,
-   *  because without appends nothing else would notice that there is space again. */
+  /** Whether free space was below the reserve at the last check. While it was, reading this property triggers new
+   *  checks: appends, which normally trigger them, are being refused. */
   get wasLow(): boolean {
     if (this.#isLow && this.#isDue()) void this.check()
     return this.#isLow

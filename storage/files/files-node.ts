@@ -18,7 +18,7 @@ const fsync = promisify(fs.fsync)
 /** writev(2) takes at most this many buffers (IOV_MAX on Linux). */
 const BUFFERS_MAX = 1024
 
-/** Limit on the number of close calls that are pending in the thread pool. */
+/** Limit on the number of close(2) calls that are pending in the thread pool. */
 const CLOSING_MAX = 16
 
 /** Number of bytes read by one task of the thread pool. */
@@ -66,7 +66,7 @@ export class NodeFiles implements Files {
     this.#relieve = relieve
   }
 
-  /** Runs `work`. If it fails because no descriptor is left, and a descriptor can be freed, runs it again. */
+  /** Runs `work`, which opens a file. If no descriptor is left, tries to free one and runs `work` again. */
   #opening<T>(work: () => T): T {
     for (;;) {
       try {
@@ -96,7 +96,7 @@ export class NodeFiles implements Files {
   }
 
   close(fd: number): void {
-    // The result of close does not matter, because data is durable only through fdatasync.
+    // Errors from close(2) are ignored, because durability depends only on fdatasync.
     this.#paths.delete(fd)
     // A descriptor stays open while its close is pending. So beyond CLOSING_MAX pending calls, files are closed
     // synchronously.

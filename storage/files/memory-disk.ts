@@ -36,7 +36,7 @@ export class MemoryFile {
 
   read(buffer: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.sizeInBytes - position))
-    // Without this condition, newer versions of Node.js would throw in copy() when the position is beyond the end.
+    // Skip empty reads: in newer versions of Node.js, copy() throws if the position is beyond the end of the buffer.
     if (count > 0) this.#pages.copy(buffer, 0, position, position + count)
     return count
   }

@@ -82,7 +82,8 @@ export class OpenFiles {
     return this.#count - this.#idle.size >= this.#limit
   }
 
-  /** Whether a file may stay pinned until a client has read from it. Slow clients must not make syncs wait. */
+  /** Whether few enough files are pinned to pin one more for as long as a client takes to receive its bytes. The limit
+   *  keeps slow clients from making syncs wait. */
   get hasPinsToSpare(): boolean {
     return this.#count - this.#idle.size < this.#limit / 4
   }
@@ -121,7 +122,8 @@ export class OpenFiles {
     this.#count--
   }
 
-  /** Called when `file.path` names another file. The next use opens that file. Running reads keep their descriptor. */
+  /** Called when `file.path` now refers to a different file on disk. The next use opens the new file, while reads in
+   *  flight keep the old descriptor. */
   detach(file: OpenFile): void {
     if (file.pins === 0) this.close(file)
     if (file.fd === CLOSED) return

@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module'
 
 export interface Sendfile {
-  /** How many bytes at the beginning of this range the page cache has. Sending them does not wait for the disk. */
+  /** How many leading bytes of this range are in the page cache, and so can be sent without waiting for the disk. */
   cachedBytes(fd: number, position: number, length: number): number
   /** Returns the number of bytes that the socket has accepted, or -1. */
   send(socket: number, fd: number, position: number, length: number): number
@@ -30,8 +30,8 @@ export function sendfile(): Sendfile | null {
 function load(libc: 'gnu' | 'musl'): Sendfile | null {
   if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch)) return null
   try {
-    // The entry of ffi-rs is not used. It finds the C library with process.report, which blocks the event loop while
-    // it looks up the host name of every connected peer.
+    // Load the native binding directly, bypassing the main module of ffi-rs. That module detects the C library with
+    // process.report, which blocks the event loop while it looks up the host name of every connected peer.
     const besideEntry = createRequire(createRequire(import.meta.url).resolve('ffi-rs'))
     return callerOf(besideEntry(`@yuuang/ffi-rs-linux-${process.arch}-${libc}`))
   } catch {
@@ -44,7 +44,7 @@ function callerOf(binding: Binding): Sendfile {
   const ffiTypeTag = binding.FFITypeTag.Array
   // The empty path stands for the libraries that this process has already loaded.
   binding.open({ library: 'libc', path: '' })
-  // On both architectures, each integer argument and each address takes one register of 64 bits.
+  // On x64 and arm64, every integer or pointer argument is passed in a 64-bit register, so I64 fits all of them.
   const call = (retType: number, funcName: string, ...paramsValue: (number | Buffer)[]): number => {
     const paramsType = paramsValue.map(each =>
       typeof each === 'number' ? I64 : { ffiTypeTag, type: U8Array, length: each.length }
@@ -54,7 +54,7 @@ function callerOf(binding: Binding): Sendfile {
   const pageBytes = call(I32, 'getpagesize')
   const offset = Buffer.allocUnsafeSlow(8)
   return {
-    // The mapping is never accessed. It exists only because mincore(2) takes an address.
+    // Maps the range only because mincore(2) takes an address. The mapped memory is never accessed.
     cachedBytes(fd, position, length) {
       const before = position % pageBytes
       const bytes = before + length

@@ -2,11 +2,11 @@
 // one after another.
 import type { StorageClock } from './storage-clock.ts'
 
-/** After starting tasks for this time, `Slots` lets the event loop do other work before it starts the next task. */
+/** When `Slots` has been starting tasks for this long, it yields to the event loop before it starts the next one. */
 const TURN_MS = 4
 
-/** Runs a limited number of tasks at a time. The others wait and start in order of arrival. Even if the tasks never
- *  wait, the event loop can regularly do other work. */
+/** Runs a limited number of tasks at a time. Further tasks wait, and start in order of arrival. Yields to the event
+ *  loop regularly, even if the tasks themselves never wait for I/O. */
 export class Slots {
   #free: number
   readonly #waiting: (() => void)[] = []

@@ -18,7 +18,7 @@ export interface AbortedTransaction {
   readonly firstOffset: Offset
   /** The offset of the abort marker. */
   readonly lastOffset: Offset
-  /** No transaction that ends after this one begins below this offset. */
+  /** The last stable offset after this abort: every transaction that ends later begins at or above this offset. */
   readonly lastStableOffset: Offset
 }
 
@@ -37,7 +37,7 @@ export class AbortedIndex extends IndexFile {
     return lastOffset > Math.max(previous, firstOffset) && lastStableOffset <= lastOffset + 1
   }
 
-  /** Ignores a transaction that the index already covers, because recovery may read a marker again. */
+  /** Adds an aborted transaction, unless the index already covers it: recovery may read the same marker again. */
   append({ producerId, firstOffset, lastOffset, lastStableOffset }: AbortedTransaction): void {
     if (this.count > 0 && lastOffset <= lastOffsetIn(this.bytes, this.count - 1)) return
     const at = this.push()
@@ -49,8 +49,8 @@ export class AbortedIndex extends IndexFile {
     putInt64(bytes, lastStableOffset, at + STABLE_AT)
   }
 
-  /** Appends to `found` the aborted transactions that overlap the range between `from` and `upto`. Returns true if no
-   *  later segment can contain such a transaction. */
+  /** Appends to `found` the aborted transactions that overlap the range between `from` and `upto`. Returns true if
+   *  later segments need not be searched, because none of their transactions can overlap the range. */
   collect(from: Offset, upto: Offset, found: AbortedTransaction[]): boolean {
     for (let index = this.#countBelow(from); index < this.count; index++) {
       const entry = entryIn(this.bytes, index)
@@ -82,12 +82,12 @@ export class AbortedIndex extends IndexFile {
     return low
   }
 
-  /** This file is never preallocated, so zeros mean that entries are lost. */
+  /** Kafka and moldau never preallocate this file, so trailing zeros are lost entries, not padding. */
   protected override isPadding(): boolean {
     return false
   }
 
-  /** A damaged file stays as it is. The next start then finds the damage and rebuilds the index. */
+  /** Does not overwrite a damaged file, so that the next startup detects the damage and rebuilds the index. */
   override write(): void {
     if (!this.isBroken) super.write()
   }

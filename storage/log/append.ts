@@ -29,7 +29,8 @@ import { type RecordError, validateClientBatch } from './validate.ts'
 
 export interface AppendOptions {
   readonly leaderEpoch: LeaderEpoch
-  /** An append of a client is one batch, which is validated by the rules of its topic. Other origins are trusted. */
+  /** With the origin 'client', the append must be a single batch, and is validated against the topic's config. Batches
+   *  of the other origins come from the broker itself and are trusted. */
   readonly origin: 'client' | 'coordinator' | 'quorum'
   readonly nowMs: TimestampMs
   /** True if validate.ts has already accepted the batch. */
@@ -48,8 +49,8 @@ export type AppendResult =
       readonly bytes: number
     }
   | {
-      /** The producer has sent this batch before. The response is the same as the first time, and waits for the same
-       *  commit. */
+      /** The producer has sent this batch before. It gets the same response as the first time, once the original batch
+       *  is committed. */
       readonly kind: 'duplicate'
       readonly baseOffset: Offset
       readonly lastOffset: Offset
@@ -125,7 +126,8 @@ function updateProducer(log: LogState, batch: Buffer): void {
   try {
     log.segments.active.noteAborted(aborted)
   } catch (error) {
-    // The index could not be loaded. Without the entry, consumers would take the aborted records for committed ones.
+    // The index of aborted transactions could not be loaded. The log goes offline, because without the new entry,
+    // consumers would treat the aborted records as committed.
     log.writer.fail(error, 'write')
     throw error
   }
@@ -143,8 +145,8 @@ function take(log: LogState, batch: Buffer, base: Offset, last: Offset, timestam
   noteAppended(log, batch.length)
 }
 
-/** Checks the batch against the last five batches of its producer. After a restart, some of them may be missing in
- *  memory. So before a batch is refused, they are read from the log. */
+/** Checks the batch against the last five batches of its producer. After a restart, some of those five may not be in
+ *  memory. In that case they are read from the log, and a refused batch is checked again. */
 function checkProducer(log: LogState, batch: Buffer, origin: AppendOptions['origin']): ProducerVerdict {
   const verdict = log.producers.check(batch, 0, origin)
   const lacking = verdict.kind === 'refused' ? log.producers.lackingOf(batch, 0) : null
@@ -153,8 +155,8 @@ function checkProducer(log: LogState, batch: Buffer, origin: AppendOptions['orig
   return log.producers.check(batch, 0, origin)
 }
 
-/** Rolls the segment if necessary. If the system refuses a new segment file, the log goes offline, and the batch gets
- *  no offset. */
+/** Rolls the segment if necessary. Returns a refusal if the new segment file cannot be created; the batch then gets no
+ *  offset. That failure also takes the log offline, unless its cause is a shortage of file descriptors. */
 function roll(log: LogState, batch: NextBatch): Refused | null {
   try {
     rollFor(log, batch)
@@ -165,8 +167,9 @@ function roll(log: LogState, batch: NextBatch): Refused | null {
   return log.isOffline ? refused(ErrorCode.KAFKA_STORAGE_ERROR, 'a new segment could not be created') : null
 }
 
-/** Appends batches from the leader and keeps their offsets. The response may contain batches of a later epoch than the
- *  fetch request, because the leader was replaced in the meantime. These batches are ignored (KAFKA-18723). */
+/** Appends batches from the leader's fetch response, keeping their offsets. If the leader epoch has changed since the
+ *  fetch was sent, the response may contain batches with an epoch above `leaderEpoch`. Those batches are ignored
+ *  (KAFKA-18723). */
 export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: LeaderEpoch): void {
   assert(!log.truncation.isRunning)
   if (log.isOffline) throw new MoldauError('ERR_LOG_OFFLINE', 'the log is offline after a failed write or sync')
@@ -193,7 +196,8 @@ export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: Le
     updateProducer(log, batch)
     log.epochs.assign(epoch, base)
     take(log, batch, base, last, timestamp)
-    // The leader may run a release that stored timestamps without checking them, so retention has to verify them.
+    // The leader may run a moldau release that did not validate the timestamps in batch headers. So retention has to
+    // verify the segment's largest timestamp before it deletes the segment by age.
     log.segments.active.isAgeDoubtful = true
   }
 }

@@ -1,12 +1,13 @@
-// Remembers which parts of a segment file the page cache had a moment ago. Asking the system takes three calls, so each
-// question also covers the bytes that the consumer will read next. If the system evicts a page within that moment,
-// sendfile blocks the event loop while it reads the page from the disk; the bytes are correct in any case.
+// Checks whether a range of a segment file is in the page cache, and remembers the result for VALID_MS. A query takes
+// three system calls (mmap, mincore, munmap), so it also covers the bytes that the consumer will read next. If the
+// kernel evicts a page while the result is remembered, sendfile(2) blocks the event loop to read the page from disk,
+// but still sends the correct bytes.
 import type { Segment } from './segment.ts'
 import type { LogState } from './state.ts'
 
 const AHEAD_BYTES = 16 * 1024 * 1024
 const VALID_MS = 500
-/** For each segment. One consumer needs one range. */
+/** Maximum number of ranges remembered per segment. Each consumer of the segment needs one range. */
 const RANGES_MAX = 16
 
 interface Range {

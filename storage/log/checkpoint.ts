@@ -11,7 +11,7 @@ import type { LogState } from './state.ts'
 
 /** Recovery reads about 1 GB per second, so it checks this number of bytes in less than a tenth of a second. */
 const CHECKPOINT_BYTES = 64 * 1024 * 1024
-/** Number of segments whose index files are open at the same time. */
+/** Maximum number of segments whose index files a checkpoint opens and syncs concurrently. */
 const SEGMENTS_AT_ONCE = 4
 
 /** Starts a checkpoint when CHECKPOINT_BYTES have been appended since the last one. This limits what recovery has to
@@ -26,8 +26,8 @@ export function noteAppended(log: LogState, bytes: number): void {
   clock.endOfTurn(() => checkpointInBackground(log))
 }
 
-/** Starts a checkpoint and ignores its failure, because the log is then offline and has already reported the
- *  failure. */
+/** Starts a checkpoint without waiting for it. A failure is ignored here, because it has already been reported and has
+ *  taken the log offline. */
 export function checkpointInBackground(log: LogState): void {
   checkpoint(log).then(log.options.onRecoveryPoint, () => {})
 }
@@ -97,9 +97,9 @@ async function writeDown(log: LogState): Promise<Offset> {
   return end
 }
 
-/** Writes the indexes to their files. The time index of the active segment also gets the segment's largest timestamp.
- *  Recovery reads only the records after this checkpoint. If the record with the largest timestamp is before the
- *  checkpoint, recovery needs the time index to find the timestamp. */
+/** Writes the indexes to their files. First adds the active segment's largest timestamp to its time index: recovery
+ *  reads only the records after this checkpoint, so it would otherwise miss a largest timestamp before the
+ *  checkpoint. */
 function writeIndexes(log: LogState): Segment[] {
   const written: Segment[] = []
   for (const segment of log.segments) {
@@ -111,13 +111,13 @@ function writeIndexes(log: LogState): Segment[] {
   return written
 }
 
-/** Whether everything on the disk is up to date. This is true if the log never got a record, or got none since the last
- *  checkpoint. The epochs file may still lack an epoch that begins at the log end offset. This does no harm, because
- *  the next leader's epoch begins at the same offset and replaces it (LeaderEpochFileCache.assign). */
+/** Whether the log's files are up to date, which means that no record was appended since the last checkpoint, or ever.
+ *  The leader-epoch-checkpoint file may still lack an epoch that begins at the log end offset. That is harmless: the
+ *  next leader's epoch would begin at the same offset and replace the missing one (LeaderEpochFileCache.assign). */
 export function isWrittenDown(log: LogState): boolean {
   if (log.isOffline || log.recoveryPoint !== log.logEndOffset) return false
   if (log.isUnmade) return true
-  // If the file is larger because zeros were preallocated, `close` still has to remove them.
+  // A preallocated file that is longer than its data is not up to date: `close` still has to truncate it.
   const { active } = log.segments
   if (log.options.files.sizeOf(active.file.path) !== active.sizeInBytes) return false
   return log.snapshots.offsets.includes(log.logEndOffset) || (log.segments.sizeInBytes === 0 && log.logEndOffset === 0)

@@ -1,4 +1,4 @@
-// Takes a log out of service. No operation on it is possible afterwards.
+// Closes a log, with or without a final checkpoint. The log cannot be used afterwards.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { checkpoint } from './checkpoint.ts'
@@ -25,8 +25,8 @@ export async function discard(log: LogState): Promise<void> {
 
 /** Closes the log and renames its directory. The caller deletes the files later. */
 export async function remove(log: LogState, renamed: string): Promise<void> {
-  // If the directory is being created, `discard` waits for the end of this work. If nothing was ever appended, there is
-  // no directory to rename.
+  // If the log's directory is being created right now, `discard` waits until it exists. If the log is still unmade
+  // after that, nothing was ever appended, and there is no directory to rename.
   if (log.isUnmade) await discard(log)
   if (!log.isUnmade) log.options.files.rename(log.directory, renamed)
   log.directory = renamed

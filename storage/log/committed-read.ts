@@ -1,5 +1,5 @@
-// What a consumer with read_committed needs beside the records: how far it may read, and which of the transactions in
-// its records were aborted (KIP-98).
+// Computes two things for a fetch with read_committed (KIP-98): the last stable offset, which limits the read, and the
+// aborted transactions that overlap the returned records.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { baseOffset, producerId, recordCount } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -8,10 +8,10 @@ import type { ReadResult } from './read-result.ts'
 import { positionsIn } from './scan.ts'
 import type { LogState } from './state.ts'
 
-/** Every transaction with a record below this offset has its marker below the high watermark. */
+/** The last stable offset: every transaction with a record below it has its marker below the high watermark. */
 export function lastStableOffset(log: LogState, highWatermark: Offset): Offset {
   const stable = log.producers.stableOffset(highWatermark)
-  // DeleteRecords may have removed the first records of an open transaction.
+  // `stable` can be below the log start offset if DeleteRecords has removed the first records of an open transaction.
   return Math.min(highWatermark, Math.max(stable, log.logStartOffset))
 }
 
@@ -41,8 +41,9 @@ export function abortedIn(log: LogState, from: Offset, read: Readonly<Fetched>):
 
 type Fetched = Pick<ReadResult, 'endOffset'> & { records: readonly Buffer[] }
 
-/** Sorts transactions by their first record in the response. The protocol requires no order. But kafkajs takes at most
- *  one transaction from the front of the list for each record, and with another order it delivers aborted records. */
+/** Sorts aborted transactions by the position of their first record in the response. The protocol requires no order,
+ *  but kafkajs needs this one: for each record it looks only at the front of the list, so with any other order it
+ *  delivers aborted records to the application. */
 function inOrderOfRecords(found: AbortedTransaction[], records: readonly Buffer[]): AbortedTransaction[] {
   const finder = new AbortFinder(found)
   const ordered = new Set<AbortedTransaction>()

@@ -1,24 +1,24 @@
-// Reads for consumers. Compaction leaves some batches without any record, and others without their last records. So a
-// batch may have no record for the consumer, which means no record at or after the requested offset. A consumer that
-// receives only such batches may request the same offset forever (kafkajs does). So these batches are skipped: the
-// result begins with a batch that has a record for the consumer. Followers receive all batches.
+// Reads for consumers, skipping batches that compaction has emptied. Compaction can remove all records of a batch, or
+// its last ones. The batch may then have no "record for the consumer", that is, none at or after the fetch offset. A
+// consumer that receives only such batches may fetch the same offset forever (kafkajs does). So the result always
+// begins with a batch that has a record for the consumer, if there is one. Followers receive all batches.
 import { baseOffset, lastOffsetDelta, recordCount, sizeInBytes } from '../../protocol/records/batch.ts'
 import { isBadBatch, RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { ReadOptions, ReadResult } from './read-result.ts'
 import { positionsIn } from './scan.ts'
 
-/** If the records of a batch decompress to more than this, they are not examined, and the batch counts as one with a
- *  record for the consumer. */
+/** Limit on the decompressed size of a batch that `hasRecordFrom` inspects. A larger batch is assumed to have a record
+ *  for the consumer. */
 const LOOK_BYTES = 1024 * 1024
 
 interface Readable {
   read(from: Offset, o: ReadOptions): ReadResult | Promise<ReadResult>
 }
 
-/** Reads for a consumer. If no batch below `upto` has a record for the consumer, returns only the last batch, and
- *  reports a size of 0 bytes. Because of this size, a long poll keeps waiting. Clients that accept an empty batch (the
- *  Java client, librdkafka) continue after this batch, at the end of the log. */
+/** Reads for a consumer. If no batch below `upto` has a record at or after `from`, returns only the last batch, with a
+ *  reported size of 0 bytes so that a long-polling fetch keeps waiting. Clients that handle empty batches (the Java
+ *  client, librdkafka) use that batch to advance their position to the end of the log. */
 export function readForConsumer(log: Readable, from: Offset, o: ReadOptions): ReadResult | Promise<ReadResult> {
   const read = log.read(from, o)
   const checked = (result: ReadResult): ReadResult | Promise<ReadResult> =>
@@ -36,7 +36,7 @@ async function passOver(log: Readable, from: Offset, o: ReadOptions, first: Read
     if (found !== null) return found
     last = [lastBatch(read)]
     if (read.endOffset >= o.upto) break
-    // Without `holds`, the memory of skipped batches can be reused before the response is sent.
+    // `holds` is omitted, so that skipped batches do not occupy pool memory until the response is sent.
     read = await log.read(read.endOffset, { ...o, holds: undefined })
   }
   return { records: last, sizeInBytes: 0, endOffset: o.upto }

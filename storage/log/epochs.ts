@@ -55,8 +55,8 @@ export class LeaderEpochs {
     return this.#entries[this.#entries.length - 1]
   }
 
-  /** Adds the start offset of an epoch. Returns true if the entries have changed. Removes entries that contradict it,
-   *  since they describe truncated batches. Ignores the epoch -1 of very old batches. */
+  /** Records the start offset of an epoch, and returns true if the entries changed. Existing entries that conflict with
+   *  the new one are removed, because their batches were truncated. The epoch -1 of very old batches is ignored. */
   assign(epoch: LeaderEpoch, startOffset: Offset): boolean {
     const latest = this.latest
     if (epoch < 0 || (latest?.epoch === epoch && startOffset >= latest.startOffset)) return false

@@ -4,8 +4,8 @@ import path from 'node:path'
 import type { Offset } from '../../protocol/types.ts'
 
 export type FileKind = 'log' | 'index' | 'timeindex' | 'txnindex' | 'snapshot'
-/** cleaned: compaction is writing the file. swap: the file is complete and replaces the original segments, at the
- *  latest at the next start. deleted: the file will be deleted. */
+/** The second suffix of a file name. cleaned: compaction is still writing the file. swap: the file is complete, and
+ *  will replace the original segments, even after a crash. deleted: the file is waiting to be deleted. */
 export type FileStage = 'cleaned' | 'swap' | 'deleted'
 
 export const SEGMENT_KINDS: readonly FileKind[] = ['log', 'index', 'timeindex', 'txnindex']
@@ -17,7 +17,7 @@ export interface FileName {
   readonly stage: FileStage | null
 }
 
-/** Suffix of a segment copy until it is complete. Recovery deletes all files with this suffix. */
+/** Suffix of the copy of a segment while the copy is being written. Recovery deletes all files with this suffix. */
 export const TEMPORARY_SUFFIX = '.tmp'
 
 const PATTERN = /^(\d{20})\.(log|index|timeindex|txnindex|snapshot)(?:\.(cleaned|swap|deleted))?$/

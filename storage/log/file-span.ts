@@ -1,20 +1,21 @@
-// Whole batches in a segment file, which are sent to a socket without being read into this process. While a span is
-// held, the file stays open, so retention and compaction do not change its bytes. A truncation may change them, and
-// makes the span fail.
+// A span is a range of whole batches in a segment file, which sendfile(2) sends to a socket without reading it into
+// this process. The file stays open while the span is held, so retention and compaction cannot affect its bytes. A
+// truncation can, so after a truncation `send` and `read` throw.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Holdable } from '../../protocol/memory-pool.ts'
 import { CLOSED, type OpenFile, type OpenFiles } from '../files/open-files.ts'
 import type { LogState } from './state.ts'
 
 export class FileSpan implements Holdable {
-  /** In bytes. An encoder needs nothing else to put a span into a response instead of a large buffer. */
+  /** Size in bytes. Response encoders use only this property, so they accept a span in place of a large Buffer. */
   readonly length: number
   readonly #log: LogState
   readonly #openFiles: OpenFiles
   readonly #file: OpenFile
   readonly #position: number
   readonly #generation: number
-  /** The file gets another descriptor when its log moves to another directory. This one stays valid. */
+  /** The descriptor that `hold` pinned. It stays valid even if the log moves to another directory and `#file` is
+   *  reopened there. */
   #fd = CLOSED
 
   constructor(log: LogState, file: OpenFile, position: number, length: number) {
@@ -35,8 +36,9 @@ export class FileSpan implements Holdable {
     this.#fd = CLOSED
   }
 
-  /** Returns the number of bytes that the socket has accepted. It is 0 if the socket is full, and after an error of the
-   *  socket or the disk. `read` and an ordinary write tell these cases apart. */
+  /** Returns the number of bytes that the socket has accepted. Returns 0 if the socket's send buffer is full, and also
+   *  after a socket or disk error. The caller finds out which by falling back to `read` and an ordinary socket
+   *  write. */
   send(socket: number, from: number, length: number): number {
     this.#checkUnchanged()
     return Math.max(0, this.#log.options.files.sendfile?.send(socket, this.#fd, this.#position + from, length) ?? 0)

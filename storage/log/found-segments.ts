@@ -1,4 +1,4 @@
-// Finds the segments in the directory of a log at the start, and determines which indexes recovery has to rebuild.
+// Finds the segments in a log's directory at startup, and determines which indexes recovery has to rebuild.
 import path from 'node:path'
 import { fileName, parseFileName } from './file-names.ts'
 import type { LogOptions } from './options.ts'
@@ -42,7 +42,8 @@ function prepareIndexes({ recoveryPoint }: LogOptions, segment: Segment, names: 
     aborted.reset()
     return false
   }
-  // Later entries may belong to markers that a crash has lost. Recovery adds the others again.
+  // Entries at or beyond the recovery point may refer to abort markers that a crash has lost, so they are dropped.
+  // Recovery adds them again for the markers that it finds in the log.
   aborted.truncateTo(recoveryPoint)
   aborted.unload()
   return true

@@ -1,8 +1,8 @@
-// The common part of the three indexes that a segment can have: sorted entries of fixed size. They are loaded on
-// first use and kept in memory while the segment is in use. They are written to the file when the segment is rolled, at
-// checkpoints, and when the log is closed. The file contains only entries. (Kafka preallocates 10 MB and removes the
-// unused part later. If the file ends with such zeros, they are removed when it is loaded.) An index has no checksum.
-// So after a crash, only entries below the recovery point are used.
+// Base class of a segment's three indexes (offsets, timestamps, aborted transactions): sorted entries of fixed size. An
+// index is loaded on first use and kept in memory while the segment is in use. It is written to its file when the
+// segment is rolled, at checkpoints, and when the log is closed. moldau writes only the entries. Kafka preallocates 10
+// MB, so a file from Kafka may end with zeros, which are dropped on loading. An index has no checksum, so after a crash
+// only the entries below the recovery point are used.
 import assert from 'node:assert/strict'
 import type { Files } from '../files/files.ts'
 
@@ -15,7 +15,7 @@ export abstract class IndexFile {
   /** The entries in memory; null while the index is not loaded. */
   #bytes: Buffer | null = null
   #count = 0
-  /** The number of entries, from the first one on, that the file already contains. */
+  /** Number of leading entries that are already in the file. */
   #written = 0
   /** True if the file may contain more than `#written` entries, so that it must be truncated. */
   #isCut = false
@@ -32,7 +32,7 @@ export abstract class IndexFile {
   /** True if entry `index` and the previous entry are in the right order. */
   protected abstract isOrdered(bytes: Buffer, index: number): boolean
 
-  /** True if the bytes after the last valid entry do not indicate damage. */
+  /** True if `rest`, the bytes after the last valid entry, is harmless padding and not a sign of damage. */
   protected isPadding(rest: Buffer): boolean {
     return rest.every(byte => byte === 0)
   }
@@ -125,7 +125,7 @@ export abstract class IndexFile {
     this.#isSynced = false
   }
 
-  /** Makes durable what `write` has written. */
+  /** Syncs the bytes from `write` to disk. */
   async sync(urgent = false): Promise<void> {
     if (this.#isSynced) return
     const fd = this.#files.open(this.path, 'create')

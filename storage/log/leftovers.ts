@@ -21,7 +21,8 @@ export async function settleLeftovers(files: Files, directory: string, names: st
     else kept.add(name)
   }
   if (swaps.length > 0) await finishSwaps(files, directory, kept, swaps, cleaned)
-  // These are deleted last. After another crash, they must still show which `.swap` files are incomplete.
+  // The `.cleaned` files are deleted last: if the broker crashes again before this point, the next startup needs them
+  // to tell which `.swap` files are incomplete.
   for (const name of cleaned) await files.unlink(nameIn(directory, name))
   return [...kept]
 }
@@ -52,7 +53,8 @@ async function finishSwaps(
       kept.delete(name)
     }
   }
-  // Log files are renamed first. After another crash, a remaining one would delete the indexes that were renamed.
+  // `.log.swap` files are renamed before their indexes. In the opposite order, a crash could leave a `.log.swap` file
+  // next to its renamed indexes, and the loop above would delete those indexes at the next startup.
   for (const swap of [...logs, ...whole.filter(({ kind }) => kind !== 'log')]) {
     const name = fileName(swap.baseOffset, swap.kind)
     files.rename(nameIn(directory, swap), path.join(directory, name))

@@ -28,14 +28,14 @@ export class Log {
   /** The state of the log. Functions outside of this class take it as their first parameter, for example lookups by
    *  timestamp, retention and checkpoints. */
   readonly state: LogState
-  /** The name of the partition. It is kept, because building and hashing it for each append would be slow. */
+  /** The name of the partition. Cached, because building and hashing the string for each append would be slow. */
   readonly name: string
   readonly #truncation: Truncation
   #syncedListeners: OffsetListener[] = []
   readonly #writtenListeners: OffsetListener[] = []
 
-  /** Opens an existing log. If it ends below the synced end in the checkpoint file, throws ERR_LOG_CORRUPT and leaves
-   *  the disk unchanged. */
+  /** Opens an existing log. If the log ends below the synced end offset recorded in the checkpoint file, throws
+   *  ERR_LOG_CORRUPT and leaves its files unchanged. */
   static async open(o: LogOptions): Promise<Log> {
     const recovered = await recover(o)
     const log = new Log(o, recovered)
@@ -84,7 +84,8 @@ export class Log {
     return this.state.logEndOffset
   }
 
-  /** group-commit: everything below this offset is synced. page-cache: everything below it is written. */
+  /** With the flush policy group-commit, everything below this offset is synced. With page-cache, it is only
+   *  written. */
   get syncedEndOffset(): Offset {
     return this.state.syncedEndOffset
   }

@@ -10,7 +10,7 @@ export const OFFSET_ENTRY_BYTES = 8
 
 export interface IndexedPosition {
   readonly index: number
-  /** The last offset of the batch at the position. */
+  /** The last offset of the batch that begins at `position`. */
   readonly offset: Offset
   readonly position: number
 }
@@ -64,8 +64,7 @@ export class OffsetIndex extends IndexFile {
   distrust({ index, offset, position }: IndexedPosition): void {
     if (index >= this.count) return
     const found = this.entry(index)
-    // The entry is removed only if it is still the same: the log may have been truncated since then, and new batches
-    // appended.
+    // Checks that the index still has this entry: since the lookup, the log may have been truncated and appended to.
     if (found.offset === offset && found.position === position) this.cutTo(index)
   }
 

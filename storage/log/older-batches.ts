@@ -1,13 +1,13 @@
-// Stores the last batches of each producer, so that a repeated batch is recognized after a restart. Kafka's snapshots
-// contain only the newest batch of a producer. So moldau writes the four batches before it to a second file next to
-// each snapshot, which Kafka ignores. That file is not synced and may be lost in a power failure. If it is missing,
-// older-search.ts finds the batches in the log.
+// Stores the metadata of each producer's recent batches, so that a retried batch is recognized as a duplicate after a
+// restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four batches
+// before it in a second file next to each snapshot, which Kafka ignores. That file is not synced and may be lost in a
+// power failure. If it is missing, older-search.ts finds the batches in the log.
 import { decodeProducerSnapshot, encodeProducerSnapshot } from '../../protocol/cluster/producer-snapshot.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { type ProducerBatch, type ProducerStates, prependBatch } from './producers.ts'
 
-/** Position of the checksum in a producer snapshot. The file with the older batches begins with a copy of this
- *  checksum. It shows to which snapshot the file belongs. */
+/** Position of the checksum in a producer snapshot. The file of older batches begins with a copy of that checksum,
+ *  which identifies the snapshot that the file belongs to. */
 const CHECKSUM_AT = 2
 const CHECKSUM_BYTES = 4
 

@@ -1,5 +1,6 @@
-// Searches the log for the batches that a producer sent before its newest one, if the file with these batches is
-// missing (older-batches.ts). Runs when the producer sends a batch that may be a repetition of an older one.
+// Searches the log for the batches that a producer sent before its newest one. This is the fallback if the file that
+// lists them is missing (older-batches.ts). It runs when the producer sends a batch that may be a retry of an older
+// one.
 import { isFailure } from '../../protocol/failure.ts'
 import { isControl, producerEpoch, producerId } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -9,13 +10,13 @@ import type { Segment } from './segment.ts'
 import type { LogState } from './state.ts'
 import { bearsOut } from './trusted-position.ts'
 
-/** Limit on the bytes of the log that are searched for one producer. It is enough, because the batches that a producer
- *  may still resend are close together in the log. */
+/** Maximum number of log bytes searched for one producer. The batches that a producer may still retry are close
+ *  together in the log, so a longer search is not needed. */
 const LOOK_BACK_BYTES = 32 * 1024 * 1024
 const SLICE_BYTES = 1024 * 1024
 
-/** After a start, some of the producer's last five batches may be unknown. This function searches the log backwards for
- *  them. It runs at most once per producer. */
+/** Searches the log backwards for those of the producer's last five batches that are not in memory after a restart.
+ *  Runs at most once per producer. */
 export function findOlderBatches(log: LogState, state: ProducerState): void {
   const [oldest] = state.batches
   if (oldest === undefined) return
@@ -27,7 +28,7 @@ export function findOlderBatches(log: LogState, state: ProducerState): void {
       if (isEnd || !lacksBatches(state)) break
     }
   } catch (error) {
-    // If the log cannot be read, only the batches that are already known count.
+    // A read error ends the search. Duplicates are then detected only among the batches found so far.
     if (!isFailure(error)) throw error
   }
   state.mayLackBatches = false
@@ -65,8 +66,8 @@ function* slicesBefore({ segments, options }: LogState, offset: Offset): Generat
   }
 }
 
-/** Returns the position from which to read backwards. All batches before `offset` are before this position, together
- *  with at most one index interval of later batches. */
+/** Returns the file position from which to read backwards. The bytes before that position contain all batches below
+ *  `offset`, plus at most one index interval of later batches. */
 function endBefore({ offsetIndex, writtenBytes }: Segment, offset: Offset): number {
   const next = (offsetIndex.entryBefore(offset)?.index ?? -1) + 1
   return next < offsetIndex.count ? Math.min(offsetIndex.entry(next).position, writtenBytes) : writtenBytes

@@ -10,7 +10,8 @@ interface Ended {
 export class OpenTransactions {
   /** The first offset of each transaction without a marker, in ascending order. */
   readonly #open = new Set<Offset>()
-  /** Both offsets ascend. A transaction that lies inside of another one is left out, because it never sets the limit. */
+  /** Transactions that have a marker, sorted by both first offset and marker offset. A transaction nested inside
+   *  another one is omitted, because the outer one already limits the last stable offset. */
   readonly #ended: Ended[] = []
 
   /** The first offset of the earliest transaction without a marker. */

@@ -25,8 +25,8 @@ export interface SharedStorage {
 export interface LogFailure {
   readonly error: MoldauError
   readonly operation: FailedOperation
-  /** The synced end at the time of the failure. After a failed sync, data beyond it may be lost even if it can still be
-   *  read (rule 5 in storage/README.md). */
+  /** The offset up to which the log was synced when it failed. After a failed sync, data beyond this offset may be
+   *  missing on disk even if it can still be read from the page cache (rule 5 in storage/README.md). */
   readonly durableEndOffset: Offset
 }
 
@@ -50,11 +50,11 @@ export interface LogOptions extends SharedStorage {
   readonly logStartOffset: Offset
   /** True if the broker was shut down cleanly. The recovery point is then the log end offset. */
   readonly cleanShutdown: boolean
-  /** The synced end from the checkpoint file. The actual one may be higher. If the log ends below this offset, it has
-   *  lost synced records and counts as corrupt. */
+  /** The offset up to which the log was synced, according to the checkpoint file; more may have been synced since. If
+   *  the log ends below this offset, it has lost synced records and counts as corrupt. */
   readonly syncedEnd?: Offset
-  /** The active segment according to the checkpoint file. If the segment differs after a clean shutdown, another
-   *  program has modified the log. */
+  /** The active segment as recorded in the checkpoint file. If the segment on disk differs from this record after a
+   *  clean shutdown, another program has modified the log. */
   readonly activeWas?: ActiveSegment
   /** True if a sync of this log failed in the previous process. The page cache may contain data that is not on the
    *  disk, so recovery copies everything beyond the recovery point to new files. */
@@ -67,14 +67,14 @@ export interface LogOptions extends SharedStorage {
   /** With the flush policy group-commit, a checkpoint also starts after this number of appended bytes (default 64 MiB),
    *  in addition to the periodic checkpoints. */
   readonly checkpointBytes?: number
-  /** Used only for a log that is not on the disk yet. Durably creates the log's directory and first file. Called before
-   *  the first batch is written, so a log without appends uses no disk space. */
+  /** Set only for a log that is not on disk yet (an "unmade" log). Durably creates the log's directory and first file.
+   *  Called before the first batch is written, so a log without appends uses no disk space. */
   readonly make?: () => Promise<void>
   readonly onFailure: (failure: LogFailure) => void
   /** Called when a read has failed. The log stays online. */
   readonly onReadFailure?: (error: MoldauError) => void
-  /** Called when the recovery point has advanced outside of a periodic checkpoint. It should then be written to its
-   *  file soon. */
+  /** Called when the recovery point has advanced outside of a periodic checkpoint. The listener should soon write the
+   *  new value to the checkpoint file. */
   readonly onRecoveryPoint?: (recoveryPoint: Offset) => void
   /** Durably writes the current log start offset to its checkpoint file. Without this, deleted records could reappear
    *  after a crash. */

@@ -35,7 +35,7 @@ export class ProducerSnapshots {
     this.#offsets = [...offsets].sort((a, b) => a - b)
   }
 
-  /** Called when the log's directory was renamed. Later writes must not go to a new log with the old name. */
+  /** Called when the log's directory was renamed. A new log may take the old name, so later writes must not use it. */
   moveTo(directory: string): void {
     this.#directory = () => directory
   }

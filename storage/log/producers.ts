@@ -42,7 +42,7 @@ export interface ProducerBatch {
 export interface ProducerState {
   readonly producerId: number
   producerEpoch: number
-  /** At most five, oldest first, all of the current epoch. */
+  /** The producer's most recent batches: at most five, oldest first, all of its current epoch. */
   readonly batches: ProducerBatch[]
   /** True if the state was loaded from a snapshot. The log may then contain older batches that are missing in
    *  `batches`. */
@@ -96,7 +96,8 @@ export class ProducerStates {
     return this.#transactions?.firstUndecidedOffset
   }
 
-  /** The high watermark, or the first offset of the earliest transaction that has no marker below it. */
+  /** The last stable offset: the first offset of the earliest transaction that has no marker below the high watermark,
+   *  or the high watermark itself if there is no such transaction. */
   stableOffset(highWatermark: Offset): Offset {
     return this.#transactions === null ? highWatermark : this.#transactions.stableOffset(highWatermark)
   }
@@ -129,7 +130,8 @@ export class ProducerStates {
     if (marker.producerId < 0 || marker.producerEpoch < 0) return ErrorCode.INVALID_REQUEST
     const state = this.#states.get(marker.producerId)
     if (state === undefined) return ErrorCode.NONE
-    // In version 2, the marker has the epoch of the producer's next transaction, which it must not end (KIP-1228).
+    // With transaction version 2, each marker bumps the producer epoch. So a marker with the same epoch as the open
+    // transaction is a late retry for the previous transaction, and must not end the open one (KIP-1228).
     const needsHigherEpoch = marker.transactionVersion >= EPOCH_PER_TRANSACTION && state.currentTxnFirstOffset >= 0
     if (marker.producerEpoch < state.producerEpoch + (needsHigherEpoch ? 1 : 0)) return ErrorCode.INVALID_PRODUCER_EPOCH
     return marker.coordinatorEpoch < state.coordinatorEpoch ? ErrorCode.TRANSACTION_COORDINATOR_FENCED : ErrorCode.NONE
@@ -223,8 +225,8 @@ export class ProducerStates {
     return encodeProducerSnapshot(entries)
   }
 
-  /** Replaces the whole state by a snapshot. Throws ERR_MALFORMED and changes nothing if the snapshot is invalid,
-   *  or if it contains batches at or beyond `offset`. Such a snapshot belongs to another log. */
+  /** Replaces the whole state by a snapshot. Throws ERR_MALFORMED and changes nothing if the snapshot is invalid. A
+   *  snapshot with batches at or beyond `offset` counts as invalid, because it must belong to another log. */
   readSnapshot(bytes: Buffer, offset: Offset): void {
     const entries = decodeProducerSnapshot(bytes)
     for (const entry of entries) {
@@ -245,8 +247,8 @@ export class ProducerStates {
     for (const entry of open) this.#begin(this.#stateOf(entry.producerId), entry.currentTxnFirstOffset)
   }
 
-  /** Called for a refused batch. If it may still be one of the last five batches of its producer, returns the producer,
-   *  otherwise null. */
+  /** Called for a refused batch. Returns the state of its producer if that state may lack some of the last five
+   *  batches, so that the refused batch could still be a duplicate. Otherwise returns null. */
   lackingOf(buffer: Buffer, at: number): ProducerState | null {
     const state = this.#states.get(producerId(buffer, at))
     if (state === undefined || state.producerEpoch !== producerEpoch(buffer, at)) return null
@@ -268,8 +270,8 @@ export function lacksBatches({ mayLackBatches, batches }: ProducerState): boolea
   return oldest.lastSequence >= 0 && oldest.lastSequence !== sequenceAfter(0, oldest.offsetDelta)
 }
 
-/** Adds a batch before the oldest known one. Returns false if the producer sent another batch between the two, or if no
- *  batch is missing. */
+/** Inserts `batch` before the producer's oldest known batch. Returns false and inserts nothing if `batch` is not the
+ *  direct predecessor of that batch, or if the producer's state is already complete. */
 export function prependBatch(state: ProducerState, batch: ProducerBatch): boolean {
   const [oldest] = state.batches
   if (oldest === undefined || !lacksBatches(state)) return false
@@ -310,8 +312,8 @@ function checkSequence(state: ProducerState, epoch: number, buffer: Buffer, at: 
   const first = baseSequence(buffer, at)
   const id = state.producerId
   if (epoch !== state.producerEpoch) {
-    // Only an unknown producer may begin with any sequence number, because retention may have deleted its earlier
-    // batches.
+    // A new epoch must begin with sequence 0. A producer that this log does not know is exempt, because retention may
+    // have deleted its earlier batches.
     if (first === 0 || state.producerEpoch === NO_EPOCH) return OK
     const errorMessage = `producer ${id} begins its epoch ${epoch} with sequence ${first}, not 0`
     return refused(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, errorMessage)

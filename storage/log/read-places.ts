@@ -1,5 +1,5 @@
-// Stores the file positions at which recent disk reads of a log began and ended. When the same clients read on from
-// there, no index lookup is needed.
+// Caches the file positions at which recent disk reads of a log began and ended. A fetch that continues from one of
+// these positions needs no index lookup.
 import type { Offset } from '../../protocol/types.ts'
 import type { ReadResult } from './read-result.ts'
 import type { Segment } from './segment.ts'

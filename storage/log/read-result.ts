@@ -14,10 +14,11 @@ export interface ReadOptions {
 }
 
 export interface ReadResult {
-  /** While the memory is held, it does not change. So the records can be written to a socket without a copy. */
+  /** The memory of these buffers does not change while it is held, so they can be written to a socket without a
+   *  copy. */
   readonly records: Buffer[]
-  /** Size of the records. A batch does not count if it is returned only so that a consumer continues after removed
-   *  records. */
+  /** Size of the records. It is 0 if the only batch is a compacted one, returned just to advance the consumer's
+   *  position (consumer-read.ts). */
   readonly sizeInBytes: number
   /** Offset of the next read; the requested offset if nothing was read. */
   readonly endOffset: Offset

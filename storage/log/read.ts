@@ -13,7 +13,8 @@ import { bearsOut, entryBefore } from './trusted-position.ts'
 
 /** Limit on a single disk read, whatever the client requests. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
-/** Reads of at least this size use pooled memory. Smaller reads would share a slab of the pool with other reads. */
+/** Reads of at least this size use pooled memory, where each gets a slab of its own. A smaller read would get part of a
+ *  shared slab, and a slow client could then keep that whole slab in use. */
 const POOLED_BYTES_MIN = 512 * 1024 + 1
 
 /** Reads batches of one segment, starting with the batch that contains `from`. `known`: the position of that batch, if
@@ -94,8 +95,8 @@ async function readSegment(
   }
 }
 
-/** Uses the pool only if the caller reports when it no longer needs the memory. Small reads get their own memory, so
- *  that a slow client does not keep a shared slab in use. */
+/** Allocates the buffer for a read. Uses the pool only if the caller passes `holds`, and thus releases the memory
+ *  later. Small reads never use the pool, so that a slow client does not keep a shared slab in use. */
 function memoryFor(size: number, o: ReadOptions): Buffer {
   return o.holds && size >= POOLED_BYTES_MIN ? memoryPool.take(size) : Buffer.allocUnsafeSlow(size)
 }

@@ -9,9 +9,9 @@ import type { Segment } from './segment.ts'
 import type { LogState } from './state.ts'
 import { findByTimestamp, findNewest, type TimestampOffset } from './times.ts'
 
-/** A response can need several disk reads. Another read follows only if the first one has returned at least this number
- *  of bytes, and if the response has at least this much space left. In a smaller space, the next batch would usually
- *  not fit. */
+/** Threshold for adding further disk reads to a response: the first read must have returned at least this many bytes,
+ *  and the response must have room for at least this many more. With less room, the next batch would usually not
+ *  fit. */
 const LARGE_PIECE_BYTES = 4 * 1024 * 1024
 
 export function read(log: LogState, from: Offset, o: ReadOptions): ReadResult | Promise<ReadResult> {
@@ -98,7 +98,8 @@ async function readOn(log: LogState, first: ReadResult, o: ReadOptions): Promise
   return { records, sizeInBytes, endOffset }
 }
 
-/** Runs `look` again if the log was truncated while it ran. Passes the valid result to `onFound` and returns it. */
+/** Runs the read `look`, and repeats it if the log was truncated in the meantime. Passes the final result to `onFound`
+ *  and returns it. */
 async function undisturbed<T>(
   log: LogState,
   look: () => Promise<T>,
@@ -107,7 +108,7 @@ async function undisturbed<T>(
 ): Promise<T> {
   const { places, writer } = log
   for (;;) {
-    // Everything that the tail cache does not have must be in the files before they are read.
+    // `look` reads the segment files, so all queued batches must be written to them first.
     if (log.isUnmade) await writer.made()
     writer.write()
     checkReadable(log, from)

@@ -51,8 +51,8 @@ export function refuse(errorCode: number, errorMessage: string, recordErrors: re
   return { kind: 'refused', errorCode, errorMessage, recordErrors }
 }
 
-/** Whether the records must be checked. This is always true for uncompressed batches. For compressed batches it is
- *  false if moldau.check.compressed.batches is false and no rule of the topic depends on the records. */
+/** Whether the individual records of the batch must be validated. They are skipped only if the batch is compressed,
+ *  moldau.check.compressed.batches is false, and no setting of the topic requires a look at the records. */
 export function needsRecords(batch: Buffer, config: LogConfig, nowMs: TimestampMs): boolean {
   if (config.checksCompressedBatches || compressionOf(batch, 0) === 'none') return true
   if (config.compacts || config.maxDecompressedMessageBytes < MAX_DECOMPRESSED_BYTES) return true

@@ -40,9 +40,9 @@ export class RecoveredProducers {
     return isLoaded
   }
 
-  /** Called when recovery starts at `from` and the producer state at this offset is unknown, because the earlier
-   *  batches are deleted. The first snapshot at or after `from` still contains the producers of these batches. It is
-   *  applied when recovery reaches its offset. */
+  /** Called when recovery starts at `from` without a producer state, because the batches before `from` were deleted.
+   *  Loads the first snapshot at or after `from`, which still knows the producers of the deleted batches. That snapshot
+   *  is applied when recovery reaches its offset. */
   async loadLater(from: Offset): Promise<void> {
     for (const offset of this.#snapshots.offsets.filter(each => each >= from)) {
       const states = this.#none()

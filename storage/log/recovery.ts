@@ -21,8 +21,8 @@ import { deleteSegmentFiles, rewriteSegment, syncSegment } from './segment-files
 import { walkSegment } from './walk.ts'
 import type { RecoveredUnsynced } from './writer.ts'
 
-/** Recovery writes a checkpoint only after it has checked more bytes than this. The next start can easily check a few
- *  bytes again, but writing a checkpoint for each of a thousand partitions would delay this start. */
+/** Recovery is followed by a checkpoint if it has checked more bytes than this. Checking a few bytes again at the next
+ *  startup is cheap, whereas a checkpoint for each of a thousand partitions would delay this startup. */
 const CHEAP_TO_WALK_BYTES = 256 * 1024
 
 export interface Recovered {
@@ -40,7 +40,7 @@ export interface Recovered {
   /** Data that was checked and left unchanged, but is not synced yet. Until the sync, only data below the recovery
    *  point counts as durable. */
   readonly unsynced: RecoveredUnsynced | null
-  /** True if recovery has checked or changed much. After a checkpoint, the next start need not do this again. */
+  /** True if recovery did enough work that a checkpoint should follow, so that the next startup need not repeat it. */
   readonly needsCheckpoint: boolean
   /** Size of the torn tail that was removed. */
   readonly truncatedBytes: number
@@ -49,7 +49,7 @@ export interface Recovered {
 export async function recover(o: LogOptions): Promise<Recovered> {
   if ((await o.files.stat(o.directory)) === null) {
     await o.files.mkdir(o.directory)
-    // The entry of the directory in its parent must be durable too, or a crash could remove the whole log.
+    // Also sync the parent directory. Otherwise a crash could lose the log's directory, and with it the whole log.
     await o.files.syncDirectory(path.dirname(o.directory))
   }
   const names = await settleLeftovers(o.files, o.directory, await o.files.readdir(o.directory))
@@ -256,7 +256,7 @@ class Recovery {
     }
     this.#producers.reach(end)
     this.#checkEnd(end)
-    // The last entry of a rebuilt index is missing until `seal` adds it.
+    // A rebuilt time index still lacks its last entry, the segment's largest timestamp. `seal` adds it.
     for (const segment of this.#segments.slice(start, -1)) segment.seal()
     if (cuts.size === 0 && count === this.#segments.length && this.#isWrittenDown(from, end)) return this.#leave(end)
     this.#isChanged = this.#o.isSuspect === true || cuts.size > 0 || count < this.#segments.length || count > start + 1
@@ -269,8 +269,8 @@ class Recovery {
     return end
   }
 
-  /** A rebuilt index of aborted transactions must be durable before there is a later producer snapshot, because the
-   *  next recovery would begin at that snapshot. */
+  /** Syncs the rebuilt indexes of aborted transactions. This must precede the writing of new producer snapshots: the
+   *  next recovery would begin at such a snapshot, and would not rebuild the indexes before it. */
   async #syncRebuiltAborts(): Promise<void> {
     for (const segment of this.#segments) {
       if (this.#hasIndexes(segment) || segment.abortedIndex === null) continue
@@ -323,10 +323,10 @@ class Recovery {
     return first
   }
 
-  /** Whether a segment may begin at `base` although the previous batch ends at `end`. If there is no gap, the previous
-   *  segment is complete, and the bytes after its last batch do not matter (zeros of a preallocated file). Compaction
-   *  leaves gaps between segments, but only below the synced end in the checkpoint file. Beyond it, a gap means a torn
-   *  tail. Kafka's logs have no such synced end, so their gaps are accepted, as in Kafka. */
+  /** Whether a segment may begin at `base` although the previous segment's batches end at `end`. A gap is accepted
+   *  below the recovery point. In a compacted log it is also accepted below the recorded synced end, because compaction
+   *  leaves gaps; a log written by Kafka has no recorded synced end, and thus no such limit. Any other gap means a torn
+   *  tail, and so does a gap after a segment that recovery has to truncate (`cuts`). */
   #mayHaveHole(base: Offset, end: Offset, cuts: Map<Segment, number>): boolean {
     if (base < end || cuts.size > 0) return false
     const { recoveryPoint, syncedEnd = Number.POSITIVE_INFINITY, config } = this.#o
@@ -381,8 +381,8 @@ class Recovery {
     try {
       await Promise.all([...walked.map(segment => syncSegment(this.#o, segment)), files.syncDirectory(directory)])
     } catch (error) {
-      // This failure is reported as a failed sync. So the next start does not trust the page cache, which may contain
-      // data that is not on the disk (rule 5 in storage/README.md).
+      // Reported as a failed sync, so that the next startup does not trust the page cache, which may contain data that
+      // is not on the disk (rule 5 in storage/README.md).
       const failure = isFailure(error) ? error : new MoldauError('ERR_STORAGE', 'sync failed', { cause: error })
       this.#o.onFailure({ error: failure, operation: 'sync', durableEndOffset: this.#o.recoveryPoint })
       throw failure

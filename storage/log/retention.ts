@@ -1,7 +1,7 @@
 // Deletes old segments by log start offset, age and size (UnifiedLog.deleteOldSegments). Deletion begins with the
-// oldest segment and ends before the first one that must stay. A segment with records at or above the high watermark
-// always stays. Age and size do not delete records at or above the last stable offset either, because consumers with
-// read_committed have not been able to read them.
+// oldest segment and stops at the first one that must be kept. A segment with records at or above the high watermark is
+// always kept. Retention by age and size also keeps records at or above the last stable offset, because read_committed
+// consumers have not been able to read them yet.
 import assert from 'node:assert/strict'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { lastStableOffset } from './committed-read.ts'
@@ -48,7 +48,7 @@ export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: T
  *  must first start a new one. */
 function countDeletable(view: RetentionView, config: LogConfig): number {
   const byStart = countWhile(view, (_, end) => end <= view.logStartOffset)
-  // Retention by age and size does not apply to compacted logs, nor to logs without a cleanup policy (KIP-1161).
+  // Retention by age and size applies only if cleanup.policy contains `delete`. The policy may be empty (KIP-1161).
   if (!config.deletes) return byStart
   return Math.max(byStart, countExpired(view, config), countBeyondSize(view, config))
 }

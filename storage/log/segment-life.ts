@@ -19,7 +19,7 @@ export function roll(log: LogState, nowMs: TimestampMs): void {
   orOffline(log, () => startSegment(log, nowMs))
 }
 
-/** Runs `work`. Takes the log offline if the system refuses an operation. */
+/** Runs `work`, and takes the log offline if a file operation fails. A shortage of descriptors is rethrown instead. */
 function orOffline(log: LogState, work: () => void): void {
   try {
     work()
@@ -39,8 +39,8 @@ function startSegment(log: LogState, nowMs: TimestampMs): void {
   checkpointInBackground(log)
 }
 
-/** Creates an empty segment at the log end offset. Its file is created immediately. If the log is empty, only the name
- *  of this file shows the base offset. */
+/** Creates an empty segment at the log end offset. Its file is created immediately, because in an empty log the file
+ *  name is the only record of the log end offset. */
 function createSegment(log: LogState, nowMs: TimestampMs): Segment {
   const { files, openFiles, random } = log.options
   const { segmentMs, segmentJitterMs, preallocate, segmentBytes } = log.config
@@ -68,10 +68,9 @@ export function trim(log: LogState, segment: Segment): void {
   log.writer.resized(segment)
 }
 
-/** Deletes the files of segments that were removed from the log. The deletion waits until the following segment is
- *  durable, and for a delay, because readers may still use the files. Until then, a crash can restore the removed
- *  segments. If such a segment lacked data, recovery would end the log there. So the data of removed segments must be
- *  synced like all other data. */
+/** Deletes the files of segments that were removed from the log. First flushes the log, including the removed segments:
+ *  a crash can bring them back, and if one of them were incomplete, recovery would truncate the log there. Then renames
+ *  the files to `.deleted`, and deletes them after file.delete.delay.ms, because reads may still use them. */
 export async function retireSegments(log: LogState, removed: readonly Segment[]): Promise<void> {
   const { files, openFiles, clock } = log.options
   try {
@@ -85,7 +84,8 @@ export async function retireSegments(log: LogState, removed: readonly Segment[])
   for (const segment of removed) markSegmentDeleted(place, segment)
   await log.snapshots.deleteBelow(log.segments.first.baseOffset)
   clock.after(log.config.fileDeleteDelayMs, () => {
-    // An error is ignored: the next start deletes the remaining files, and the next write reports a broken disk.
+    // Errors are ignored: the next startup deletes leftover files, and if the disk is broken, the next write reports
+    // it.
     for (const segment of removed) deleteMarkedFiles(place, segment).catch(() => {})
   })
 }

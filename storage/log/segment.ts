@@ -13,8 +13,8 @@ import { OFFSET_ENTRY_BYTES, OffsetIndex } from './offset-index.ts'
 import { TIME_ENTRY_BYTES, type TimeEntry, TimeIndex } from './time-index.ts'
 
 const UNKNOWN = -1
-/** The newest entry of a damaged time index. It matches no batch, so the segment's largest timestamp counts as
- *  unverified. */
+/** Placeholder for the last entry of a time index that is damaged. No batch has this offset, so verification of the
+ *  entry always fails, and the segment's largest timestamp is not trusted. */
 const LOST: TimeEntry = { timestamp: UNKNOWN, offset: -1 }
 /** Positions in the offset index are int32. */
 const SEGMENT_BYTES_MAX = 2 ** 31 - 1
@@ -35,8 +35,8 @@ export class Segment {
   /** Null if the segment has no file of aborted transactions. */
   abortedIndex: AbortedIndex | null = null
   readonly #files: Files
-  /** The time at which the segment was created. If an earlier process created it, the time at which its file was last
-   *  modified. segment.ms counts from this time if the records have no timestamps. */
+  /** When the segment was created; for a segment found at startup, the modification time of its file. If the records
+   *  have no timestamps, segment.ms counts from this time. */
   readonly createdMs: TimestampMs
   /** Time of the last append. Records without timestamps count as written at this time. */
   writtenMs: TimestampMs
@@ -47,7 +47,7 @@ export class Segment {
   writtenBytes: number
   /** Largest timestamp of the first batch, from which segment.ms counts. Null until it is read from the file. */
   #rollTimestamp: TimestampMs | null
-  /** True while the largest timestamp is not verified (trusted-timestamp.ts). */
+  /** True until the largest timestamp is verified for retention by age (../cleaner/trusted-timestamp.ts). */
   isAgeDoubtful = false
   #maxTimestamp: TimestampMs | null
   #maxTimestampOffset: Offset
@@ -100,8 +100,8 @@ export class Segment {
     this.#maxTimestampOffset = last.offset
   }
 
-  /** The time index entry with the largest timestamp, as long as it is not verified (trusted-time-entry.ts). Otherwise
-   *  null. */
+  /** The time index entry with the largest timestamp, if it still has to be verified against the log file
+   *  (trusted-time-entry.ts). Otherwise null. */
   get unverifiedNewest(): TimeEntry | null {
     if (this.#maxTimestamp === null) this.#loadMaxTimestamp()
     return this.#unverifiedNewest
@@ -131,8 +131,8 @@ export class Segment {
       this.#maxTimestamp = timestamp
       this.#maxTimestampOffset = last
     }
-    // Normally a new segment starts before an offset is too large for the index. But no new segment can start while the
-    // log's directory does not exist yet. So the offset has to be checked here.
+    // `canHold` is needed because a segment cannot be rolled while the log's directory does not exist yet. Only then
+    // can an offset become too large for the index.
     if (this.#bytesSinceIndexEntry > indexIntervalBytes && this.offsetIndex.canHold(last)) {
       this.offsetIndex.append(last, this.sizeInBytes)
       this.timeIndex.append(this.maxTimestamp, this.#maxTimestampOffset)
@@ -147,7 +147,7 @@ export class Segment {
     this.abortedIndex?.append(aborted)
   }
 
-  /** The index gets the directory and the stage of the log file. */
+  /** Creates this segment's index of aborted transactions, with the same directory and stage suffix as the log file. */
   attachAbortedIndex(): AbortedIndex {
     const path = this.file.path.replace(/\.log(?=(\.\w+)?$)/, '.txnindex')
     this.abortedIndex = new AbortedIndex(this.#files, path, this.baseOffset)
@@ -159,7 +159,7 @@ export class Segment {
     if (this.sizeInBytes > Math.min(config.segmentBytes, SEGMENT_BYTES_MAX) - o.size) return true
     if (!this.offsetIndex.canHold(o.last)) return true
     if (this.sizeInBytes === 0) return false
-    // The active segment is never compacted. So a new one must start within max.compaction.lag.ms (KIP-354).
+    // The active segment is never compacted, so it must be rolled within max.compaction.lag.ms (KIP-354).
     const segmentMs = config.compacts ? Math.min(config.segmentMs, config.maxCompactionLagMs) : config.segmentMs
     if (this.#waitedMs(o.maxTimestamp, o.nowMs) > segmentMs - this.rollJitterMs) return true
     if (!this.offsetIndex.isLoaded || this.abortedIndex?.isLoaded === false) this.loadIndexes()
@@ -169,9 +169,9 @@ export class Segment {
     )
   }
 
-  /** The age of a segment: the difference between the timestamps of its first and its newest records. So if old records
-   *  are copied to another topic, the copy gets the same segments as the original. If the records have no timestamps,
-   *  it is the time since the segment was created. */
+  /** The age of the segment for segment.ms: the difference between the timestamps of its first and its newest records.
+   *  Because the wall clock is not used, old records that are copied to another topic are split into the same segments
+   *  there. If the records have no timestamps, the age is the time since the segment was created. */
   #waitedMs(newest: TimestampMs, nowMs: TimestampMs): number {
     return this.firstTimestamp >= 0 ? newest - this.firstTimestamp : nowMs - this.createdMs
   }
@@ -212,8 +212,8 @@ export class Segment {
     this.#forget()
   }
 
-  /** Truncates the segment to its first `size` bytes. Their batches end below `offset`. The last remaining entry of the
-   *  time index then determines the largest timestamp. */
+  /** Truncates the segment to its first `size` bytes, which must contain only batches below `offset`. The segment's
+   *  largest timestamp is then taken from the last remaining entry of the time index. */
   truncate(offset: Offset, size: number): void {
     assert(size <= this.sizeInBytes)
     this.loadIndexes()

@@ -1,6 +1,7 @@
-// Large reads for consumers that return a part of a segment file instead of bytes. Only the batch headers near both
-// ends are read. If the page cache lacks the batches, and in every unusual case, the result is null. The caller then
-// makes an ordinary read, which waits for the disk in another thread, reports damage and repairs the index.
+// Serves a large consumer fetch with a range of a segment file (a span, file-span.ts) instead of a buffer. Only the
+// batch headers near both ends of the range are read. The result is null if the batches are not in the page cache, or
+// if anything is unusual. The caller then falls back to an ordinary read, which waits for the disk in the thread pool,
+// reports damage and repairs the index.
 import { isFailure } from '../../protocol/failure.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
 import {
@@ -25,7 +26,7 @@ import { bearsOut, entryBefore } from './trusted-position.ts'
 
 /** Below this size, copying from the page cache or from the tail cache costs less than the system calls of a span. */
 const SPAN_BYTES_MIN = 512 * 1024
-/** Headers are read in pieces that cover the default distance between two index entries. */
+/** Size of one read while searching for a batch header: the default index.interval.bytes plus one header. */
 const PIECE_BYTES = 4096 + BATCH_HEADER_BYTES
 const PIECES_MAX = 8
 const piece = Buffer.allocUnsafeSlow(PIECE_BYTES)
@@ -37,7 +38,7 @@ export interface SpanOptions {
   readonly isReadCommitted: boolean
 }
 
-/** `records` is empty. */
+/** The result of `readSpan`. The batches are in `span`, and `records` is empty. */
 export interface SpanRead extends ReadResult {
   readonly span: FileSpan
 }
@@ -48,11 +49,11 @@ interface Source {
   readonly fd: number
 }
 
-/** The beginning of a batch, or the end of the file, where `header` is null. */
+/** A batch boundary in a segment file: the beginning of a batch, or the end of the file (then `header` is null). */
 interface Boundary {
   readonly position: number
   readonly offset: Offset
-  /** Valid until the next search. */
+  /** A view of the shared buffer `piece`, so the next call of `findBatch` overwrites it. */
   readonly header: Buffer | null
 }
 
@@ -75,7 +76,8 @@ export function readSpan(log: LogState, from: Offset, o: SpanOptions): SpanRead 
     const found = findEnds({ log, segment, fd: openFiles.use(segment.file) }, from, o)
     if (found === null) return null
     const { start, end } = found
-    // Several aborted transactions are sorted by their records (committed-read.ts).
+    // Two or more aborted transactions must be sorted by their first record in the response (committed-read.ts). That
+    // requires the batches in memory, so fall back to an ordinary read.
     if (o.isReadCommitted && abortedBetween(log, from, end.offset).length > 1) return null
     const span = new FileSpan(log, segment.file, start.position, end.position - start.position)
     const result = { records: [], span, sizeInBytes: span.length, endOffset: Math.min(end.offset, o.upto) }
@@ -95,10 +97,12 @@ function findEnds(source: Source, from: Offset, o: SpanOptions): { start: Bounda
   const bytes = Math.min(o.maxBytes, segment.writtenBytes - near.position)
   const lastEntry = segment.offsetIndex.entryBefore(o.upto - 1, near.position + bytes - 1)
   if (lastEntry === null || bytes < SPAN_BYTES_MIN) return null
-  // The span can begin one batch later than `near`, and end that much later. That rest is assumed to be cached too.
+  // The span may begin one batch after `near`, and so end slightly beyond the range that is checked here. Those extra
+  // bytes are assumed to be in the page cache too.
   if (!isInPageCache(log, segment, near.position, bytes)) return null
   const start = findBatch(source, near, header => lastOffset(header, 0) >= from)
-  // A compacted batch may have no record for the consumer (consumer-read.ts).
+  // If compaction has removed records from the first batch, it may have to be skipped. Leave that to the ordinary read
+  // (consumer-read.ts).
   if (!start?.header || recordCount(start.header, 0) <= lastOffsetDelta(start.header, 0)) return null
   const isBeyond = (header: Buffer, position: number): boolean =>
     lastOffset(header, 0) >= o.upto || position + sizeInBytes(header, 0) > start.position + o.maxBytes
@@ -106,8 +110,8 @@ function findEnds(source: Source, from: Offset, o: SpanOptions): { start: Bounda
   return end !== null && end.position - start.position >= SPAN_BYTES_MIN ? { start, end } : null
 }
 
-/** Finds the first batch from `near` on that `isWanted` accepts. Returns null if a header or the index entry is wrong,
- *  or if the batch is far away. */
+/** Finds the first batch at or after `near` that `isWanted` accepts. Returns null if a batch header or the index entry
+ *  is invalid, or if the batch is not found within PIECES_MAX reads. */
 function findBatch(
   { log, segment, fd }: Source,
   near: IndexedPosition | { readonly position: number },

@@ -26,8 +26,8 @@ export interface CheckpointState {
 export interface TruncationState {
   /** Appends are not allowed while a truncation is running. */
   isRunning: boolean
-  /** Number of completed truncations. It shows the catalog whether a truncation is still running. Until the truncation
-   *  is complete, the catalog writes no offset above the target of the truncation to the checkpoint files. */
+  /** Number of completed truncations. While a truncation runs, the catalog caps the offsets that it writes to the
+   *  checkpoint files at the truncation's target. It lifts the cap when this number changes. */
   count: number
   /** Resolves when the last truncation has ended, successfully or not. */
   last: Promise<void>
@@ -101,7 +101,8 @@ export class LogState {
     if (recovered.isDirectoryDirty) this.writer.created()
   }
 
-  /** group-commit: everything below this offset is synced. page-cache: everything below it is written. */
+  /** With the flush policy group-commit, everything below this offset is synced. With page-cache, it is only
+   *  written. */
   get syncedEndOffset(): Offset {
     return this.writer.publishedEnd
   }
@@ -121,8 +122,8 @@ export class LogState {
     return this.writer.failure !== null
   }
 
-  /** True while the directory does not exist. Either nothing was appended, or the first batches are waiting until the
-   *  directory is created. Also true while a move to another log directory holds the writer. */
+  /** True while the log's directory does not exist: nothing was appended yet, or the first batches are waiting for the
+   *  directory to be created. Also true while writes are paused for a move to another log directory. */
   get isUnmade(): boolean {
     return this.writer.isUnmade
   }

@@ -24,8 +24,8 @@ interface CachedBatch {
   tail: LogTail | null
   readonly baseOffset: Offset
   readonly lastOffset: Offset
-  /** When the batch is dropped, an empty buffer replaces this one. The memory can then be reused, although the queue
-   *  still has the entry. */
+  /** Replaced by an empty buffer when the batch is dropped, so that the memory is freed even while this entry is still
+   *  in the eviction queue. */
   buffer: Buffer
   backing: Backing | null
 }
@@ -35,7 +35,7 @@ const NO_BYTES = Buffer.alloc(0)
 export class TailCache {
   readonly #limitBytes: number
   #sizeInBytes = 0
-  /** The oldest batch is at `#from`. An entry without a tail is a batch that was dropped. */
+  /** The eviction queue. The oldest batch is at index `#from`. Entries whose `tail` is null were already dropped. */
   #queue: CachedBatch[] = []
   #from = 0
   readonly #backings = new Map<ArrayBufferLike, Backing>()
@@ -135,7 +135,7 @@ export class LogTail {
 
   append(buffer: Buffer, baseOffset: Offset, lastOffset: Offset): void {
     const batch = this.#cache.add(this, buffer, baseOffset, lastOffset)
-    // If the batch alone exceeds the limit of the cache, it has already been evicted.
+    // A batch that is larger than the whole cache was evicted immediately, and its `tail` is null.
     if (batch.tail) this.#batches.push(batch)
   }
 

@@ -75,7 +75,8 @@ export class TimeIndex extends IndexFile {
     return this.count === 0 ? { timestamp: -1, offset: this.baseOffset } : this.entry(this.count - 1)
   }
 
-  /** Returns an offset in the batch where a search can start. All earlier batches are older than `timestamp`. */
+  /** Returns the offset at which a search for `timestamp` can start: all batches before the one with this offset have
+   *  smaller timestamps. */
   offsetBefore(timestamp: TimestampMs): Offset {
     const index = this.indexBefore(timestamp)
     return index < 0 ? this.baseOffset : this.entry(index).offset

@@ -32,8 +32,7 @@ export async function findByTimestamp(
       if (found) return found
     }
     if (next === undefined) return null
-    // Other work on the log may have changed the segments during the read: retention removes segments, and compaction
-    // merges them.
+    // Continue by offset, because retention or compaction may have changed the list of segments during the read.
     start = Math.max(start, next)
     segment = log.segments.at(Math.max(0, log.segments.floorIndex(next))) as Segment
   }

@@ -109,7 +109,7 @@ export async function rebuildProducers(log: LogState, end: Offset): Promise<void
 
 async function loadSnapshot(log: LogState, end: Offset): Promise<Offset> {
   for (const offset of log.snapshots.atOrBelow(end)) {
-    // This snapshot is outdated, because the batches between it and the first segment are deleted.
+    // A snapshot below the first segment cannot be brought up to date, because the batches after it were deleted.
     if (offset < log.segments.first.baseOffset) break
     if (await log.snapshots.load(offset, log.producers)) return offset
   }

@@ -22,8 +22,8 @@ export async function trustedPosition(files: Files, fd: number, segment: Segment
   }
 }
 
-/** The index entry at which to start. It is not compared with the file yet. Null means that the search starts at the
- *  beginning of the segment. */
+/** The index entry at which a search for `offset` starts, or null to start at the beginning of the segment. The caller
+ *  still has to verify the entry against the log file. */
 export function entryBefore(segment: Segment, offset: Offset): IndexedPosition | null {
   for (;;) {
     const entry = segment.offsetIndex.entryBefore(offset)

@@ -11,8 +11,8 @@ import { trustedPosition } from './trusted-position.ts'
 /** Number of bytes read at once. An entry refers to one batch, which is rarely larger than this. */
 const SLICE_BYTES = 64 * 1024
 
-/** The offset at which the search for `timestamp` can start. If the time index entry is valid, it is the offset of this
- *  entry, otherwise the base offset. The indexes must be loaded. */
+/** The offset at which a search for `timestamp` can start: the offset of the nearest time index entry if that entry
+ *  matches the log file, otherwise the segment's base offset. The indexes must be loaded. */
 export async function trustedStart(
   files: Files,
   fd: number,
@@ -29,7 +29,8 @@ export async function trustedStart(
   return entry.offset
 }
 
-/** Whether the largest timestamp of the segment is verified. A search may skip the segment only if this is the case. */
+/** Verifies the segment's largest timestamp against the log file. A search may skip the segment because of that
+ *  timestamp only if the result is true. */
 export async function isNewestTrusted(files: Files, fd: number, segment: Segment): Promise<boolean> {
   const entry = segment.unverifiedNewest
   if (entry === null) return true

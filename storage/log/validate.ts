@@ -41,8 +41,8 @@ import { type Checked, checkRecords, needsRecords, type RecordError, type Refusa
 
 export type { RecordError, Refusal }
 
-/** If a batch has more bytes than this after decompression, `validateQuickly` does not validate it, because the
- *  validation would block the event loop. Decompressing this number of bytes takes 1 to 3 ms with any codec. */
+/** `validateQuickly` gives up on a batch that decompresses to more than this, so as not to block the event loop.
+ *  Decompressing this many bytes takes 1 to 3 ms with any codec. */
 const QUICK_BYTES = 1024 * 1024
 
 export interface ValidBatch {

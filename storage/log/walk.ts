@@ -27,8 +27,9 @@ interface WalkOptions {
   readonly config: LogConfig
 }
 
-/** Checks the segment from `from` on and passes each valid batch to `visit`. Returns the offset after the last valid
- *  batch, or the base offset if there is none. The segment's size then ends with that batch. */
+/** Checks the segment's batches, starting at offset `from`, and passes each valid one to `visit`. Sets the segment's
+ *  size to the end of the last valid batch. Returns the offset after that batch, or the base offset if there is
+ *  none. */
 export async function walkSegment(
   o: WalkOptions,
   segment: Segment,

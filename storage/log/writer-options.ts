@@ -1,11 +1,12 @@
-// What the writer of a log (writer.ts) is given, and what it reports.
+// The options and callbacks of a log's writer (writer.ts).
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 
-/** group-commit: appends are published when they are synced. page-cache: when they are written (Kafka's default). */
+/** When an append is published, that is, may count toward the high watermark. group-commit: once it is synced.
+ *  page-cache: once it is written (Kafka's default). */
 export type FlushPolicy = 'group-commit' | 'page-cache'
 
 export type FailedOperation = 'write' | 'sync' | 'checkpoint'

@@ -13,7 +13,7 @@ import type { FailedOperation, FlushPolicy, WriterOptions } from './writer-optio
 
 export type { FailedOperation, FlushPolicy, WriterOptions }
 
-/** Queued buffers that follow each other in one segment. */
+/** Queued buffers that are contiguous in one segment file, and are written with one `writev`. */
 interface Run {
   readonly segment: Segment
   readonly position: number
@@ -24,9 +24,9 @@ interface Run {
 /** Data that recovery has found in the log, and that is not synced yet. */
 export interface RecoveredUnsynced {
   readonly segments: readonly Segment[]
-  /** Only data below this offset counts as synced until the first sync. */
+  /** Until the writer's first sync, only data below this offset counts as synced. */
   readonly from: Offset
-  /** The synced end from the checkpoint file. The durable end is never below it. */
+  /** The offset up to which the log was synced according to the checkpoint file; a lower bound for `durableEnd`. */
   readonly durableEnd: Offset
 }
 
@@ -34,7 +34,7 @@ export interface RecoveredUnsynced {
 const SHORTAGE_MS = 10
 
 interface Waiter {
-  /** Number of the sync round that covers the data of the caller of `flush`. */
+  /** Number of the sync round that this call of `flush` waits for. */
   readonly round: number
   readonly resolve: (durableEnd: Offset) => void
   readonly reject: (error: MoldauError) => void
@@ -133,8 +133,8 @@ export class LogWriter {
     return this.#runs.length > 0
   }
 
-  /** Queues bytes for `position`, the end of `segment`. They are written after the event loop has handled waiting
-   *  events. */
+  /** Queues bytes to be written at `position`, the end of `segment`. The write happens at the end of this event loop
+   *  turn. */
   queue(segment: Segment, position: number, buffer: Buffer, end: Offset): void {
     assert(!this.#failure)
     const last = this.#runs[this.#runs.length - 1]
@@ -163,7 +163,7 @@ export class LogWriter {
     this.#dirty.add(segment)
   }
 
-  /** True until the log's directory is created, and during `hold`. Queued batches are written only after that. */
+  /** True until the log's directory is created, and during `hold`. While it is true, batches stay in the queue. */
   get isUnmade(): boolean {
     return this.#make !== null
   }
@@ -185,7 +185,8 @@ export class LogWriter {
     return this.#making
   }
 
-  /** Runs `work` when no sync is running. Until its end the log counts as unmade, so its files do not change. */
+  /** Pauses writes, waits for running syncs, and runs `work`. `isUnmade` is true until `work` has finished, so the
+   *  log's files do not change in the meantime. */
   hold(work: () => Promise<void>): Promise<void> {
     assert(this.#make === null)
     this.#make = () => this.idle().then(work)
@@ -237,7 +238,8 @@ export class LogWriter {
     if (this.#o.policy === 'group-commit' || isDue) this.#wantedEnd = this.#writtenEnd
     else this.#armFlushTimer()
     if (!isDue) this.#accept(this.#writtenEnd)
-    // If flush.messages requires a sync, the append is acknowledged after it, as in Kafka.
+    // Publish now only if no sync is required. Otherwise (group-commit, or flush.messages as in Kafka) the append is
+    // published after the sync.
     if (this.#wantedEnd < this.#writtenEnd) this.#publish(this.#writtenEnd)
     this.#sync()
   }
