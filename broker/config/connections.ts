@@ -85,13 +85,13 @@ export const connectionsSettings = {
   ),
   'socket.connection.setup.timeout.ms': long(
     10000,
-    'The first time-out for a connection to another broker. It grows with each failure.',
+    'The first timeout for a connection to another broker. It grows with each failure.',
     {
-      ignored: 'the time-out of a request includes the time to connect'
+      ignored: 'the timeout of a request includes the time to connect'
     }
   ),
-  'socket.connection.setup.timeout.max.ms': long(30000, 'The maximum time-out for a connection to another broker.', {
-    ignored: 'the time-out of a request includes the time to connect'
+  'socket.connection.setup.timeout.max.ms': long(30000, 'The maximum timeout for a connection to another broker.', {
+    ignored: 'the timeout of a request includes the time to connect'
   }),
   'connections.max.reauth.ms': long(0, 'A SASL connection must authenticate again within this time; 0: no limit.'),
   'connection.failed.authentication.delay.ms': int(

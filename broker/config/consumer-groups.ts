@@ -22,7 +22,7 @@ export const consumerGroupsSettings = {
   'group.consumer.max.heartbeat.interval.ms': int(15000, 'The longest heartbeat interval that a group may set.', {
     min: 1
   }),
-  'group.consumer.max.session.timeout.ms': int(60000, 'The longest session time-out that a group may set.', { min: 1 }),
+  'group.consumer.max.session.timeout.ms': int(60000, 'The longest session timeout that a group may set.', { min: 1 }),
   'group.consumer.max.size': int(2147483647, 'The maximum number of members of a group.', { min: 1 }),
   'group.consumer.migration.policy': text(
     'bidirectional',
@@ -35,7 +35,7 @@ export const consumerGroupsSettings = {
   'group.consumer.min.heartbeat.interval.ms': int(5000, 'The shortest heartbeat interval that a group may set.', {
     min: 1
   }),
-  'group.consumer.min.session.timeout.ms': int(45000, 'The shortest session time-out that a group may set.', {
+  'group.consumer.min.session.timeout.ms': int(45000, 'The shortest session timeout that a group may set.', {
     min: 1
   }),
   'group.consumer.regex.refresh.interval.ms': int(600000, 'How often subscriptions by pattern are resolved again.', {

@@ -33,7 +33,7 @@ function assignorComplaint(key: string, text: string, broker: BrokerTexts): stri
   return `${key}=${text}: expected one of group.streams.assignors (${offered.join(', ')})`
 }
 
-/** The session time-out must be longer than the heartbeat interval. If the group has no value for one of them, the
+/** The session timeout must be longer than the heartbeat interval. If the group has no value for one of them, the
  *  broker's value is used. */
 function sessionComplaint(kind: string, overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   const keys = [`${kind}.session.timeout.ms`, `${kind}.heartbeat.interval.ms`] as const

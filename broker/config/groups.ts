@@ -2,8 +2,8 @@
 import { int, LATER, list, long, short } from './setting.ts'
 
 export const groupsSettings = {
-  'group.min.session.timeout.ms': int(6000, 'The shortest session time-out that a member may request.'),
-  'group.max.session.timeout.ms': int(1800000, 'The longest session time-out that a member may request.'),
+  'group.min.session.timeout.ms': int(6000, 'The shortest session timeout that a member may request.'),
+  'group.max.session.timeout.ms': int(1800000, 'The longest session timeout that a member may request.'),
   'group.initial.rebalance.delay.ms': int(
     3000,
     'How long an empty group waits for more members before its first rebalance.'

@@ -29,7 +29,7 @@ export const quorumSettings = {
     min: 0,
     ignored: 'records are written without a delay'
   }),
-  'controller.quorum.request.timeout.ms': int(2000, 'Time-out of requests between controllers.', {
+  'controller.quorum.request.timeout.ms': int(2000, 'Timeout of requests between controllers.', {
     min: 0
   }),
   'controller.quorum.retry.backoff.ms': int(20, 'The pause before a failed request is repeated.', {

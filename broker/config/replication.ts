@@ -56,7 +56,7 @@ export const replicationSettings = {
   'replica.socket.receive.buffer.bytes': int(65536, "SO_RCVBUF of a follower's socket.", {
     ignored: 'Node.js has no API to set this buffer size; the operating system chooses it'
   }),
-  'replica.socket.timeout.ms': int(30000, "Time-out of a follower's request."),
+  'replica.socket.timeout.ms': int(30000, "Timeout of a follower's request."),
   'replica.selector.class': text(
     null,
     `With ${RACK_AWARE_SELECTOR}, a consumer reads from an in-sync replica whose broker.rack is its client.rack. With any other value, consumers read from the leader.`
@@ -104,7 +104,7 @@ export const replicationSettings = {
       min: 1
     }
   ),
-  'controller.socket.timeout.ms': int(30000, 'Time-out of requests between broker and controller.', {
+  'controller.socket.timeout.ms': int(30000, 'Timeout of requests between broker and controller.', {
     ignored: 'request.timeout.ms and broker.session.timeout.ms limit requests to the controller'
   })
 }

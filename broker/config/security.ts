@@ -69,8 +69,8 @@ export const securitySettings = {
     null,
     "The class that handles the callbacks of the login. Only Kafka's own classes are accepted."
   ),
-  'sasl.login.connect.timeout.ms': int(null, 'Time-out for connections to an identity provider.'),
-  'sasl.login.read.timeout.ms': int(null, 'Time-out for answers of an identity provider.'),
+  'sasl.login.connect.timeout.ms': int(null, 'Timeout for connections to an identity provider.'),
+  'sasl.login.read.timeout.ms': int(null, 'Timeout for answers of an identity provider.'),
   'sasl.login.refresh.window.factor': double('0.8', 'Credentials are renewed after this part of their lifetime.', {
     update: 'per-broker'
   }),

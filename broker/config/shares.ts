@@ -57,7 +57,7 @@ export const sharesSettings = {
     min: 30000,
     max: 3600000
   }),
-  'group.share.max.session.timeout.ms': int(60000, 'The longest session time-out that a group may set.', { min: 1 }),
+  'group.share.max.session.timeout.ms': int(60000, 'The longest session timeout that a group may set.', { min: 1 }),
   'group.share.max.share.sessions': int(2000, 'The maximum number of share sessions.', { min: 1 }),
   'group.share.max.size': int(200, 'The maximum number of members of a group.', { min: 1, max: 1000 }),
   'group.share.min.assignment.interval.ms': int(0, 'The shortest assignment interval that a group may set.', {
@@ -82,7 +82,7 @@ export const sharesSettings = {
     min: 1000,
     max: 30000
   }),
-  'group.share.min.session.timeout.ms': int(45000, 'The shortest session time-out that a group may set.', { min: 1 }),
+  'group.share.min.session.timeout.ms': int(45000, 'The shortest session timeout that a group may set.', { min: 1 }),
   'group.share.partition.max.record.locks': int(2000, 'The maximum number of locked records in one partition.', {
     min: 100,
     max: 10000
@@ -146,7 +146,7 @@ export const sharesSettings = {
   'share.coordinator.state.topic.replication.factor': short(3, 'Replicas of the state topic.', { min: 1 }),
   'share.coordinator.state.topic.segment.bytes': int(104857600, 'Size of a segment of the state topic.', { min: 1 }),
   'share.coordinator.threads': int(1, 'Threads of the share coordinator.', { min: 1, ignored: LATER.threads }),
-  'share.coordinator.write.timeout.ms': int(5000, 'Time-out for writing the state of a share group.', { min: 1 }),
+  'share.coordinator.write.timeout.ms': int(5000, 'Timeout for writing the state of a share group.', { min: 1 }),
   'share.fetch.purgatory.purge.interval.requests': int(
     1000,
     'The purge interval of the share fetch purgatory, in requests.',

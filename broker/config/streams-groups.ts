@@ -36,7 +36,7 @@ export const streamsGroupsSettings = {
   'group.streams.max.heartbeat.interval.ms': int(15000, 'The longest heartbeat interval that a group may set.', {
     min: 1
   }),
-  'group.streams.max.session.timeout.ms': int(60000, 'The longest session time-out that a group may set.', { min: 1 }),
+  'group.streams.max.session.timeout.ms': int(60000, 'The longest session timeout that a group may set.', { min: 1 }),
   'group.streams.max.size': int(2147483647, 'The maximum number of members of a group.', { min: 1 }),
   'group.streams.max.standby.replicas': int(2, 'The highest number of standby copies that a group may set.', {
     min: 0
@@ -51,7 +51,7 @@ export const streamsGroupsSettings = {
   'group.streams.min.heartbeat.interval.ms': int(5000, 'The shortest heartbeat interval that a group may set.', {
     min: 1
   }),
-  'group.streams.min.session.timeout.ms': int(45000, 'The shortest session time-out that a group may set.', { min: 1 }),
+  'group.streams.min.session.timeout.ms': int(45000, 'The shortest session timeout that a group may set.', { min: 1 }),
   'group.streams.min.task.offset.interval.ms': int(
     15000,
     'The shortest interval for reporting offsets that a group may set.',

@@ -6,7 +6,7 @@ export const tieredSettings = ignoredRows(LATER.tiered, {
     update: 'cluster-wide',
     min: 1
   }),
-  'remote.list.offsets.request.timeout.ms': long(30000, 'Time-out of ListOffsets requests that need remote data.', {
+  'remote.list.offsets.request.timeout.ms': long(30000, 'Timeout of ListOffsets requests that need remote data.', {
     update: 'cluster-wide',
     min: 1
   }),

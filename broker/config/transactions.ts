@@ -17,7 +17,7 @@ export const transactionsSettings = {
     'How often timed-out transactions are aborted.',
     { min: 1 }
   ),
-  'transaction.max.timeout.ms': int(900000, 'The longest transaction time-out that a producer may ask for.', {
+  'transaction.max.timeout.ms': int(900000, 'The longest transaction timeout that a producer may ask for.', {
     min: 1
   }),
   'transaction.partition.verification.enable': boolean(

@@ -28,11 +28,11 @@ export function* transactionPieces(
     ...gauge('moldau_transaction_oldest_seconds', 'Age of the oldest open transaction.', (nowMs - oldestMs) / 1000),
     ...counter('moldau_transactions_committed_total', 'Transactions that were committed.', committed),
     ...counter('moldau_transactions_aborted_total', 'Transactions that were aborted.', aborted),
-    ...counter('moldau_transactions_timed_out_total', 'Transactions that were aborted after their time-out.', timedOut),
+    ...counter('moldau_transactions_timed_out_total', 'Transactions that were aborted after their timeout.', timedOut),
     ...gauge('moldau_transactions_memory_bytes', 'The used part of moldau.transactions.memory.bytes.', bytes),
     ...gauge(
       'kafka_server_replicamanager_partitionswithlatetransactionscount',
-      'Partitions led here with a transaction that is older than any time-out.',
+      'Partitions led here with a transaction that is older than any timeout.',
       held.filter(each => hasTransactionBefore(each, lateMs)).length
     )
   ]

@@ -335,7 +335,7 @@ export class Registration {
   }
 }
 
-/** Returns null for a time-out, because the next attempt may reach a controller. Throws any other error. */
+/** Returns null for a timeout, because the next attempt may reach a controller. Throws any other error. */
 function passing(error: unknown): null {
   if (isFailure(error, 'ERR_TIMEOUT')) return null
   throw error

@@ -52,7 +52,7 @@ export class PeerLink {
     return this.#isConnected
   }
 
-  /** Rejects with ERR_REFUSED, ERR_DISCONNECTED or ERR_TIMEOUT. A time-out closes the connection, because responses
+  /** Rejects with ERR_REFUSED, ERR_DISCONNECTED or ERR_TIMEOUT. A timeout closes the connection, because responses
    *  come in order and all later ones would be late too. Other requests in flight then fail with ERR_DISCONNECTED. With
    *  `holds`, the response is valid until `holds` is released. */
   async send<A extends Api>(
@@ -67,7 +67,7 @@ export class PeerLink {
     const answer = exchange.send(api, version, request, holds)
     const timer = this.#o.clock.after(timeoutMs, () => {
       late = new MoldauError('ERR_TIMEOUT', `no response to ${api.name} within ${timeoutMs} ms`)
-      exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a time-out', { cause: late }))
+      exchange.abandon(new MoldauError('ERR_DISCONNECTED', 'closed after a timeout', { cause: late }))
     })
     try {
       return await answer

@@ -61,7 +61,7 @@ export class LeaderLink {
   #isWaiting = false
   #interrupt: Timer | null = null
   #interruptedMs = Number.NEGATIVE_INFINITY
-  /** Number of time-outs since the last successful fetch. */
+  /** Number of timeouts since the last successful fetch. */
   #timeOuts = 0
 
   constructor(options: LeaderLinkOptions) {

@@ -1,6 +1,6 @@
 // Handles many deadlines with a single timer. Deadlines with the same duration expire in the order in which they were
 // set. So there is a linked list for each duration, and the timer is set for the earliest deadline of all lists. Most
-// waiting requests (Produce, Fetch) are answered before their time-out. Cancelling such a deadline removes its entry
+// waiting requests (Produce, Fetch) are answered before their timeout. Cancelling such a deadline removes its entry
 // completely, which keeps garbage collection cheap.
 import type { Clock, Timer } from './clock.ts'
 

@@ -1,6 +1,6 @@
 // Measures how long this process could not handle events, because of a busy loop, garbage collection, SIGSTOP or a
 // suspended machine. Other nodes may have sent heartbeats during such a stall, so the duration of a stall is added to
-// their time-outs. After a stall, a time-out is checked only when all received data has been read, because the event
+// their timeouts. After a stall, a timeout is checked only when all received data has been read, because the event
 // loop runs timers before it reads data.
 import assert from 'node:assert/strict'
 import type { Clock, Timer } from './clock.ts'

@@ -39,7 +39,7 @@ import { setUpTransactions, type Transactions } from '../transaction-writes/setu
 export interface AssemblyOptions {
   readonly config: BrokerConfig
   readonly clock: Clock
-  /** The clock that sets the timestamps of records and the time-outs of group members. */
+  /** The clock that sets the timestamps of records and the timeouts of group members. */
   readonly dataClock: Clock
   readonly random: Random
   readonly logger: Logger

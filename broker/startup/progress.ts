@@ -6,7 +6,7 @@ import type { Registration } from '../membership/registration.ts'
 import type { QuorumFacts } from '../quorum/facts.ts'
 import { type Stage, waitingFor } from './waiting.ts'
 
-/** `ready` means registered, unfenced, and in contact with a controller within the session time-out. A node that is
+/** `ready` means registered, unfenced, and in contact with a controller within the session timeout. A node that is
  *  only a controller is ready while it leads the quorum or its leader responds. */
 export type Readiness = 'ready' | 'starting' | 'fenced' | 'no-controller' | 'storage-failed' | 'stopping'
 

@@ -26,7 +26,7 @@ const LINK_TIMEOUT_MS = COMMIT_TIMEOUT_MS + 2_000
 export interface TransactionOptions
   extends Pick<TransactionSetup, 'config' | 'metadata' | 'partitions' | 'snapshots' | 'awakeMs'> {
   readonly clock: Clock
-  /** The clock for the timestamps of records and the time-outs of transactions. */
+  /** The clock for the timestamps of records and the timeouts of transactions. */
   readonly dataClock: Clock
   readonly logger: Logger
   readonly network: Network

@@ -83,7 +83,7 @@ export function layoutOf(config: BrokerConfig, count: number, host: Host): Plann
 /** Adds the controller listener that additional brokers need to reach the first broker's controller. */
 function addedController(config: BrokerConfig): Listener {
   if (config.get('authorizer.class.name') !== '' || config.listeners.some(each => each.protocol !== 'PLAINTEXT')) {
-    fail('the brokers need a secured listener of the controller; add it to listeners and to controller.listener.names')
+    fail('the brokers need a secured controller listener; add it to listeners and to controller.listener.names')
   }
   return { name: ADDED_CONTROLLER, protocol: 'PLAINTEXT', host: '127.0.0.1', port: 0, controller: true }
 }

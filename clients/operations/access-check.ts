@@ -84,7 +84,7 @@ function caveatsOf(rules: AccessRules, question: AccessQuestion, { isAllowed, re
   }
   const own = rules.acls.filter(acl => [question.principal, EVERY_USER].includes(acl.principal))
   if (question.host === null && reason !== 'super-user' && own.some(acl => acl.host !== WILDCARD)) {
-    caveats.push('ACLs for certain addresses were left out; give the address of the client to include them')
+    caveats.push('ACLs for specific addresses were ignored; give the address of the client to include them')
   }
   return caveats
 }

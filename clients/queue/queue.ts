@@ -17,7 +17,8 @@ export function queue(topics: string | readonly string[], options: QueueOptions)
     return worker
   }
   const use = (): Promise<Worker> => {
-    if (isUsed) throw usageError('a queue serves one loop or one run(); call queue() again for another worker')
+    if (isUsed)
+      throw usageError('a queue can be used for only one loop or one run(); call queue() again for another worker')
     isUsed = true
     return load()
   }

@@ -103,7 +103,7 @@ export function optionsFrom(texts: {
 function kindsFrom(text: string, brokers: number, features: readonly Feature[]): FaultKind[] {
   const { kinds, unknown } = parseKinds(text)
   if (unknown.length > 0) {
-    throw refused(`no fault has the name ${unknown.join(', ')}; there are ${FAULT_KINDS.join(', ')}, all, none`)
+    throw refused(`unknown kind of fault: ${unknown.join(', ')}; there are ${FAULT_KINDS.join(', ')}, all, none`)
   }
   if (brokers < LEAST_FOR_LOSS && kinds.length > 0 && kinds.every(kind => NEEDS_COPIES.has(kind))) {
     throw refused(`--faults ${text}: no fault is left; losing a disk needs --brokers ${LEAST_FOR_LOSS} or more`)

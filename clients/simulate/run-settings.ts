@@ -37,7 +37,7 @@ export function offsetsPartitionsFor(clients: readonly ClientKind[]): number {
   return clients.includes('transactions') ? 3 : 1
 }
 
-/** Longer intervals and time-outs, with which idle hours are cheaper to simulate. The first two are Kafka's
+/** Longer intervals and timeouts, with which idle hours are cheaper to simulate. The first two are Kafka's
  *  defaults. */
 const CALM = {
   'broker.heartbeat.interval.ms': 2000,

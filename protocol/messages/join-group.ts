@@ -1,4 +1,4 @@
-// JoinGroup, API key 11. Version 1 adds the rebalance time-out (KIP-62). From version 4 on, a new member first gets a
+// JoinGroup, API key 11. Version 1 adds the rebalance timeout (KIP-62). From version 4 on, a new member first gets a
 // member id and then joins with it (KIP-394). Version 5 adds static members (KIP-345), version 8 the reason for joining
 // (KIP-800). Version 9 lets the leader skip the assignment (KIP-814).
 

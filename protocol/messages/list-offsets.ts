@@ -1,6 +1,6 @@
 // ListOffsets, API key 2. Version 4 adds leader epochs (KIP-320), version 7 the offset of the largest timestamp
 // (KIP-734), version 8 the local log start (KIP-405), version 9 the last tiered offset (KIP-1005), version 10 a
-// time-out for remote storage, version 11 the earliest offset not yet uploaded (KIP-1023). Fields with tag
+// timeout for remote storage, version 11 the earliest offset not yet uploaded (KIP-1023). Fields with tag
 // 1000 are moldau's own. Kafka skips them.
 
 import { api, array, i8, i16, i32, i64, text } from '../schema.ts'

@@ -1,5 +1,5 @@
 // The time of the last contact with each broker (BrokerHeartbeatManager.java). The times are kept only in memory. So a
-// new controller waits for the whole session time-out before a broker can count as dead.
+// new controller waits for the whole session timeout before a broker can count as dead.
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 
 interface Session {

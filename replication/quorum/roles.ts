@@ -124,7 +124,7 @@ export function becomeFollower({ quorum, at }: StepContext, leaderId: BrokerId):
   }
 }
 
-/** Called when the time-out of the current role has passed. A voter requests pre-votes. A static voter with an empty
+/** Called when the timeout of the current role has passed. A voter requests pre-votes. A static voter with an empty
  *  directory asks the other voters again whether their logs are empty. An observer searches for the leader. */
 export function stand(context: StepContext): void {
   const { quorum, effects } = context

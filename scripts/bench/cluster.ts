@@ -81,7 +81,7 @@ export class Cluster {
       timeoutMs: PATIENCE_MS
     })
     const refused = made.topics.find(each => each.errorCode !== 0)
-    if (refused) throw new Error(`topic not made: error ${refused.errorCode}, ${refused.errorMessage}`)
+    if (refused) throw new Error(`could not create the topic: error ${refused.errorCode}, ${refused.errorMessage}`)
   }
 
   /** Resolves when every partition has a leader. */

@@ -63,7 +63,7 @@ const refusals: Scenario = {
     await stage.call('no group id', consumerGroupDescribe, version, { groupIds: [''] })
     for (const epoch of [1, -1, -2, -3]) await beat(`unknown group, epoch ${epoch}`, 'a', epoch)
     await join('no group id', 'a', { groupId: '' })
-    await join('no rebalance time-out', 'a', { rebalanceTimeoutMs: -1 })
+    await join('no rebalance timeout', 'a', { rebalanceTimeoutMs: -1 })
     await join('no subscription', 'a', { subscribedTopicNames: null })
     await join('no list of partitions', 'a', { topicPartitions: null })
     await join('owns partitions', 'a', owning(0))

@@ -49,7 +49,7 @@ const refusals: Scenario = {
     await join('no group id', 'a', { groupId: '' })
     await join('no member id', '')
     await join('no topology', 'a', { topology: null })
-    await join('no rebalance time-out', 'a', { rebalanceTimeoutMs: -1 })
+    await join('no rebalance timeout', 'a', { rebalanceTimeoutMs: -1 })
     await join('owns tasks', 'a', owning('0', 0))
     await join('regular expression', 'a', withTopology({ sourceTopicRegex: ['a.*'] }))
     await join('internal source', 'a', withTopology({ sourceTopics: ['__consumer_offsets'] }))

@@ -47,7 +47,7 @@ const initializing: Scenario = {
       if (version >= 3) await init(`${state}, predecessor`, producer.identity)
     }
     for (const transactionTimeoutMs of [-1, 0, TIMEOUT_MS + 1, 1, TIMEOUT_MS]) {
-      await init(`time-out ${transactionTimeoutMs}`, { transactionTimeoutMs })
+      await init(`timeout ${transactionTimeoutMs}`, { transactionTimeoutMs })
     }
     if (version < 3) return
     await init('no epoch', { producerId: 1 })

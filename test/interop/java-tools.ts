@@ -101,7 +101,7 @@ async function checkConsole(target: Target, tools: Tools, checks: Checks): Promi
     assert.match(text, /^CreateTime:\d+\tPartition:0\tOffset:0\ta:1,b:2\tkey\tvalue$/m)
     assert.match(text, /^CreateTime:\d+\tPartition:0\tOffset:1\tNO_HEADERS\tkey\tnull$/m)
   })
-  await checks.check('console consumer: from an offset, isolation, time-out at the end', async () => {
+  await checks.check('console consumer: from an offset, isolation, timeout at the end', async () => {
     await produce(target, tools, topic, 50)
     const from = await call('kafka-console-consumer', `--topic ${topic} --partition 0 --offset 50 --max-messages 2`)
     assert.deepEqual(lines(from), ['value-48', 'value-49'])

@@ -29,7 +29,7 @@ test('the checker reports a second owner of a partition, unless the first has re
   story.assign('second')
   story.nowMs = TIMEOUT_MS
   story.assign('third')
-  t.doesNotThrow(() => story.assign('late', 0), 'a response that is older than the time-out proves nothing')
+  t.doesNotThrow(() => story.assign('late', 0), 'a response that is older than the timeout proves nothing')
   t.throws(() => story.assign('fourth'), /one-owner: group: fourth and third both have topic-0/)
 })
 

@@ -34,7 +34,7 @@ test('the simulator reports log lines that indicate a bug', t => {
     t.match(wrong(bug, 'replica-fetch-failing'), /^healthy-broker: node 1 logged replica-fetch-failing .*\n +at /s)
     t.match(wrong(bug, 'stop-failed', 'error'), /^healthy-broker: /)
   }
-  t.equal(wrong(new MoldauError('ERR_TIMEOUT', 'late'), 'replica-fetch-failing'), undefined, 'a time-out is not a bug')
+  t.equal(wrong(new MoldauError('ERR_TIMEOUT', 'late'), 'replica-fetch-failing'), undefined, 'a timeout is not a bug')
   t.equal(wrong(Object.assign(new Error('read'), { code: 'ECONNRESET' }), 'replica-fetch-failing'), undefined)
   t.match(wrong(new MoldauError('ERR_TIMEOUT', 'late'), 'request-failed'), /request-failed .*ERR_TIMEOUT: late/)
   t.equal(

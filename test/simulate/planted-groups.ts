@@ -44,7 +44,7 @@ const CONSUMER_BUGS: readonly Plant[] = [
     changes: one(`${ASSIGNED}/groups.js`, 'renewSession(group, context, memberId);', ';')
   },
   {
-    name: 'groups: a revocation has no time-out',
+    name: 'groups: a revocation has no timeout',
     expected: ['group-settles'],
     changes: one(`${ASSIGNED}/sessions.js`, "expect(group, context, memberId, 'revoke');", ';')
   },

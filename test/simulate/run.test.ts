@@ -115,7 +115,7 @@ test('the simulator parses its options and the names of faults, and refuses inva
     shrink: '9'
   }
   t.match(optionsFrom(texts), { seed: 5, runs: 2, hours: 0.5, brokers: 3, kinds: ['kill'], everyMs: 20_000 })
-  t.throws(() => optionsFrom({ ...texts, faults: 'flood' }), /no fault has the name flood/)
+  t.throws(() => optionsFrom({ ...texts, faults: 'flood' }), /unknown kind of fault: flood/)
   t.match(optionsFrom({ ...texts, runs: '1', only: '3,17' }), { only: [3, 17] })
   t.same(optionsFrom(texts).clients, ['basic', 'share'])
   const wrong: [Record<string, string>, RegExp][] = [

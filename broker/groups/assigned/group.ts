@@ -144,7 +144,7 @@ export abstract class AssignedGroup {
     return state
   }
 
-  /** The session time-out that a member of the classic protocol has chosen. Null for all other members. */
+  /** The session timeout that a member of the classic protocol has chosen. Null for all other members. */
   classicSessionMs(_memberId: string): number | null {
     return null
   }

@@ -61,7 +61,7 @@ export function expireMembers(group: AssignedGroup, context: Context): void {
     const current = group.currents.get(memberId)
     const isOpen =
       current?.memberEpoch === memberEpoch && (what !== 'revoke' || group.stateOf(current) === MemberState.UNREVOKED)
-    if (isOpen) check(memberId, atMs, () => `${NEGLECTED[what]} within its rebalance time-out`)
+    if (isOpen) check(memberId, atMs, () => `${NEGLECTED[what]} within its rebalance timeout`)
     else group.duties.delete(memberId)
   }
   for (const [memberId, atMs] of group.sessions) {

@@ -212,7 +212,7 @@ export function isLeader(group: ClassicGroup, memberId: string): boolean {
   return group.leaderId === memberId
 }
 
-/** The longest rebalance time-out of all members. */
+/** The longest rebalance timeout of all members. */
 export function rebalanceTimeoutMs(group: ClassicGroup): number {
   let longest = 0
   for (const member of group.members.values()) longest = Math.max(longest, member.rebalanceTimeoutMs)

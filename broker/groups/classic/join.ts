@@ -157,8 +157,8 @@ export function checkMember(group: ClassicGroup, memberId: string, groupInstance
   return group.members.has(memberId) ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
 }
 
-/** If the rebalance time-out is 0 or less, the session time-out is used instead. Version 0 of the request has no
- *  rebalance time-out, and old clients send 0. */
+/** If the rebalance timeout is 0 or less, the session timeout is used instead. Version 0 of the request has no
+ *  rebalance timeout, and old clients send 0. */
 export function effectiveRebalanceTimeoutMs(request: JoinRequest): number {
   return request.rebalanceTimeoutMs > 0 ? request.rebalanceTimeoutMs : request.sessionTimeoutMs
 }

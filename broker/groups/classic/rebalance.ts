@@ -86,7 +86,7 @@ export function onSyncDeadline(context: StepContext): void {
   if (group.state !== 'CompletingRebalance' && group.state !== 'Stable') return
   const gone = [...group.pendingSyncs]
   for (const memberId of gone) evict(context, memberId)
-  prepareRebalance(context, `removing ${gone.join(', ')}: no SyncGroup within the rebalance time-out`)
+  prepareRebalance(context, `removing ${gone.join(', ')}: no SyncGroup within the rebalance timeout`)
 }
 
 /** Called when the SyncGroup request of a member has arrived. */

@@ -19,7 +19,7 @@ import { answer, changeState, evict, type Input, type StepContext, store } from 
  * broker that has none of its partitions, and joins only when the last pause has ended.
  */
 const RETURN_MS = 6_000
-/** How long a group without members stays in PreparingRebalance after a seek: the default session time-out of Java
+/** How long a group without members stays in PreparingRebalance after a seek: the default session timeout of Java
  *  consumers. */
 const EMPTY_AFTER_MS = 45_000
 

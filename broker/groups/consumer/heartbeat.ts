@@ -23,7 +23,7 @@ export function consumerFault(request: ConsumerRequest, assignors: readonly stri
   if (fault) return fault
   const { memberEpoch, serverAssignor } = request
   if (memberEpoch === JOIN_EPOCH && (!isComplete(request) || request.topicPartitions?.length !== 0)) {
-    return invalid('to join, a member must send a rebalance time-out, a subscription and an empty list of partitions')
+    return invalid('to join, a member must send a rebalance timeout, a subscription and an empty list of partitions')
   }
   if (serverAssignor === null || assignors.includes(serverAssignor)) return null
   const message = `ServerAssignor ${serverAssignor} is not supported; this broker has ${assignors.join(', ')}`

@@ -30,7 +30,7 @@ export function streamsFault(request: StreamsRequest): Refusal | null {
     return isMixed ? invalid('the three lists of tasks must be all null or all given') : null
   }
   if (topology === null || rebalanceTimeoutMs === -1 || ROLES.some(role => request[role]?.length !== 0)) {
-    return invalid('to join, a member must send a topology, a rebalance time-out and three empty lists of tasks')
+    return invalid('to join, a member must send a topology, a rebalance timeout and three empty lists of tasks')
   }
   return topologyFault(topology)
 }

@@ -60,7 +60,7 @@ export class Callers<T extends CallerState> {
 
   #closeOneOf(entries: readonly (readonly [string, Entry<T>])[]): void {
     const [oldest] = entries.filter(([, each]) => isIdle(each)).sort(([, a], [, b]) => a.usedMs - b.usedMs)
-    if (oldest === undefined) throw new MoldauError('ERR_TOO_LARGE', 'too many callers use the console; try again')
+    if (oldest === undefined) throw new MoldauError('ERR_TOO_LARGE', 'too many users are using the console; try again')
     this.#close(oldest[0])
   }
 

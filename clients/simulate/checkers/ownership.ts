@@ -79,7 +79,7 @@ export class Ownership {
   /** Called when the current coordinator has refused the id or the epoch of a member. */
   fenced({ name, safeUntilMs }: Owner): void {
     const earlyMs = Math.ceil(safeUntilMs - this.#nowMs())
-    demand(earlyMs <= 0, 'member-kept', () => `${name} was fenced at least ${earlyMs} ms before its time-out`)
+    demand(earlyMs <= 0, 'member-kept', () => `${name} was fenced at least ${earlyMs} ms before its timeout`)
   }
 
   committing(): Commit {

@@ -24,7 +24,7 @@ export const INVARIANTS = {
   'group-offsets': 'committed offsets of a group decrease only by a seek, and responses contain only committed ones',
   'one-owner':
     'a partition or active task never has two owners at once, and two copies of a task never share a process',
-  'member-kept': 'a member of a consumer or streams group is fenced only after a time-out or a seek',
+  'member-kept': 'a member of a consumer or streams group is fenced only after a timeout or a seek',
   'group-settles': 'without faults, every member gets its assignment, and every partition or task gets an owner',
   'member-errors': 'a member that follows the protocol gets only errors from which clients recover',
   'queue-delivers': 'a record of a queue is delivered until it is accepted, rejected or out of attempts',

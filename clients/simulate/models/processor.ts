@@ -20,7 +20,7 @@ const PATIENCE_MS = 3000
 const TIMEOUTS_MS = [2000, 6000, 20_000]
 const STATE_KEYS = 4
 
-/** `late-write`: a batch arrives after the abort. `stall`: the instance pauses, often beyond its time-out. `zombie`: it
+/** `late-write`: a batch arrives after the abort. `stall`: the instance pauses, often beyond its timeout. `zombie`: it
  *  pauses, and continues beside its successor. `crash`: it never continues. */
 const MISHAPS = ['abort', 'abort', 'abort', 'late-write', 'stall', 'zombie', 'zombie', 'crash'] as const
 type Step = () => Promise<boolean>

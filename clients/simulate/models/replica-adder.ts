@@ -14,7 +14,7 @@ export const LEAST_FOR_PAIRS = 3
 const REPLICAS = 2
 const VERSIONS = { alter: 1, create: 6, metadata: 12 }
 const TIMEOUT_MS = 2000
-/** Time limit for a response. It is slightly longer than the time-out in the request. */
+/** Time limit for a response. It is slightly longer than the timeout in the request. */
 const PATIENCE_MS = 3000
 
 export class ReplicaAdder {

@@ -14,7 +14,7 @@ import { type ProducerId, requestProducerId } from './producer-id.ts'
 
 const PRODUCE_VERSION = 9
 const TIMEOUT_MS = 4000
-/** Time limit for a response. It is slightly longer than the time-out in the request. */
+/** Time limit for a response. It is slightly longer than the timeout in the request. */
 const PATIENCE_MS = 5000
 const LARGEST_BATCH = 40
 /** On average, one in this many rounds begins with a new producer id. */

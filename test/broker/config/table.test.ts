@@ -20,7 +20,7 @@ const SCOPE_OF: Record<string, Scope> = {
 const DIFFERENT: Record<string, string> = {
   'broker|node.id': 'not required; the default is 1',
   'broker|process.roles': 'not required; the default is both roles',
-  'broker|broker.heartbeat.interval.ms': 'more frequent, because the session time-out is shorter',
+  'broker|broker.heartbeat.interval.ms': 'more frequent, because the session timeout is shorter',
   'broker|broker.session.timeout.ms': 'shorter, but still twelve heartbeat intervals',
   'broker|controller.listener.names': 'not required: a single node needs no listener for its controller',
   'broker|listeners': 'not dynamic yet',

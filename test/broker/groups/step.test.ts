@@ -231,7 +231,7 @@ test('a group is restored from its stored record', async t => {
   t.equal(
     group.members.get('m')?.rebalanceTimeoutMs,
     10_000,
-    'a record without a rebalance time-out: the session time-out applies'
+    'a record without a rebalance timeout: the session timeout applies'
   )
   t.same([...(group.subscribedTopics ?? [])], ['t'])
   const empty = groupFrom('g', { ...stored, protocol: null, leader: null, members: [] })

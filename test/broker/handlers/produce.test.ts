@@ -89,7 +89,7 @@ test('a produce request that times out gets REQUEST_TIMED_OUT, and its record ma
   const { partitions } = world.broker.services
   await until(() => partitions.locate('t', null, 0).partition?.logEndOffset === 1, 'the batch is appended')
   world.clock.advance(900)
-  t.ok(await isPending(waiting), "a short time-out does not end the wait for the leader's own sync")
+  t.ok(await isPending(waiting), "a short timeout does not end the wait for the leader's own sync")
   t.match(await world.passing(waiting, 5), [{ errorCode: ErrorCode.REQUEST_TIMED_OUT, baseOffset: -1 }])
   release()
   await until(async () => (await endOf(client, 't')) === 1, 'the record is there')

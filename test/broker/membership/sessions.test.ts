@@ -128,7 +128,7 @@ test('a disconnected broker keeps its session if a connection to its address suc
     t.strictSame(watch.fenced, [], found)
     t.equal(watch.looks, 3)
     await watch.pass(1100)
-    t.strictSame(watch.fenced, ['2 silent'], 'the session ends after the time-out')
+    t.strictSame(watch.fenced, ['2 silent'], 'the session ends after the timeout')
   }
 })
 

@@ -35,7 +35,7 @@ test('moldau acl check names the deciding ACL, and lists what it could not take 
   const deny: NamedAcl = { ...ALLOW, permission: 'DENY', host: '10.0.0.0/8' }
   const rules = { ...NONE, acls: [ALLOW, deny] }
   t.match(answerFrom(rules, { ...QUESTION, host: '10.1.2.3' }), { isAllowed: false, acl: deny, caveats: { length: 0 } })
-  t.match(answerFrom(rules, QUESTION), { isAllowed: true, acl: ALLOW, caveats: [/certain addresses/] })
+  t.match(answerFrom(rules, QUESTION), { isAllowed: true, acl: ALLOW, caveats: [/specific addresses/] })
   t.match(answerFrom({ ...NONE, superUsers: 'User:alice' }, QUESTION).text, /may WRITE .* super.users/)
   t.match(answerFrom({ ...NONE, allowsIfNoAcl: true }, QUESTION).text, /may WRITE .* allow.everyone/)
   const hidden = answerFrom({ acls: [], superUsers: null, allowsIfNoAcl: null }, QUESTION)

@@ -29,7 +29,7 @@ test('the console keeps separate state per user and address, and evicts only sta
   const replaying = await stateOf('carol')
   replaying.isBusy = true
   callers.closeUnusedSince(Infinity)
-  await t.rejects(stateOf('dave'), /too many callers/)
+  await t.rejects(stateOf('dave'), /too many users/)
   replaying.isBusy = false
   callers.closeUnusedSince(Infinity)
   t.same([replaying.isClosed, callers.states.length], [true, CALLERS_MAX - 1])

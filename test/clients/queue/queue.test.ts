@@ -114,7 +114,7 @@ test('a wrong use of queue() fails with a message that names the cause', async t
     t.same((await groupInfo(stage.remote, 'orders')).members, [], 'the worker has left the group')
     const stopped = stage.queue({ signal: AbortSignal.abort() })
     await stopped.run(() => t.fail('a stopped queue has no jobs'))
-    await t.rejects(stopped.run(ignore), /a queue serves one loop/)
+    await t.rejects(stopped.run(ignore), /only one loop/)
     const member = await GroupMember.open(stage.remote, 'classic', ['orders'])
     await member.join()
     await t.rejects(stage.queue({ group: 'classic' }).run(ignore), /not a share group; choose another name/)

@@ -322,7 +322,7 @@ test('the quorum leader sends BeginQuorumEpoch to voters that do not fetch', asy
   node.tick()
   node.nowMs += 500
   node.fetched(3, 11)
-  t.strictSame(told(), [2], 'the voter has not fetched for half a fetch time-out')
+  t.strictSame(told(), [2], 'the voter has not fetched for half a fetch timeout')
 })
 
 test('a quorum follower applies committed records only after it has synced them', async t => {
