@@ -36,8 +36,8 @@ export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
   }
   const text = content.toString('utf8')
   if (!text.includes('\ufffd') || Buffer.from(text).equals(content)) return { path, text }
-  // In Latin-1 these bytes are control characters, which no settings file contains. In Windows code pages they are
-  // letters or quotation marks. So a file with such a byte has another encoding.
+  // Bytes 0x80 to 0x9F are control characters in Latin-1, so a settings file that contains them is not Latin-1. The
+  // file probably uses a Windows code page, where these bytes are letters or quotation marks.
   const stranger = content.findIndex(byte => byte >= 0x80 && byte < 0xa0)
   if (stranger >= 0) {
     const line = content.toString('latin1', 0, stranger).split(/\r\n|\r|\n/).length

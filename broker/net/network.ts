@@ -157,3 +157,10 @@ export function systemCode(error: unknown): string | undefined {
 export function plainAddress(address: string | undefined): string {
   return (address ?? '').replace(/^::ffff:/, '')
 }
+
+/** Whether both ends of a connection are on this machine. */
+export function isLocal({ localAddress, remoteAddress }: Pick<ByteStream, 'localAddress' | 'remoteAddress'>): boolean {
+  return (
+    remoteAddress !== undefined && (remoteAddress === localAddress || plainAddress(remoteAddress).startsWith('127.'))
+  )
+}

@@ -5,7 +5,7 @@
 // A large response can contain spans of files between its buffers.
 import type { Holds } from '../../protocol/memory-pool.ts'
 import { FileSpan } from '../../storage/log/file-span.ts'
-import type { ByteStream } from './network.ts'
+import { type ByteStream, isLocal } from './network.ts'
 import type { TurnWork } from './turn-work.ts'
 
 /** Responses up to this size are joined into one buffer, which is cheaper than many small buffers in one write. */
@@ -51,6 +51,7 @@ export class Outlet {
   /** True if the next piece waits for a later turn of the event loop. */
   #isLate = false
   #isClosed = false
+  #hasSentSpan = false
 
   constructor(options: OutletOptions) {
     this.#o = options
@@ -142,6 +143,10 @@ export class Outlet {
     const { stream, turnWork } = this.#o
     const wanted = Math.min(span.length - parcel.offset, SPAN_PIECE_BYTES)
     try {
+      // The congestion control BBR sets a timer for each packet, which doubles the CPU time of sendfile. A connection
+      // within one machine has no congestion, so it does not need that pacing.
+      if (!this.#hasSentSpan && isLocal(stream)) span.disablePacing(stream.descriptor ?? -1)
+      this.#hasSentSpan = true
       const sent = span.send(stream.descriptor ?? -1, parcel.offset, wanted)
       const copy = span.read(parcel.offset + sent, Math.min(wanted - sent, COPIED_SPAN_BYTES))
       advance(parcel, span, sent + copy.length)

@@ -83,7 +83,7 @@ function moved(
     // The current replication factor. Replicas that a running reassignment is removing do not count.
     const present = partition.replicas.filter(id => !partition.removingReplicas.includes(id)).length
     if (present !== target.length) {
-      const message = `The replication factor is changed from ${present} to ${target.length}`
+      const message = `This request may not change the replication factor from ${present} to ${target.length}`
       return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
     }
   }

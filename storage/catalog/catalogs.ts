@@ -119,7 +119,7 @@ export class Catalogs {
     return this.ofMetadata.isOffline || this.members.every(hasFailed)
   }
 
-  /** The catalogs for partitions that have not failed. */
+  /** The catalogs that can hold partitions and are still online. */
   get online(): Catalog[] {
     return this.members.filter(each => !each.isOffline)
   }

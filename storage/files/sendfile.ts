@@ -7,10 +7,15 @@ export interface Sendfile {
   cachedBytes(fd: number, position: number, length: number): number
   /** Returns the number of bytes that the socket has accepted, or -1. */
   send(socket: number, fd: number, position: number, length: number): number
+  /** Switches the socket to the congestion control Reno, which does not pace packets. Linux always includes Reno, and
+   *  by default lets every user select it. If the call fails, the socket keeps its congestion control. */
+  disablePacing(socket: number): void
 }
 
 const PROT_NONE = 0
 const MAP_SHARED = 1
+const IPPROTO_TCP = 6
+const TCP_CONGESTION = 13
 
 interface Binding {
   readonly DataType: Readonly<Record<'I32' | 'I64' | 'U8Array', number>>
@@ -69,6 +74,10 @@ function callerOf(binding: Binding): Sendfile {
     send(socket, fd, position, length) {
       offset.writeBigInt64LE(BigInt(position))
       return call(I64, 'sendfile', socket, fd, offset, length)
+    },
+    disablePacing(socket) {
+      const name = Buffer.from('reno')
+      call(I32, 'setsockopt', socket, IPPROTO_TCP, TCP_CONGESTION, name, name.length)
     }
   }
 }

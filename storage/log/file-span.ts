@@ -44,6 +44,10 @@ export class FileSpan implements Holdable {
     return Math.max(0, this.#log.options.files.sendfile?.send(socket, this.#fd, this.#position + from, length) ?? 0)
   }
 
+  disablePacing(socket: number): void {
+    this.#log.options.files.sendfile?.disablePacing(socket)
+  }
+
   read(from: number, length: number): Buffer {
     this.#checkUnchanged()
     const buffer = Buffer.allocUnsafe(length)

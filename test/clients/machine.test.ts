@@ -56,7 +56,10 @@ test('32 brokers on a machine get distinct ports and the same rack; adding broke
 
 test('settings that cannot work with several brokers on one machine are refused', async t => {
   t.throws(() => configsOf(2, 'node.id=1000'), /below 1000/)
-  t.throws(() => configsOf(2, 'listeners=SSL://:9092', 'security.inter.broker.protocol=SSL'), /secured listener/)
+  t.throws(
+    () => configsOf(2, 'listeners=SSL://:9092', 'security.inter.broker.protocol=SSL'),
+    /secured controller listener/
+  )
   for (const text of ['0', '33', 'all']) t.throws(() => configsOf(2, `moldau.brokers=${text}`), /from 1 to 32/)
 })
 

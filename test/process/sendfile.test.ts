@@ -1,5 +1,6 @@
 // Large fetches that go from the file to the socket (moldau.sendfile), with a real process and clients that stop
 // reading.
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
@@ -99,6 +100,15 @@ test('with moldau.sendfile=false, a response keeps no file open', { skip }, asyn
   await deleteTopic(connection, directory)
   await t.resolves(until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined))
   socket.destroy()
+})
+
+test('a large fetch over loopback switches its socket to the congestion control Reno', {
+  skip: skip || (spawnSync('ss', ['-V']).status !== 0 && 'the program ss is not installed')
+}, async t => {
+  const { broker, connection } = await filled(t, true)
+  await connection.send(fetch, 12, request)
+  const sockets = spawnSync('ss', ['--tcp', '--info', '--numeric', `sport = :${broker.port}`], { encoding: 'utf8' })
+  t.match(sockets.stdout, /\breno\b/)
 })
 
 test('written bytes count as cached, and bytes that were never read or written do not', { skip }, async t => {

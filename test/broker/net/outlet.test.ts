@@ -7,6 +7,7 @@ import { Outlet } from '../../../broker/net/outlet.ts'
 import { SENT_BYTES, TurnWork } from '../../../broker/net/turn-work.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { Holds, MemoryPool } from '../../../protocol/memory-pool.ts'
+import { FileSpan } from '../../../storage/log/file-span.ts'
 
 const MIB = 2 ** 20
 
@@ -198,4 +199,23 @@ test('closing a connection releases the memory of responses that were deferred t
   outlet.close()
   t.notOk(isHeld())
   while (turn()) t.same(peer.sizes, [])
+})
+
+test('pacing is disabled once for a connection from the same machine, and never for a remote one', async t => {
+  const expectedCalls = { '127.0.0.2': 1, '::ffff:127.0.0.1': 1, '192.0.2.1': 1, '192.0.2.2': 0, '2001:db8::1': 0 }
+  for (const [remoteAddress, expected] of Object.entries(expectedCalls)) {
+    const { peer, outlet } = opened(loop().turnWork)
+    Object.assign(peer, { remoteAddress, localAddress: '192.0.2.1' })
+    let calls = 0
+    const span: Buffer = Object.assign(Object.create(FileSpan.prototype), {
+      length: MIB,
+      send: () => MIB,
+      read: () => Buffer.alloc(0),
+      disablePacing: () => calls++
+    })
+    outlet.queue([span, span])
+    outlet.flush()
+    await new Promise(setImmediate)
+    t.same({ calls, isSent: outlet.isEmpty }, { calls: expected, isSent: true }, remoteAddress)
+  }
 })

@@ -135,7 +135,7 @@ test('a failed log directory takes all its logs offline, whichever broker leads 
   }
 })
 
-test('a new leader recognises the last five batches of each producer, even if it was restarted before', async t => {
+test('a broker that restarts and then becomes leader recognises the last five batches of each producer', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   const sendAll = async (leader: Node) => {

@@ -14,7 +14,8 @@ const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as
 
 /** Two segments with batches of three records, from 100 bytes to 90 KB. */
 async function filled(filesMax = 40) {
-  const files = Object.assign(new MemoryFiles(), { sendfile: { cachedBytes: (): number => 3 * MIB, send: () => 0 } })
+  const sendfile = { cachedBytes: (): number => 3 * MIB, send: () => 0, disablePacing() {} }
+  const files = Object.assign(new MemoryFiles(), { sendfile })
   const openFiles = new OpenFiles(files, filesMax)
   const { options, clock } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
   const log = await Log.open(options)
