@@ -12,8 +12,8 @@ import { CommandWithUsage } from './usage.ts'
 /** Ends the command. Prints one line for an expected failure, and the stack for a bug. */
 function endWith(error: unknown): void {
   if (error instanceof CommanderError) {
-    // commander has already printed a message. It also throws after it has printed the help or the version, which is
-    // not a failure.
+    // commander has already printed a message. commander also throws after printing the help or the version, and that
+    // case is not a failure.
     process.exitCode = error.exitCode === 0 ? 0 : 2
     return
   }
@@ -118,7 +118,7 @@ program
   .option('--data <directory>', 'directory for settings and data', './moldau-cluster')
   .option(
     '--port <n>',
-    'port of the first broker; others use the next ports; controller ports: 100 higher (default: 9092, or a free one)',
+    'first of the consecutive broker ports; controller ports are 100 higher (default: 9092, or a free port)',
     wholeNumber
   )
   .option(
@@ -211,8 +211,8 @@ program
   )
   .option('--every <SECONDS>', 'average simulated seconds between two faults', '20')
   .option('--rest <FACTOR>', 'multiplies the pauses of clients between bursts of requests', '1')
-  .option('--only <NUMBERS>', 'inject only these faults: comma-separated numbers, as a failed run prints them')
-  .option('--shrink <K>', 'after a failure, the maximum number of runs that look for a shorter list of faults', '60')
+  .option('--only <NUMBERS>', 'inject only the faults with these comma-separated numbers, which a failed run prints')
+  .option('--shrink <K>', 'maximum number of extra runs that try to reproduce a failure with fewer faults', '60')
   .addHelpText(
     'after',
     '\nThe exit status is 1 if an invariant was violated. The output names the invariant, the seed and the faults.'
@@ -231,7 +231,7 @@ program
   )
 
 async function run(): Promise<void> {
-  // Both arguments are needed, because in `moldau help topic` the second one names the command.
+  // Both arguments are needed, because in `moldau help topic` the second argument names the command.
   await addCommands(program, config, process.argv.slice(2, 4))
   await program.parseAsync()
 }

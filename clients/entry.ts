@@ -13,8 +13,8 @@ type Run = (load: NodeJS.Require, file: string, onLibrary: (loaded: Library) => 
 
 /** Returns null if there is no compiled code for this version of Node and its flags. */
 function loadCompiled(): Library | null {
-  // jest runs modules in a separate vm context. The script is not used there, because its arrays and errors would
-  // belong to another context and fail `instanceof` checks.
+  // jest runs modules in a separate vm context. The precompiled bundle is not used under jest, because the bundle's
+  // arrays and errors would belong to another context and fail `instanceof` checks.
   if (runInThisContext('globalThis') !== globalThis) return null
   let loaded: Library | null = null
   try {

@@ -21,8 +21,8 @@ const KEPT_BLOCKS = 3
 const reservations: Socket[] = []
 let unused = Promise.resolve({ from: 0, end: 0 })
 
-/** Returns the first of `count` ports in a row that no other caller gets. The ports that are 100, 200 and 300 higher are
- *  reserved with them. Other programs may still listen on any of them. */
+/** Returns the first of `count` ports in a row. No other caller gets these ports. The ports that are 100, 200 and 300
+ *  higher are reserved with them. Other programs may still listen on any of them. */
 export async function reservePorts(count: number): Promise<number> {
   unused = unused.then(async ({ from, end }) => {
     if (from + count <= end) return { from: from + count, end }
@@ -52,8 +52,8 @@ function tryToReserve(port: number): Promise<boolean> {
   })
 }
 
-/** Resolves with true if the port can be opened at the moment. Rejects if opening it fails for another reason than a
- *  port in use. */
+/** Resolves with true if the port can be opened at the moment. Rejects if opening it fails for any reason other than
+ *  that the port is in use. */
 export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer()

@@ -21,7 +21,7 @@ export { queue } from './queue/queue.ts'
 export type { TopicRecord } from './records/topic-record.ts'
 
 export interface StartBrokerOptions {
-  /** stop() keeps a directory that is given here. Without one, the broker uses a temporary directory, which stop()
+  /** If a directory is given here, stop() keeps it. By default, the broker uses a temporary directory, which stop()
    *  removes. */
   readonly dataDirectory?: string
   /** Settings by Kafka's names, as in server.properties. */

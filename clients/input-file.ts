@@ -8,7 +8,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EISDIR: 'it is a directory'
 }
 
-/** `title` is the beginning of the message if the file cannot be read, such as the flag that names the file. */
+/** If the file cannot be read, the error message begins with `title`, for example the flag that names the file. */
 export function readInputFile(path: string, title: string, failure: 'ERR_CONFIG' | 'ERR_USAGE' = 'ERR_CONFIG'): Buffer {
   try {
     return readFileSync(path)

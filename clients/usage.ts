@@ -18,9 +18,9 @@ export class CommandWithUsage extends Command {
   }
 
   override error(original: string, options?: ErrorOptions): never {
-    // Removes the value of an unknown option from the message, because it may be a password.
+    // Removes the value of an unknown option from the message, because the value may be a password.
     const message = original.replace(/^(error: unknown option '--[^=']+)=.*'/s, "$1'")
-    // Commander writes a similar name on a second line, in parentheses.
+    // Commander prints its "Did you mean" suggestion on a second line. This moves the suggestion to the first line.
     const line = message.replace(/\n\(Did you mean (.+)\?\)$/, '; did you mean $1?')
     return super.error(line === message ? `${message}${this.#hintFor(options?.code)}` : line, options)
   }

@@ -22,7 +22,7 @@ const REQUEST_TIMEOUT_MS = 5000
 export interface GapOptions {
   readonly subject: Subject
   readonly topic: string
-  /** The leader that each partition should have, by partition. */
+  /** The wanted leader of each partition, indexed by partition number. */
   readonly leaders: readonly number[]
   readonly group: string | null
   /** Injects the fault. Resolves once the fault has taken effect. */

@@ -62,7 +62,8 @@ function send({ pipe, frame }: Lane, correlationId: number): Promise<void> {
   })
 }
 
-/** Sends one batch to each partition, retrying until it is accepted, because a new topic may not have leaders yet. */
+/** Sends one batch to each partition, retrying until the batch is accepted, because a new topic may not have leaders
+ *  yet. */
 async function warm(lanes: readonly Lane[]): Promise<void> {
   const end = performance.now() + ELECTION_MS
   for (const lane of lanes) {

@@ -21,8 +21,7 @@ export interface ClusterResult {
   readonly figures: Figures
 }
 
-/** The unexpected fencings of brokers during the whole run of one subject (the moldau or Kafka cluster being
- *  measured). */
+/** The brokers that were fenced unexpectedly while one subject (a moldau or Kafka cluster) was measured. */
 export interface Fencings {
   readonly subject: string
   /** Brokers that were fenced although no fault was injected into them. Null if the subject's log output does not show

@@ -24,8 +24,8 @@ export interface Subject {
   stop(nodeId: number): Promise<void>
   /** Starts the node on its data directory. Resolves before the node is ready. */
   start(nodeId: number): Promise<void>
-  /** Called when the cluster has recovered from all injected faults. Any later fencing counts as unexplained, until a
-   *  new fault is injected into that broker. */
+  /** Called when the cluster has recovered from all injected faults. If a broker is fenced after this call, the fencing
+   *  counts as unexplained, unless a new fault was injected into that broker. */
   healed(): void
   /** Brokers that were fenced although no fault was injected into them. Null if this cannot be determined. */
   unexplained(): readonly string[] | null
@@ -35,7 +35,8 @@ export interface Subject {
 
 const COUNT = 3
 
-/** Scans the brokers' log output for fencings, and collects those of brokers into which no fault was injected. */
+/** Scans the brokers' log output, and collects the brokers that were fenced although no fault was injected into
+ *  them. */
 export class FencingCount {
   readonly unexplained: string[] = []
   readonly #struck = new Set<number>()
@@ -106,8 +107,8 @@ export async function startKafka(program: string, name: string, settings: readon
     await promisify(execFile)(program, words)
   }
   const port = await reserveRange(COUNT)
-  // The program starts the brokers in the background and exits. The brokers must not inherit its output pipe, because
-  // this call returns only when that pipe is closed.
+  // The program starts the brokers in the background and exits. The brokers must not inherit the program's output pipe,
+  // because this call returns only when that pipe is closed.
   await call('start', directory, '-n', String(COUNT), '-p', String(port), ...settings.flatMap(each => ['-s', each]))
   const places = Array.from({ length: COUNT }, (_, index) => ({
     nodeId: index + 1,

@@ -1,6 +1,6 @@
 // `npm run bench`: compares the cost of several brokers. A separate process (bench/load.ts) sends the requests. This
-// process starts all others, decides which broker is measured next, and prints the results. `--help` lists the options.
-// `-- cluster` and `-- profile` run other benchmarks.
+// process starts all other processes, decides which broker is measured next, and prints the results. `--help` lists the
+// options. `-- cluster` and `-- profile` run other benchmarks.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'

@@ -98,7 +98,8 @@ function isRunning(pid) {
   }
 }
 
-/** Removes the files of this process, even after Ctrl-C. If a build is killed, the next one removes its files. */
+/** Removes the files of this process, even after Ctrl-C. If a build is killed, the next build removes the leftover
+ *  files. */
 function cleanUp() {
   if (readOrNull(lock) === String(process.pid)) fs.rmSync(lock, { force: true })
   fs.rmSync(aside, { recursive: true, force: true })
@@ -162,8 +163,8 @@ async function buildPage(build) {
   }
 }
 
-/** Makes the file with compiled code, which shortens a start. The program also runs without it. If no broker can be
- *  started during the build, the file is empty, so that the next build does not try again. */
+/** Makes the file with compiled code, which shortens a start. The program also runs without this file. If no broker can
+ *  be started during the build, the file is empty, so that the next build does not try again. */
 function compileCode(directory) {
   const file = join(directory, COMPILED_CODE)
   try {

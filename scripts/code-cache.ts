@@ -36,14 +36,14 @@ const EXTERNAL = [
   ]
 ]
 const LIMIT_MS = 60_000
-/** Excludes the module that loads LevelDB's native code from the bundle, because native code cannot be bundled. */
+/** Keeps LevelDB's native binding out of the bundle, because native code cannot be bundled. */
 const levelBinding: Plugin = {
   name: 'level-binding',
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
       importer.includes('classic-level') ? { path: 'binding', namespace: 'level' } : null
     )
-    // The search for the module starts in the package `level`, so it succeeds in any layout of node_modules.
+    // The search for the module starts in the package `level`, so the search succeeds in any layout of node_modules.
     onLoad({ filter: /./, namespace: 'level' }, () => ({
       contents: `const { resolve } = require
         module.exports = require(resolve('classic-level/binding.js', { paths: [resolve('level')] }))`

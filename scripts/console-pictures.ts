@@ -38,7 +38,7 @@ const HOUR_MS = 60 * MINUTE_MS
 const CITIES = ['Praha', 'Plzeň', 'Brno', 'Ostrava', 'Olomouc']
 
 /** Writes customer orders with timestamps from yesterday until now, and continues to write new ones. Three groups read
- *  them, one of which is behind. */
+ *  the orders, and one group is behind. */
 async function busy(remote: Remote): Promise<() => Promise<void>> {
   await createEach(remote, [
     { name: 'orders', partitions: 6 },

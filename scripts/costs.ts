@@ -160,8 +160,8 @@ async function load({ writer, address }: Scene): Promise<void> {
   const view = async (cursor: string, index: number): Promise<void> => {
     const page = await download(`${address}/api/topics/orders/records/live${cursor}`)
     cursors[index] = `?cursor=${/live:[\d:]+/.exec(page.toString('latin1'))?.[0]}`
-    // A real page reloads the figures of its topic every five seconds, so two of the ten simulated pages do so each
-    // second.
+    // A real page reloads the figures of its topic every five seconds, so two of the ten simulated pages reload these
+    // figures each second.
     if (index < 2) await download(`${address}/api/topics/orders`)
   }
   const rateWith = async (requests: Promise<unknown> | null): Promise<number> => {

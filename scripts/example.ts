@@ -34,8 +34,8 @@ async function produceOrders(): Promise<void> {
   say(`produced ${orders.length} orders of 4 customers`)
 }
 
-/** Reads with three consumers of one group. Each of them gets one partition, so each order is read by only one of
- *  them. */
+/** Reads with three consumers of one group. Each consumer gets one partition, so each order is read by only one
+ *  consumer. */
 async function consumeInAGroup(): Promise<void> {
   const consumers = [1, 2, 3].map(() =>
     kafka.consumer({ groupId: 'billing', heartbeatInterval: 300, maxWaitTimeInMs: 200 })

@@ -1,4 +1,5 @@
-// The nodes of `npm run grow`. They are changed only with the commands that a user has, and each command is printed.
+// The nodes of `npm run grow`. The cluster is changed only with ordinary `moldau` commands, and each command is
+// printed.
 import { execFile } from 'node:child_process'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'

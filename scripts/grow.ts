@@ -1,6 +1,7 @@
-// `npm run grow`: real processes grow from one node to three and five, and shrink to three, while producers write with
-// acks=all and a group consumes. For each step, prints the longest time that a partition went without an
-// acknowledgement. Fails if that is above a second, or if a record is lost, duplicated or unread.
+// `npm run grow`: grows a cluster of real processes from one node to three and then five, and shrinks it to three
+// again. Meanwhile producers write with acks=all and a group consumes. For each step, prints the longest time that a
+// partition went without an acknowledgement. Fails if that time exceeds a second, or if a record is lost, duplicated or
+// unread.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -65,8 +66,7 @@ async function step(title: string, act: () => Promise<void>): Promise<void> {
   )
 }
 
-/** Checks that the voters and the brokers with replicas are exactly the running nodes, and that all replicas are in
- *  sync. */
+/** Checks that exactly the running nodes are voters and have replicas, and that all replicas are in sync. */
 async function checkMembers(title: string): Promise<void> {
   const running = local.places().map(({ nodeId }) => nodeId)
   const { voters } = JSON.parse(await cluster.run('quorum describe -o json')) as { voters: { nodeId: number }[] }

@@ -38,7 +38,7 @@ export class LinkProxy {
     }
   }
 
-  /** Returns LINK_PORTS for one node. It contains the proxy's port for each address of another node. */
+  /** Returns LINK_PORTS for one node. The value maps each address of the other nodes to a port of the proxy. */
   environmentOf(nodeId: number): Record<string, string> {
     const others = this.#layout.filter(each => each.nodeId !== nodeId)
     const links = others.flatMap(to =>
@@ -62,8 +62,8 @@ export class LinkProxy {
     for (const wire of this.#wires) this.#flow(wire)
   }
 
-  /** Called before the node is killed. Closes the listeners for it: otherwise the proxy would accept connections to a
-   *  dead node. */
+  /** Called before the node is killed. Closes the proxy's listeners for that node: otherwise the proxy would accept
+   *  connections to a dead node. */
   async down(nodeId: number): Promise<void> {
     const mine = [...this.#servers].filter(([key]) => this.#portsOfNode(nodeId).includes(Number(key.split('>')[1])))
     for (const [, server] of mine) server.close()
@@ -71,7 +71,7 @@ export class LinkProxy {
     for (const [key] of mine) this.#servers.delete(key)
   }
 
-  /** Called before the node is started again. Opens the listeners for it. */
+  /** Called before the node is started again. Opens the proxy's listeners for that node. */
   async up(nodeId: number): Promise<void> {
     const to = this.#layout.find(each => each.nodeId === nodeId) as NodeLayout
     for (const from of this.#layout) {

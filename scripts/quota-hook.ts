@@ -1,6 +1,6 @@
-// Makes the disk of a broker process look full. While the file QUOTA_FLAG exists, the process may write only the number
-// of bytes in that file. Then its writes fail with ENOSPC. LevelDB's own writes are not limited. This file is loaded
-// before everything else (node --import).
+// Makes the disk of a broker process look full. While the file QUOTA_FLAG exists, the process may write only as many
+// bytes as the number in that file says. Further writes fail with ENOSPC. LevelDB's own writes are not limited. This
+// file is loaded before everything else (node --import).
 import fs from 'node:fs'
 
 const flag = process.env.QUOTA_FLAG

@@ -20,7 +20,7 @@ export interface Output {
   readonly partition: number
   /** The number of records in that partition of the input. */
   readonly inputs: number
-  /** The delivered values. Those of transactions that were aborted on purpose are NaN. */
+  /** The delivered values. A value from a transaction that was aborted on purpose is NaN. */
   readonly values: number[]
   position: Offset
   highWatermark: Offset
@@ -57,7 +57,7 @@ export async function finishChain(
   return checkChain(outputs, open)
 }
 
-/** `open` describes the transactions that their coordinators have not completed. */
+/** `open` describes the transactions that are not complete according to their coordinators. */
 export function checkChain(outputs: readonly Output[], open: readonly string[]): ChainVerdict {
   const totals = { lost: 0, doubled: 0, stuck: open.length, reordered: 0, 'aborted but delivered': 0 }
   const wrong = open.map(each => `stuck: ${each}`)

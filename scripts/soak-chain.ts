@@ -1,6 +1,7 @@
-// The exactly-once chain of the soak with real processes. A kafkajs program reads the soak's topic and writes a second
-// one in transactions, and two librdkafka programs copy that to a third one. This file runs the programs, starts them
-// again after errors, and sometimes kills one, or suspends it until its successor runs.
+// The exactly-once chain of the soak with real processes. A kafkajs program reads the soak's topic and writes to a
+// second topic in transactions. Two librdkafka programs copy the second topic to a third topic. This file runs the
+// programs and restarts them after errors. Sometimes it kills a program, or suspends a program until its successor is
+// running.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +11,7 @@ import type { NodeLayout } from '../clients/dev/layout.ts'
 import type { Dice } from '../clients/simulate/dice.ts'
 import { TOPIC } from './soak-real-load.ts'
 
-/** Debian's packages are installed for this interpreter, which may not be the first one in PATH. */
+/** Debian's packages are installed for this interpreter, which may not be the first python3 in PATH. */
 const PYTHON = '/usr/bin/python3'
 const RESTART_MS = 500
 const ZOMBIE_MS = 10_000
@@ -79,7 +80,7 @@ export class Chain {
     }
   }
 
-  /** Kills one program, or replaces it while it is suspended. */
+  /** Kills one program, or suspends it and starts a replacement. */
   disturb(random: Dice): void {
     const [id, { stage, child }] = random.pick([...this.#newest])
     const isKill = random.isOneIn(2)

@@ -1,5 +1,6 @@
-// Works around an endless loop in kafkajs 2.2.4. If the list of brokers changes while a consumer stops, kafkajs starts new
-// fetchers. Their fetches return at once, so the event loop never runs again. An error ends these fetchers.
+// Works around an endless loop in kafkajs 2.2.4. If the list of brokers changes while a consumer stops, kafkajs starts
+// new fetchers. Their fetches return at once, so the event loop never runs again. The workaround ends these fetchers
+// with an error.
 import { createRequire } from 'node:module'
 
 interface Runner {

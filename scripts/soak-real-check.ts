@@ -12,7 +12,7 @@ import { batchesOf } from '../protocol/records/batch.ts'
 import { decodeRecords } from '../protocol/records/records.ts'
 import { GROUP, type Notes, producerOf, TOPIC } from './soak-real-load.ts'
 
-/** Returns the record id at each offset of one partition, as its leader has them. */
+/** Returns the record id at each offset of one partition, read from the partition's leader. */
 export async function readPartition(cluster: LocalCluster, partition: number): Promise<number[]> {
   const view = await cluster.view()
   const leaderId = view?.partitions.find(each => each.topic === TOPIC && each.partition === partition)?.leaderId ?? -1

@@ -1,5 +1,5 @@
-// The disk of one node in the soak, which can be filled. If this process is root, the disk is a file system of limited
-// size. Otherwise the writes of the node's broker are limited (quota-hook.ts).
+// One node's disk in the soak. A fault can fill this disk. If this process is root, the disk is a file system of
+// limited size. Otherwise the writes of the node's broker are limited (quota-hook.ts).
 import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 // Faults for real processes, chosen at random from a seed: kills, SIGSTOP, cut links, restarts of all nodes, full
-// disks. Each fault ends after a while. Several faults may overlap, but a node or a link never has two at the same
-// time.
+// disks. Each fault ends after a while. Several faults may overlap, but a node or a link never has two faults at the
+// same time.
 import type { LocalCluster } from '../clients/dev/cluster.ts'
 import type { Dice } from '../clients/simulate/dice.ts'
 import type { LinkProxy } from './link-proxy.ts'
@@ -25,7 +25,7 @@ export interface FaultOptions {
   readonly proxy: LinkProxy
   readonly random: Dice
   readonly say: (text: string) => void
-  /** The disk of one node, which is the only disk that can be filled. */
+  /** The only disk that a fault can fill. It belongs to one of the nodes. */
   readonly smallDisk: SmallDisk
 }
 
@@ -105,8 +105,8 @@ export class Faults {
         return this.#prepareCut(kind)
       case 'restart-all': {
         const ids = this.#o.cluster.layout.map(each => each.nodeId)
-        // Other faults are skipped if their node already has a fault. A restart of all nodes waits instead, because it
-        // is chosen too rarely to be skipped.
+        // Waits until no node has a fault. Other kinds of faults are skipped in this situation, but a restart of all
+        // nodes is chosen too rarely to be skipped.
         while (ids.some(id => this.#busy.has(`node ${id}`))) await pause(100)
         const ms = random.between(100, 2000)
         const isKill = random.below(2) === 0
@@ -188,7 +188,7 @@ export class Faults {
     await process.kill()
   }
 
-  /** Starts the node. Does not wait until it is ready, because for that it may need other nodes that are down. */
+  /** Starts the node. Does not wait for readiness, because the node may not become ready while other nodes are down. */
   async #start(nodeId: number): Promise<void> {
     const { cluster, proxy, say } = this.#o
     await proxy.up(nodeId)

@@ -1,6 +1,6 @@
 // The clients in the soak with real processes: idempotent producers, and a group of kafkajs consumers. The producers
-// use raw connections and acks=all. They have one batch in flight in each partition, and send it again until its result
-// is known. Producers and consumers only note what happens. Nothing is checked before the end.
+// use raw connections and acks=all. Each producer has one batch in flight per partition, and resends that batch until
+// the result is known. Producers and consumers only note what happens. Nothing is checked before the end.
 import './soak-kafkajs-stop.ts'
 import { type Consumer, Kafka, logLevel } from 'kafkajs'
 import { nodeNetwork } from '../broker/net/network.ts'

@@ -1,6 +1,6 @@
 // The queue in the soak with real processes. Workers with moldau's own `queue` accept, release and reject jobs, work on
-// some for longer than a lock lasts, and restart. At the end the queue must be empty, and each job must be accepted or
-// in the dead-letter topic.
+// some jobs for longer than a lock lasts, and restart. At the end the queue must be empty, and each job must be
+// accepted or in the dead-letter topic.
 import { systemClock } from '../broker/runtime/clock.ts'
 import type { NodeLayout } from '../clients/dev/layout.ts'
 import { type Job, queue } from '../clients/index.ts'
@@ -95,7 +95,7 @@ export class SoakQueue {
     }
   }
 
-  /** The first worker restarts from time to time. The others have to recover from every fault by themselves. */
+  /** The first worker restarts from time to time. The other workers have to recover from every fault by themselves. */
   async #work(index: number): Promise<void> {
     const name = `worker-${index}`
     const bootstrap = this.#layout.map(({ host, port }) => `${host}:${port}`).join(',')

@@ -136,8 +136,8 @@ async function setUp(directory: string, seed: string, brokers: number): Promise<
   const cluster = new LocalCluster({
     nodes: layout,
     command: [process.execPath, ...hooks, cli],
-    // The size of the thread pool is set here, because loading the hooks already uses the pool, before the broker can
-    // set its size.
+    // The size of the thread pool is set here, because loading the hooks uses the pool before the broker can set the
+    // size.
     env: nodeId => ({
       ...proxy.environmentOf(nodeId),
       ...(nodeId === small.nodeId ? small.environment : {}),

@@ -1,4 +1,4 @@
-// Adds the results of many runs of the simulator. A run only counts if it violated no invariant, had the requested
+// Sums the results of many runs of the simulator. A run only counts if it violated no invariant, had the requested
 // options, and was under load long enough. No run counts twice. If a run does not count, the report names the reason.
 // The sum is compared with the requirements in LEAST.
 import { GENERAL_KINDS } from '../clients/simulate/faults.ts'
@@ -40,7 +40,7 @@ const HOUR_MS = 3_600_000
 /** The sum of all runs must reach these numbers. Otherwise the runs do not show that the invariants hold. */
 const LEAST = { hours: 1000, ackedRecords: 10_000_000, faults: 100_000, ofEachKind: 1000, ofEachPair: 100 }
 
-/** Adds the results in the lines of a file. Lines that cannot be read count as runs that were left out. */
+/** Sums the results in the lines of a file. A line that cannot be parsed counts as an excluded run. */
 export function sumOf(lines: Iterable<string>, settings: Settings): SoakSum {
   const sum: SoakSum = {
     statistics: noStatistics(),

@@ -1,6 +1,6 @@
-// `npm run soak`: runs until Ctrl-C and adds the results. With `--sim` (the default) it runs simulated clusters, one
+// `npm run soak`: runs until Ctrl-C and sums the results. With `--sim` (the default) it runs simulated clusters, one
 // seed after the other, in one process per core. `--save FILE` appends the result of each run to a file, so that the
-// hours of several days can be added (soak-sum.ts). With `--real` it runs real processes with real faults
+// hours of several days can be summed (soak-sum.ts). With `--real` it runs real processes with real faults
 // (soak-real.ts).
 import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
@@ -28,7 +28,7 @@ const OPTIONS = {
     shrink: { type: 'string', default: '60' },
     jobs: { type: 'string', default: String(Math.max(1, availableParallelism())) },
     save: { type: 'string' },
-    /** Only set for child processes. Each child process runs every n-th seed, and this is n. */
+    /** Only set for child processes. The step between two consecutive seeds of one child process. */
     stride: { type: 'string' },
     help: { type: 'boolean', short: 'h', default: false }
   },
@@ -60,8 +60,8 @@ async function child(stride: number): Promise<void> {
   const say = (said: Said): void => {
     sent = new Promise(resolve => process.send?.(said, () => resolve()))
   }
-  // Ctrl-C in a terminal reaches all processes. A child process ignores it, because the parent decides when to end. The
-  // parent then closes the IPC channel.
+  // Ctrl-C in a terminal reaches all processes. A child process ignores the signal, because the parent decides when to
+  // end. The parent then closes the IPC channel.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {})
   process.once('disconnect', () => process.exit())
   for (let seed = options.seed; seed < options.seed + stride * options.runs; seed += stride) {

@@ -16,7 +16,7 @@ async function runningBrokers(remote: Requests): Promise<readonly BrokerId[]> {
   return brokers.map(each => each.nodeId)
 }
 
-/** Cordons each of `nodes` that is a running broker, and returns the ids of these brokers. */
+/** Cordons the running brokers among `nodes`, and returns their ids. */
 export async function cordon(remote: Requests, nodes: readonly BrokerId[]): Promise<readonly BrokerId[]> {
   const brokers = (await runningBrokers(remote)).filter(id => nodes.includes(id))
   for (const id of brokers) {
@@ -29,8 +29,8 @@ export async function cordon(remote: Requests, nodes: readonly BrokerId[]): Prom
   return brokers
 }
 
-/** Restores the previous cordoned.log.dirs of each cordoned broker, except for the drained ones. A stopped broker stays
- *  in moldau.balance.cordoned, so that a later call can restore its setting. */
+/** Restores the previous cordoned.log.dirs of each cordoned broker that is not in `drained`. A stopped broker stays in
+ *  moldau.balance.cordoned, so that a later call can restore its setting. */
 export async function endCordons(remote: Requests, drained: readonly BrokerId[]): Promise<void> {
   const [[stored] = []] = await settingsOf(remote, [ALL_BROKERS], [CORDONED])
   const entries = readList(stored?.value ?? '')

@@ -39,7 +39,7 @@ export class Execution {
   readonly #running = new Map<Move, number | null>()
   #resumed: readonly Move[]
 
-  /** `resumed` is the subset of `moves` whose partitions an earlier run is already moving. */
+  /** `resumed` is the subset of `moves` that an earlier run has already started. */
   constructor(access: ClusterAccess, moves: readonly Move[], resumed: readonly Move[]) {
     this.#access = access
     this.#moves = moves
@@ -128,8 +128,8 @@ export class Execution {
     }
   }
 
-  /** Returns the stopped brokers that block a fully copied move because they are among its target replicas. The
-   *  controller does not complete a move that would leave too few in-sync replicas. */
+  /** Returns the stopped brokers that are target replicas of a fully copied move. These brokers block the move, because
+   *  the controller does not complete a move that would leave too few in-sync replicas. */
   async #awaitedReplicas(): Promise<readonly BrokerId[]> {
     const { brokers, topics } = await this.#metadataOf(this.running)
     const copied = this.running.filter(move => {

@@ -7,13 +7,14 @@ import type { PartitionFacts } from './layout.ts'
 
 /** A broker has no cost while its bytes and load are within this fraction of the average. */
 const TOLERANCE = 0.05
-/** Lower bounds for the averages, so that a nearly empty or idle cluster gets no moves for bytes or load. */
+/** Lower bounds for the averages, so that a nearly empty or idle cluster is not rebalanced for small differences in
+ *  bytes or load. */
 const BYTES_MIN = 16 * 1024 * 1024
 const LOAD_MIN = 256 * 1024
 /** The weight of each quantity. The replica count and the leader count have the weight 1. */
 const WEIGHTS = { load: 8, bytes: 4, topicLeaders: 0.5 }
-/** The cost of moving an average broker's whole share of each quantity; smaller moves cost proportionally less. A move
- *  must gain more than it costs, so measurement noise causes no moves. */
+/** For each quantity, the cost of moving as much as an average broker has. A smaller move costs proportionally less. A
+ *  move must gain more than it costs, so measurement noise causes no moves. */
 const CHANGE_COSTS = { count: 0.01, bytes: 0.05, load: 0.1 }
 
 /** The amounts of one quantity on all brokers. */
@@ -96,7 +97,7 @@ export class Imbalance {
     }
   }
 
-  /** Adds the partition to the counts of these brokers. With a sign of -1, removes it from their counts. */
+  /** Adds the partition to the counts of these brokers. With a sign of -1, subtracts the partition instead. */
   count({ topic, bytes, load, bytesIn }: PartitionFacts, brokers: readonly BrokerId[], sign: 1 | -1): void {
     for (const [index, id] of brokers.entries()) {
       this.#bytes.add(id, sign * bytes)

@@ -9,17 +9,17 @@ export interface BrokerFacts {
   readonly isLive: boolean
   /** The space for new replicas; 0 if the broker accepts none. */
   readonly freeBytes: number
-  /** The other brokers that share a file system with this broker, and therefore also its free space. */
+  /** The other brokers on the same file system. They share the free space with this broker. */
   readonly sharesSpaceWith?: readonly BrokerId[]
 }
 
 export interface PartitionFacts extends TopicPartition {
-  /** The preferred leader first. */
+  /** The preferred leader comes first. */
   readonly replicas: readonly BrokerId[]
   /** -1 if there is no leader. */
   readonly leader: BrokerId
   readonly bytes: number
-  /** The load of the leader per second (broker/runtime/load.ts). */
+  /** The load per second that the partition puts on its leader (broker/runtime/load.ts). */
   readonly load: number
   /** The bytes appended per second. This is also the load of each follower. */
   readonly bytesIn: number
@@ -32,10 +32,10 @@ export interface Layout {
 }
 
 export type Goal =
-  /** Partitions with fewer replicas than `replicationFactor` get more. */
+  /** Partitions with fewer replicas than `replicationFactor` get additional replicas. */
   | { readonly kind: 'balance'; readonly replicationFactor?: number | undefined }
   /** If `replicationFactor` is set, a drained replica is replaced only if the partition would otherwise have fewer
-   *  replicas than that. */
+   *  replicas than `replicationFactor`. */
   | { readonly kind: 'drain'; readonly nodes: readonly BrokerId[]; readonly replicationFactor?: number | undefined }
   | { readonly kind: 'replace'; readonly old: BrokerId; readonly replacement: BrokerId }
 

@@ -1,4 +1,4 @@
-// The steps of drain and replace that add or remove voters and unregister nodes.
+// The steps of `moldau cluster drain` and `replace` that change the voters and unregister nodes.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
@@ -12,7 +12,8 @@ import { topicsOf } from '../remote/topics.ts'
 import { type Goal, leavingOf } from './layout.ts'
 
 export interface NodeStep {
-  /** The operator has to perform 'stop', because a running node would register again after being unregistered. */
+  /** 'stop' means that the operator has to stop the node, because a running node would register again after being
+   *  unregistered. */
   readonly action: 'add voter' | 'remove voter' | 'unregister' | 'stop'
   readonly nodeId: BrokerId
 }
@@ -50,8 +51,8 @@ export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
   throw new MoldauError('ERR_UNKNOWN_NAME', `the cluster has no node ${unknown}; its nodes are ${list}`)
 }
 
-/** The steps that remove the drained or replaced nodes from the cluster. Throws if that is not possible. `earlier` are
- *  the steps that were planned before the voters changed. */
+/** Returns the steps that remove the drained or replaced nodes from the cluster. Throws if that is not possible.
+ *  `earlier` are the steps that were planned before the voters changed. */
 export async function removalSteps(
   remote: Remote,
   goal: Goal,

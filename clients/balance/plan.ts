@@ -28,12 +28,13 @@ type Choice = readonly Candidate[]
 const COMPARISONS_MAX = 1_000_000
 const ROUNDS_MIN = 2
 const ROUNDS_MAX = 50
-/** A smaller gain is a rounding error. */
+/** A gain below this value is treated as a rounding error. */
 const GAIN_MIN = 1e-12
-/** The penalty for two replicas on one machine. It outweighs any number of shared racks. */
+/** The penalty for two replicas on one machine. It outweighs the penalties for any number of replicas that share a
+ *  rack. */
 const SHARED_MACHINE = 10_000
 /** The costs of the replacement broker in `moldau cluster replace`. They are lower than those of any other broker, so
- *  that the planner prefers it. */
+ *  that the planner prefers the replacement. */
 const REPLACEMENT_COSTS: ReplicaCosts = { asLeader: -2e6, asFollower: -1e6 }
 
 /** Partitions without a leader are not moved, because their records cannot be copied. Throws a MoldauError if the goal
@@ -87,12 +88,13 @@ class Planner {
   constructor({ brokers, partitions }: Layout, goal: Goal) {
     this.#goal = goal
     this.#leaving = leavingOf(goal)
-    // If only some brokers have a rack, the brokers without one form one more rack, as when new partitions are placed.
+    // If only some brokers have a rack, all brokers without a rack count as one extra rack. New partitions are placed
+    // by the same rule.
     const noRack = brokers.some(each => each.rack !== null) ? '' : null
     this.#staying = brokers
       .filter(({ id }) => !this.#leaving.includes(id))
       .map(each => ({ ...each, rack: each.rack ?? noRack }))
-    // The averages leave out a broker that is empty and accepts no replicas, such as one that was drained earlier.
+    // The averages omit brokers that are empty and accept no replicas, for example brokers that were drained earlier.
     const live = this.#staying.filter(
       ({ id, isLive, freeBytes }) => isLive && (freeBytes > 0 || partitions.some(each => each.replicas.includes(id)))
     )
@@ -104,8 +106,8 @@ class Planner {
     return this.#planned.get(partition) ?? partition.replicas
   }
 
-  /** Looks for a better placement of the partition, and returns true if it has changed the plan. The brokers in `full`
-   *  are not considered. */
+  /** Looks for a better placement of the partition, and returns true if the plan has changed as a result. The brokers
+   *  in `full` are not considered. */
   improve(partition: PartitionFacts, full: readonly BrokerId[] = []): boolean {
     this.#count(partition, -1)
     const factor = this.#factorOf(partition)
@@ -176,8 +178,8 @@ class Planner {
   }
 }
 
-/** Returns the best placement among those with a promising leader: one of the current replicas, one of the cheapest
- *  followers, or the broker that is cheapest as a leader. */
+/** Tries several brokers as the leader, and returns the best placement. The brokers tried are the current replicas, the
+ *  cheapest followers, and the broker that is cheapest as a leader. */
 function bestChoice(kept: Choice, present: Choice, candidates: Choice, factor: number): Choice {
   const cheapest = candidates.reduce((a, b) => (b.asLeader < a.asLeader ? b : a))
   return [...new Set([...present, ...filled(kept, candidates, factor), cheapest])]

@@ -39,8 +39,8 @@ export async function beginRun(remote: Requests, runId: string, rate: number): P
 }
 
 /** Adds partitions to moldau.balance.partitions. Call this before reassigning them, so that the moves are throttled
- *  from their first byte and can always be cancelled. It appends instead of replacing the list, because two runs change
- *  the list during a takeover. */
+ *  from their first byte and can always be cancelled. The list is appended to and not replaced, because two runs change
+ *  it while one takes over from the other. */
 export async function addPartitions(remote: Requests, names: readonly string[]): Promise<void> {
   await alterList(remote, ALL_BROKERS, PARTITIONS, 'append', names)
 }
@@ -51,8 +51,8 @@ export async function removePartitions(remote: Requests, names: readonly string[
 
 interface Ending {
   readonly runId: string | null
-  /** Partitions whose moves are cancelled in addition to the stored ones. They are needed because `--stop` on another
-   *  machine may already have cleared the stored list. */
+  /** The moves of these partitions are cancelled too, even if they are not in moldau.balance.partitions. This is needed
+   *  because `--stop` on another machine may already have cleared the stored list. */
   readonly running?: readonly string[]
   /** The brokers that stay cordoned. */
   readonly drained?: readonly BrokerId[]

@@ -14,7 +14,7 @@ import { type ClusterAccess, type Loads, measureLoads, pause, surveyLayout } fro
 export interface Plan {
   readonly layout: Layout
   readonly moves: readonly Move[]
-  /** The subset of `moves` whose partitions an earlier run is already moving. */
+  /** The subset of `moves` that an earlier run has already started. */
   readonly resumed: readonly Move[]
 }
 
@@ -30,7 +30,7 @@ export interface RebalanceOptions {
   /** Stops the run, and cancels its unfinished moves. */
   readonly signal?: AbortSignal
   readonly onPlan?: (plan: Plan) => void
-  /** Called when the goal is known to be reachable, unless this is a dry run. */
+  /** Called once the goal is known to be reachable. Not called in a dry run. */
   readonly beforeMoves?: () => Promise<void>
   readonly onProgress?: (progress: MoveProgress) => void
 }
@@ -57,7 +57,7 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
   // Fails early, before measuring the load, if the user lacks a right or another tool is moving partitions.
   await ownReassignments(remote)
   const loads = await measureLoads(access, o.measureMs, o.signal)
-  // An unreachable goal fails here, before this run takes over from an earlier one.
+  // An unreachable goal fails here, before this run takes over from an earlier run.
   let plan = await planOf(remote, o.goal, loads)
   if (o.dryRun || o.signal?.aborted) {
     o.onPlan?.(plan)
@@ -74,8 +74,8 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
   let cordoned: readonly BrokerId[] = []
   try {
     cordoned = await cordon(remote, leaving)
-    // Plans again if the plan may be stale: an earlier run may have started more moves before it noticed this run, and
-    // topics may have been created before the brokers were cordoned.
+    // Plans again if the plan may be stale: an earlier run may have started more moves before noticing the takeover,
+    // and topics may have been created before the brokers were cordoned.
     if (earlier.runId !== null || cordoned.length > 0) plan = await planOf(remote, o.goal, loads)
     o.onPlan?.(plan)
     await o.beforeMoves?.()
@@ -133,8 +133,8 @@ async function throwAfter(ended: Promise<unknown>, error: unknown): Promise<neve
   throw error
 }
 
-/** Returns the reassignments that an earlier run has started, keyed by `nameOf`. Throws if another tool has started
- *  any. */
+/** Returns the reassignments that an earlier run has started, keyed by `nameOf`. Throws if another tool has started a
+ *  reassignment. */
 async function ownReassignments(remote: Requests): Promise<ReadonlyMap<string, Reassignment>> {
   // The state is read twice, because a running command may change it at any time.
   const before = await runStateOf(remote)
@@ -142,14 +142,14 @@ async function ownReassignments(remote: Requests): Promise<ReadonlyMap<string, R
   const own = [...before.partitions, ...(await runStateOf(remote)).partitions]
   const foreign = all.filter(each => !own.includes(nameOf(each)))
   if (foreign.length === 0) return new Map(all.map(each => [nameOf(each), each]))
-  const advice = 'wait until it has finished, or cancel its reassignments'
+  const advice = 'wait until that tool has finished, or cancel its reassignments'
   throw new MoldauError('ERR_REQUEST_FAILED', `another tool is moving ${namesText(foreign)}; ${advice}`)
 }
 
 /** Plans as if the reassignments in progress were complete. */
 async function planOf(remote: Requests, goal: Goal, loads: Loads): Promise<Plan> {
   // While a partition moves, the metadata lists its old and its new replicas together. A move may end or begin during
-  // the survey, so the reassignments are read before and after it.
+  // the survey, so the reassignments are read before and after the survey.
   const before = await ownReassignments(remote)
   const { brokers, partitions } = await surveyLayout(remote, loads)
   const begun = new Map([...before, ...(await ownReassignments(remote))])

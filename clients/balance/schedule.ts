@@ -6,13 +6,13 @@ import { addedBy, type Move } from './layout.ts'
 /** The maximum number of concurrent moves. It limits how many logs the brokers open at once, and the length of
  *  moldau.balance.partitions. */
 const MOVES_MAX = 50
-/** The concurrent moves from and to one broker may total the bytes that the throttle allows in this many seconds,
- *  clamped to the byte bounds below. A single move may be larger. */
+/** Limits the total size of the concurrent moves from and to one broker. The limit is the number of bytes that the
+ *  throttle allows in this many seconds, clamped to the byte bounds below. A single move may exceed the limit. */
 const TOGETHER_SECONDS = 3
 const TOGETHER_BYTES_MIN = 1024 ** 2
 const TOGETHER_BYTES_MAX = 1024 ** 3
-/** The fraction of the throttle rate that newly produced records may use. If they used all of it, a new replica would
- *  never catch up. */
+/** The fraction of the throttle rate that newly produced records may use. If they used the whole rate, a new replica
+ *  would never catch up. */
 const NEW_RECORDS_SHARE = 0.5
 
 /** Returns the waiting moves to start now. */

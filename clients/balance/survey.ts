@@ -103,7 +103,8 @@ export async function surveyLayout(remote: Requests, loads: Loads): Promise<Layo
     })
   )
   const brokers = new Map(registered.map(({ broker }) => [broker.id, broker]))
-  // Also includes unregistered brokers that still have replicas, because unregistering does not remove them.
+  // Also includes unregistered brokers that still have replicas, because unregistering a broker does not remove its
+  // replicas.
   for (const id of partitions.flatMap(each => each.replicas)) {
     if (!brokers.has(id)) brokers.set(id, { id, rack: null, machine: null, isLive: false, freeBytes: 0 })
   }
@@ -124,8 +125,9 @@ async function brokersWithDisks(remote: Requests): Promise<{ broker: BrokerFacts
   })
 }
 
-/** `names` are topics that have replicas on a disk but are missing from the metadata. Throws if they were not deleted
- *  but are hidden from this user, because a broker with such replicas would be reported as empty. */
+/** `names` are topics that have replicas on a disk but are missing from the metadata. Throws if one of these topics
+ *  still exists and is only hidden from this user. Otherwise a broker with replicas of that topic would be reported as
+ *  empty. */
 async function checkDeleted(remote: Requests, names: readonly string[]): Promise<void> {
   if (names.length === 0) return
   const { topics } = await remote.metadata(names)

@@ -51,8 +51,8 @@ export function parsePrincipal(text: string): string {
   return principal
 }
 
-/** Rejects host names. Kafka accepts one in an ACL but compares only IP addresses, so a DENY for a host name would have
- *  no effect. */
+/** Rejects host names. Kafka accepts a host name in an ACL but compares only IP addresses, so a DENY for a host name
+ *  would have no effect. */
 export function collectHosts(text: string, earlier: readonly string[] = []): readonly string[] {
   if (text === WILDCARD || rangeOf(text) !== null) return [...earlier, text]
   throw new InvalidArgumentError('Write an IP address, or a range such as 10.0.0.0/8. Host names are not resolved.')
@@ -75,7 +75,8 @@ export function namesOperations({ operation, producer, consumer }: AclFlags): bo
 }
 
 /** Returns each resource with its operations. If `ofRoles` is 'essential', --producer means only WRITE and --consumer
- *  only READ. This is for DENY: denying DESCRIBE to a producer would also stop the same user's consumers. */
+ *  only READ. DENY ACLs use this mode, because denying DESCRIBE to a producer would also stop the same user's
+ *  consumers. */
 export function rightsOf(flags: AclFlags, ofRoles: 'all' | 'essential'): Right[] {
   const resources = resourcesOf(flags)
   if (resources.length === 0) throw usage('name a resource: --topic, --group, --transactional-id or --cluster')

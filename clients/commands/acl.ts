@@ -79,7 +79,7 @@ export function define(command: Command): void {
     .option('--dry-run', 'only show what would be removed')
     .action(remove)
   withOperations(subcommand('check'))
-    .description('Show whether a user may do something, and by which rule. The exit status is 1 if not.')
+    .description('Show whether a user may do something, and which rule decides. Exit with 1 if it is denied.')
     .argument('<USER>', USER, parsePrincipal)
     .option('--host <ADDRESS>', 'the IP address of the client')
     .action(check)

@@ -53,7 +53,7 @@ export function defineMoves(cluster: Command): void {
     .description('Move all replicas away from these nodes, whether they are running or not.')
     .argument('<NODE...>', 'node ids', parsedList('NODE', parseNodeId))
     .option('--remove', 'then remove the nodes from the voters, and unregister those that are stopped')
-    .option('--replication-factor <N>', 'replace drained replicas only up to N for each partition', factor)
+    .option('--replication-factor <N>', 'replace a drained replica only if fewer than N would remain', factor)
     .action((nodes: BrokerId[], { replicationFactor }: Flags, command: Command) =>
       run({ kind: 'drain', nodes, replicationFactor }, command)
     )
@@ -96,7 +96,8 @@ function parseDuration(text: string): number {
 }
 
 async function run(goal: Goal, command: Command): Promise<void> {
-  // commander stores options that the parent command `cluster` also defines, such as --bootstrap, on the parent.
+  // If the parent command `cluster` defines the same option, such as --bootstrap, commander stores its value on the
+  // parent command.
   const flags = command.optsWithGlobals<Flags>()
   await keepingAlive(withRemote(flags, remote => (flags.stop ? stop(remote, flags) : reach(remote, goal, flags))))
 }
@@ -114,7 +115,7 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   await checkNodes(remote, goal)
   const stepsNow = async (earlier: readonly NodeStep[]): Promise<readonly NodeStep[]> =>
     goal.kind === 'replace' || flags.remove ? await removalSteps(remote, goal, earlier) : []
-  // Fails before any partition has moved if the voters cannot be changed.
+  // If the voters cannot be changed, the command fails here, before any partition has moved.
   const planned = await stepsNow([])
   const steps: NodeStep[] = []
   const perform = async (list: readonly NodeStep[]): Promise<void> => {

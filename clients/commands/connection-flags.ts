@@ -1,4 +1,4 @@
-// The flags that every command for a cluster has, and the connection that they describe.
+// The connection flags shared by all commands that talk to a cluster, and the code that connects with these flags.
 import { type Command, Option } from 'commander'
 import { editDistance } from '../../broker/config/edit-distance.ts'
 import { readSettingsFile } from '../../broker/config/file-text.ts'
@@ -43,7 +43,7 @@ export function withOutput(command: Command): Command {
     .addOption(new Option('-o, --output <FORMAT>', 'table or json').choices(['table', 'json']).default('table'))
 }
 
-/** Connects, runs the action, and closes the connections. `limits` are the defaults of the time limits. */
+/** Connects, runs the action, and closes the connections. `limits` are the default timeouts. */
 export async function withRemote<T>(
   flags: ConnectionFlags,
   action: (remote: Remote, properties: ClientProperties) => Promise<T>,

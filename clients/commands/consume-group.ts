@@ -17,7 +17,7 @@ interface RecordPrinter {
   print(read: ReadRecords): Promise<boolean>
 }
 
-/** Leaves the group in every case, so that the other members get its partitions at once. */
+/** Always leaves the group at the end, so that the other members get this member's partitions at once. */
 export async function readAsMember(
   remote: Remote,
   member: GroupMember,

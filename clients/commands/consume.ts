@@ -102,7 +102,7 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   await withRemote(flags, async remote => {
     const spans = await spansOf(remote, topics, flags)
     if (isEndless && process.stderr.isTTY) {
-      const older = flags.from === undefined && flags.group === undefined ? '; --from start prints older ones too' : ''
+      const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
       note(pc.dim(`waiting for new records${older} (Ctrl-C ends)`))
     }
     const options = { isolation: flags.isolation, signal, onGap: noteGap }
@@ -155,8 +155,8 @@ async function spansOf(remote: Remote, topics: readonly string[], flags: Flags):
   })
 }
 
-/** Prints a note if the offset in --from is beyond the end of the topic. The user may have meant a time, because both a
- *  date without separators (20261218) and a time in milliseconds are parsed as offsets. */
+/** Prints a note if the offset in --from is beyond the end of the topic. The user may have meant a time, because a date
+ *  without separators (20261218) is parsed as an offset, and so is a time in milliseconds. */
 function noteBeyondEnd(from: Place | undefined, bounds: readonly Bounds[]): void {
   const end = Math.max(...bounds.map(each => each.end))
   if (from?.kind !== 'offset' || from.offset <= end) return

@@ -11,7 +11,8 @@ import { printJson, printLine } from './print.ts'
 /** Short timeouts, so that an unreachable broker does not hold up the checks of the other brokers. */
 const LIMITS = { requestTimeoutMs: 5000, apiTimeoutMs: 2000 }
 
-// picocolors colours even piped output if the variable CI is set. That would break scripts that match the lines.
+// If the environment variable CI is set, picocolors adds colours even to piped output. The colours would break scripts
+// that match the lines.
 const pc = colors.createColors(colors.isColorSupported && process.stdout.isTTY === true)
 const MARKS = { ok: pc.green('ok      '), warning: pc.yellow('warning '), problem: pc.red('problem ') }
 

@@ -25,10 +25,8 @@ export function define(command: Command): void {
     .description('Show the level of each feature, and the newest level that the broker supports.')
     .action(list)
   withConnection(command.command('upgrade'))
-    .description(
-      'Raise all features but kraft.version to the newest level. Older versions cannot join the cluster afterwards.'
-    )
-    .option('--dry-run', 'only check whether all brokers support it')
+    .description('Raise all features except kraft.version to the newest level. Older brokers can then no longer join.')
+    .option('--dry-run', 'only check whether all brokers support the newest levels')
     .action(upgrade)
 }
 
@@ -56,7 +54,7 @@ async function featuresOf(remote: Remote): Promise<readonly Feature[]> {
 async function upgrade(flags: ConnectionFlags & { dryRun?: boolean }): Promise<void> {
   await withRemote(flags, async remote => {
     // kraft.version is left out, because raising it changes how an operator replaces a disk. Only 'moldau quorum'
-    // raises it.
+    // raises kraft.version.
     const behind = (await featuresOf(remote)).filter(
       each => each.level < each.newest && each.feature !== 'kraft.version'
     )

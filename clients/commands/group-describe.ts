@@ -38,8 +38,8 @@ async function describe(names: readonly string[], flags: Flags): Promise<void> {
 
 const ageOf = (timeMs: number | null): string | null => (timeMs === null ? null : ageText(Date.now() - timeMs))
 
-/** Returns a member's display name. The client id is prepended unless the member id already starts with it, as it does
- *  in classic groups. */
+/** Returns a member's display name. The client id is prepended unless the member id already starts with the client id,
+ *  as in classic groups. */
 function nameOf({ instanceId, memberId, clientId }: GroupMember): string {
   return instanceId ?? (memberId.startsWith(clientId) ? memberId : `${clientId} ${memberId}`)
 }

@@ -1,5 +1,6 @@
-// moldau health: whether the broker on this machine serves clients, or the controller is in contact with the quorum. It
-// reads the settings that `moldau start` reads, so that the health check of a container needs no address.
+// moldau health: checks that the broker on this machine serves clients. On a controller-only node, it checks that the
+// controller is in contact with the quorum. It reads the settings that `moldau start` reads, so that the health check
+// of a container needs no address.
 
 import type { Command } from 'commander'
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'

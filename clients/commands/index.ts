@@ -62,14 +62,14 @@ export const COMMANDS: readonly Definition[] = [
   },
   {
     name: 'replay',
-    description: 'Copy a range of records to another topic, or to the same one again.',
+    description: 'Copy a range of records to another topic, or append it to the same topic again.',
     load: () => import('./replay.ts')
   }
 ]
 
-/** Registers the names of all commands, but loads the options only for the command that is being called. `config` is
- *  already registered, because it can list settings without a cluster. Here it only gets its subcommands, which need a
- *  cluster. */
+/** Registers the names of all commands, but loads the options only for the command that is being called. The `config`
+ *  command is already registered, because it can list settings without a cluster. This function adds only the
+ *  subcommands of `config`, which need a cluster. */
 export async function addCommands(program: Command, config: Command, called: readonly string[]): Promise<void> {
   const isCalled = (name: string): boolean => called.includes(name) || called[0] === 'completion'
   if (isCalled('config')) (await import('./config.ts')).define(config)

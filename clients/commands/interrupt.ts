@@ -1,5 +1,5 @@
-// The first Ctrl-C or SIGTERM lets a command finish its requests and print its result, and a second one ends the
-// command at once.
+// The first Ctrl-C or SIGTERM lets a command finish its requests and print its result. A second signal ends the command
+// at once.
 import { onEndSignals } from '../../broker/runtime/signals.ts'
 
 export interface Interrupt {

@@ -1,4 +1,5 @@
-// Results of commands: tables for people, JSON for programs. All other messages go to standard error.
+// Prints the results of commands, as tables for people or as JSON for programs. All other messages go to standard
+// error.
 import { relative, resolve } from 'node:path'
 
 /** Ends the process quietly when the reader of the output, such as `head`, has closed the pipe. */
@@ -45,7 +46,8 @@ export function note(text: string): void {
   process.stderr.write(`${text}\n`)
 }
 
-/** A path that can be copied into a shell. It is relative if it is below the working directory. */
+/** Formats a path so that it can be copied into a shell. The result is a relative path if the file is below the working
+ *  directory. */
 export function pathText(path: string): string {
   const below = relative('.', path) || '.'
   const shown = below.startsWith('..') ? resolve(path) : below

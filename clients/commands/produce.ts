@@ -135,8 +135,8 @@ async function writeLines(
     }
     await writer.flush()
   } catch (error) {
-    // After an invalid line, `flush` still writes the lines before it. After a refused record, `flush` waits for the
-    // requests in flight.
+    // After an invalid line, `flush` still writes the records of the preceding lines. After a refused record, `flush`
+    // waits for the requests in flight.
     await writer.flush().catch(() => {})
     if (!isFailure(error)) throw error
     const at = error instanceof RefusedRecord ? (error.origin ?? number) : number

@@ -11,7 +11,7 @@ const UPGRADED = 'raised kraft.version to 1: from now on, a voter whose disk is 
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('describe')))
-    .description('Show the voters and the observers, and how far each has read the metadata.')
+    .description('Show the voters and the observers, with their positions in the metadata log.')
     .action(describe)
   withConnection(command.command('add'))
     .description('Make a running controller a voter. Raises kraft.version to 1 if necessary.')
@@ -48,8 +48,8 @@ async function describe(flags: ConnectionFlags & OutputFlags): Promise<void> {
   const quorum = await withRemote(flags, describeQuorum)
   if (flags.output === 'json') return printJson(quorum)
   const { leaderId, leaderEpoch, highWatermark, kraftVersion, voters, observers } = quorum
-  // The newest fetch timestamp is the leader's current time, because the leader reports that time as its own last
-  // fetch.
+  // Uses the newest fetch timestamp as the leader's current time. This works because the leader reports the current
+  // time as its own last fetch timestamp.
   const nowMs = Math.max(...[...voters, ...observers].map(each => each.lastFetchTimestamp))
   const rowOf = ({ nodeId, directoryId, lag, lastFetchTimestamp, listeners }: QuorumMember, role: string) => [
     nodeId,

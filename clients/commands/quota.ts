@@ -72,7 +72,7 @@ function isInBytes(limit: string): boolean {
 
 function entityOf(flags: Flags): QuotaEntity {
   const names = {
-    // A quota names a user without the prefix `User:` that ACLs have.
+    // In a quota, the user name has no `User:` prefix, unlike in an ACL.
     user: flags.defaultUser ? null : flags.user?.replace(/^User:/, ''),
     'client-id': flags.defaultClientId ? null : flags.clientId,
     ip: flags.defaultIp ? null : flags.ip
@@ -122,7 +122,7 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
     const existing = Object.keys(quota?.limits ?? {})
     const missing = quota === undefined ? 'quota' : names.find(name => !existing.includes(name))
     if (missing !== undefined) {
-      throw new MoldauError('ERR_UNKNOWN_NAME', `${entityText(entity)} has no ${missing}; moldau quota list shows all`)
+      throw new MoldauError('ERR_UNKNOWN_NAME', `${entityText(entity)} has no ${missing}; see moldau quota list`)
     }
     const removed = names.length === 0 ? existing : names
     await alterQuota(remote, entity, Object.fromEntries(removed.map(name => [name, null])))

@@ -82,7 +82,7 @@ async function run(paths: readonly string[], flags: SecureOptions & { certificat
   if (flags.certificatesOnly || flags.renew) {
     const certified = await makeCertificates(paths, flags)
     printCertificates(certified)
-    if (flags.renew) return printLine('\nCopy each file to its node, if that is another machine. No restart is needed.')
+    if (flags.renew) return printLine('\nCopy the files of remote nodes to those nodes. No restart is needed.')
     const stores = storeSettings(certified.certificates[0]?.file ?? '', certified.secrets.authorityFile)
     const settings = propertiesText([...stores, ['super.users', `User:${NODE_SUBJECT}`]])
     return printBlock('Settings for a node, each with its own key store:', settings)
@@ -130,7 +130,7 @@ function printNextSteps({ files, secrets, administrator, login }: Secured): void
   if (!files.some(each => each.isChanged)) return
   if (files.some(each => each.config.hasOtherNodes)) {
     printLine(
-      `Each node needs its settings, and ca.pem and its node-ID.pem in ${secrets.directory}. None needs ca.key.`
+      `Each node needs its settings, and ca.pem and its node-ID.pem in ${secrets.directory}. No node needs ca.key.`
     )
     printLine('Unsecured and secured nodes cannot reach each other: stop all unsecured nodes first.')
   }
@@ -160,7 +160,7 @@ function warningsOf({ files, secrets }: Secured): string[] {
     }
   }
   const variables = Object.keys(process.env).filter(name => OVERRIDING.test(name))
-  return [...warnings, ...variables.map(name => `the variable ${name} overrides the settings file at a start`)]
+  return [...warnings, ...variables.map(name => `the variable ${name} will override the settings file at startup`)]
 }
 
 function printBlock(title: string, text: string): void {

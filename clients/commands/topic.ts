@@ -18,7 +18,7 @@ type Flags = ConnectionFlags & OutputFlags
 export function define(command: Command): void {
   withOutput(withConnection(command.command('list')))
     .description('List the topics.')
-    .option('--internal', 'also topics that the cluster itself uses')
+    .option('--internal', 'also list the internal topics')
     .action(list)
   withOutput(withConnection(command.command('describe')))
     .description('Show partitions, replicas, offsets and changed settings.')
@@ -164,7 +164,7 @@ async function remove(names: readonly string[], flags: ConnectionFlags): Promise
   })
 }
 
-/** Throws one error whose message has a line for each failure. Does nothing without failures. */
+/** Throws one error whose message has a line for each failure. Does nothing if `failures` is empty. */
 function throwAll(failures: readonly Error[]): void {
   const [first, ...others] = failures
   if (first === undefined) return

@@ -11,7 +11,7 @@ import { printJson, printLine, printTable } from './print.ts'
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('list')))
-    .description('List open transactions, the oldest first, and where they hold back consumers.')
+    .description('List open transactions, the oldest first, with the partitions in which they block consumers.')
     .action(list)
   withConnection(command.command('abort'))
     .description('Abort an open transaction. Its producer gets an error and has to be started again.')
@@ -72,7 +72,7 @@ async function abort(
     const chosen = own.find(({ state }) => state === HANGING) ?? own[0]
     if (chosen !== undefined) return await abortOne(remote, chosen)
     const name = id === undefined ? `producer ${flags.producer}` : `'${id}'`
-    throw new MoldauError('ERR_UNKNOWN_NAME', `${name} has no open transaction; moldau transaction list shows them`)
+    throw new MoldauError('ERR_UNKNOWN_NAME', `${name} has no open transaction; see moldau transaction list`)
   })
 }
 

@@ -82,7 +82,7 @@ async function add(name: string, flags: AddFlags): Promise<void> {
     if (exists && !flags.replace) {
       throw new MoldauError('ERR_REQUEST_FAILED', `the user ${name} exists; --replace gives it a new password`)
     }
-    // Writes the file first, so that a failed write cannot leave a user whose password is lost.
+    // Writes the file first, so that a failed write cannot leave behind a user whose password nobody knows.
     if (save !== undefined) createFile(save, await loginText(remote, properties, scramJaas(name, password), mechanism))
     await setPassword(remote, name, password, { mechanisms, iterations }).catch(error => {
       if (save !== undefined) rmSync(save)

@@ -1,6 +1,6 @@
 // The thread that answers requests to /api. Searching, decompressing and formatting records there does not delay the
-// requests of producers and consumers, and a search that needs too much memory ends only this thread. It is started by
-// the first request, and ends when no page is open.
+// requests of producers and consumers, and a search that needs too much memory ends only this thread. The thread is
+// started by the first request, and ends when no page is open.
 import { Worker } from 'node:worker_threads'
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -111,7 +111,7 @@ export class ConsoleThread {
     for (const each of waiting) {
       // An idle thread exits with code 0. Requests that arrived while it was exiting are sent to a new thread.
       if (code === 0 && !this.#isClosed) this.#send(each)
-      else each.reject(new MoldauError('ERR_TOO_LARGE', 'the request took too much memory; ask for less'))
+      else each.reject(new MoldauError('ERR_TOO_LARGE', 'the request took too much memory; ask for less data'))
     }
   }
 }

@@ -1,4 +1,5 @@
-// What /api accepts and returns, as schemas. The OpenAPI document is made from them, and the page uses their types.
+// What /api accepts and returns, as schemas. The OpenAPI document is generated from these schemas, and the page uses
+// their types.
 import { type Static, type TInteger, type TSchema, type TString, Type } from 'typebox'
 
 export const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()])

@@ -56,7 +56,7 @@ export const GroupRow = Type.Object({
   members: nullable(count()),
   lag: nullable(count('Records that the group has not read yet')),
   behindMs: nullable(count('The age of the oldest unread record')),
-  trend: nullable(Type.Number({ description: 'Growth of the lag in records per second; negative: it catches up' })),
+  trend: nullable(Type.Number({ description: 'Lag growth in records per second; negative if the lag shrinks' })),
   topics: Type.Array(Type.String())
 })
 

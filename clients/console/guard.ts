@@ -47,7 +47,7 @@ export function originProblem(source: RequestSource, allowed: Allowed): string |
   } else if (site !== undefined && site !== 'same-origin' && site !== 'none') {
     return 'other web pages may not use this broker'
   }
-  // Only JSON is accepted, because a form on a foreign page can send other content types without a CORS preflight.
+  // Accepts only JSON bodies, because a form on a foreign page can send other content types without a CORS preflight.
   const hasBody = !READS.includes(method) && contentType !== undefined
   if (hasBody && !/^application\/json\b/i.test(contentType)) return 'the body must be application/json'
   return null

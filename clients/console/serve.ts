@@ -78,8 +78,8 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
   })
   addSessionRoutes(app, context)
   const bodies = new BodyBudget()
-  // The login is checked before the body is read, so that an unauthenticated caller cannot fill the memory. It is
-  // checked again afterwards, because the user may have been deleted while the body arrived.
+  // The login is checked before the body is read, so that an unauthenticated caller cannot fill the memory. The login
+  // is checked again afterwards, because the user may have been deleted while the body arrived.
   const onRequest = async (request: FastifyRequest, response: FastifyReply): Promise<unknown> => {
     const caller = await context.access?.callerOf(request, response)
     if (caller === undefined || request.socket.destroyed) return

@@ -10,7 +10,7 @@ export interface LocalClusterOptions {
   readonly nodes: readonly NodeLayout[]
   /** The command line that starts a broker: the Node.js executable, its options, and the program. */
   readonly command: readonly string[]
-  /** For the connections that ask the nodes of a secured cluster for their state. */
+  /** The network used to ask the nodes of a secured cluster for their state. */
   readonly network?: Network | undefined
   readonly env?: (nodeId: number) => Readonly<Record<string, string>>
   readonly onLine?: (nodeId: number, line: string) => void
@@ -69,7 +69,7 @@ export class LocalCluster {
     return this.layout.filter(({ nodeId }) => this.process(nodeId).state === 'running')
   }
 
-  /** Starts all nodes. Resolves when each node has all others in its metadata. Rejects if a node ends before that. */
+  /** Starts all nodes. Resolves when every node's metadata lists all nodes. Rejects if a node ends before that. */
   async start(): Promise<void> {
     await Promise.all(this.processes.map(each => each.start()))
     await this.whole()
@@ -115,7 +115,7 @@ export class LocalCluster {
   }
 }
 
-/** Calls `isSo` repeatedly until it returns true. Rejects after the time limit. */
+/** Calls `isSo` repeatedly until it returns true. Rejects after the timeout. */
 export async function until(isSo: () => Promise<boolean>, limitMs: number, what: string): Promise<void> {
   const end = performance.now() + limitMs
   while (!(await isSo())) {

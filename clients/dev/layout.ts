@@ -107,8 +107,8 @@ export function nodesOf(
     const consolePort = withConsole && !set.some(each => keyOf(each) === HTTP_LISTENER) ? own.port + CONSOLE_STEP : null
     const data = join(directory, `data-${nodeId}`)
     const place = placeOf({ ...own, directory: data, voters })
-    // broker.id is the older name of node.id. It is set too, so that a different broker.id in the environment cannot
-    // contradict node.id.
+    // broker.id is the older name of node.id. Both are set, so that a broker.id in the environment cannot contradict
+    // node.id.
     const fixed = { ...place, 'broker.id': String(nodeId) }
     const refused = set.find(each => Object.hasOwn(fixed, keyOf(each)))
     if (refused !== undefined) {
@@ -192,7 +192,7 @@ function checkSettings(nodes: readonly NodeLayout[]): void {
   for (const { file, text, set } of nodes) loadConfig({ file: { path: file, text }, env: process.env, set })
 }
 
-/** Throws if the directory has data of a cluster with another number of nodes, because the voters of a cluster cannot
+/** Throws if the directory has the data of a cluster of a different size, because the voters of a cluster cannot
  *  change. */
 function checkSize(directory: string, brokers: number): void {
   const found = nodesIn(directory)
@@ -203,8 +203,9 @@ function checkSize(directory: string, brokers: number): void {
   )
 }
 
-/** Returns the size of the cluster in this directory, which is the number of voters in the properties file of any node
- *  that has data. Files of nodes without data are ignored, because they may be left over from a failed start. */
+/** Returns the size of the cluster in this directory. The size is the number of voters in the properties file of any
+ *  node that has data. The properties files of nodes without data are ignored, because they may be left over from a
+ *  failed start. */
 function nodesIn(directory: string): number {
   const ids = entriesOf(directory)
     .filter(name => /^data-\d+$/.test(name) && existsSync(join(directory, name, META_PROPERTIES)))
@@ -248,8 +249,8 @@ async function freeRange(brokers: number, steps: readonly number[]): Promise<num
   throw new MoldauError('ERR_CONFIG', 'no free ports were found; give --port')
 }
 
-/** Returns the first port in use among those that a cluster of this size needs for its brokers, controllers and
- *  consoles, or null if all are free. `port` is the first broker's port. */
+/** Checks the broker, controller and console ports that a cluster of this size needs. Returns the first port that is in
+ *  use, or null if all are free. `port` is the first broker's port. */
 export async function firstTaken(port: number, brokers: number, steps = STEPS): Promise<number | null> {
   for (let index = 0; index < brokers; index++) {
     for (const each of steps.map(step => port + step + index)) if (!(await isFree(each))) return each

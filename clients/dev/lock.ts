@@ -1,5 +1,5 @@
-// Allows only one `moldau dev` at a time in a directory. A second one would overwrite the properties files of the
-// running nodes, with other ports. The lock is released when its process ends.
+// Allows only one `moldau dev` at a time in a directory. A second instance would write different ports into the
+// properties files of the running nodes. The lock is released when the process that holds it ends.
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'

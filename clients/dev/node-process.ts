@@ -1,5 +1,5 @@
 // One broker process of a local cluster. It runs in its own OS session, so that Ctrl-C reaches only the parent process.
-// It ends when the parent has ended.
+// The broker process ends when the parent has ended.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { MoldauError } from '../../protocol/failure.ts'

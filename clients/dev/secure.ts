@@ -39,8 +39,8 @@ export async function secureCluster(open: readonly NodeLayout[], directory: stri
     })
     const text = editProperties(node.text, changes, HEADING)
     replaceFile(node.file, text)
-    // moldau.first.users contains the administrator's credentials. It is only written to the file, because other users
-    // of the machine can see a command line.
+    // moldau.first.users contains the administrator's credentials. The setting is written to the file and not passed as
+    // an argument, because other users of the machine can see a command line.
     const fixed = [...changes].filter(([key, value]) => value !== null && key !== 'moldau.first.users')
     const kept = node.set?.filter(each => !changes.has(keyOf(each))) ?? []
     nodes.push({ ...node, brokerPort, text, set: [...kept, ...fixed.map(each => each.join('='))] })

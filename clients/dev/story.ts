@@ -1,5 +1,5 @@
-// Reports how the cluster reacts when a node is stopped or started: how many partitions the node led, when all of them
-// have another leader, and when all replicas are in sync again. The remaining nodes are asked over separate
+// Reports how the cluster reacts when a node is stopped or started: how many partitions the node led, when all these
+// partitions have a new leader, and when all replicas are in sync again. The remaining nodes are asked over separate
 // connections. No command waits for these reports, because some of these events may never happen.
 import type { LocalCluster } from './cluster.ts'
 import { nodeName, say } from './console.ts'
@@ -43,8 +43,8 @@ export class Story {
     void this.#becomes(isSo, startedAt, 'all partitions have a leader again')
   }
 
-  /** Starts the node. Prints a line when the node is ready, and another one when its replicas are in sync. The node may
-   *  need other running nodes to become ready. */
+  /** Starts the node. Prints a line when the node is ready, and a second line when its replicas are in sync. The node
+   *  may need other running nodes to become ready. */
   starts(): void {
     this.#say(' starts')
     this.#node.start().then(
@@ -54,7 +54,7 @@ export class Story {
     )
   }
 
-  /** Called when a node has restarted or resumed. Prints a line at once, and another one when the node's replicas are
+  /** Called when a node has restarted or resumed. Prints a line at once, and a second line when the node's replicas are
    *  in sync. A node that was paused during its start has to become ready first. */
   returns(what: string): void {
     const { nodeId } = this.#node

@@ -1,5 +1,5 @@
-// Asks any node that responds for the live brokers, the controller and the leaders. Every request has a time limit,
-// because a node may be paused.
+// Fetches the live brokers, the controller and the partition leaders from any node that responds. Every request has a
+// timeout, because a node may be paused.
 import { type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { describeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
@@ -68,7 +68,7 @@ export class Watch {
     })
   }
 
-  /** Returns the leader of the metadata quorum that this node knows. */
+  /** Asks this node which node leads the metadata quorum. */
   controller(place: Place, limitMs = LIMIT_MS): Promise<number | null> {
     return this.#ask(place, limitMs, async connection => {
       const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]

@@ -15,7 +15,7 @@ import { RequestFaults } from './request-faults.ts'
 export interface StartClusterOptions {
   /** From 1 to 9; the default is 3. */
   readonly brokers?: number
-  /** stop() keeps a directory that is given here. Without one, the cluster uses a temporary directory, which stop()
+  /** If a directory is given here, stop() keeps it. By default, the cluster uses a temporary directory, which stop()
    *  removes. */
   readonly dataDirectory?: string
   /** Settings for all brokers, by Kafka's names. */
@@ -36,8 +36,8 @@ export interface RunningCluster extends Inspection {
   /** Pauses the broker as SIGSTOP does, until `resume` is called. */
   pause(nodeId: number): void
   resume(nodeId: number): void
-  /** Stops the broker cleanly if it runs, and starts it on its data. Resolves when the broker is in service. Rejects if
-   *  the cluster is stopped before that. */
+  /** Stops the broker cleanly if it is running, and starts it again with its existing data. Resolves when the broker is
+   *  in service. Rejects if the cluster is stopped before that. */
   restart(nodeId: number): Promise<void>
   /** Divides the nodes into groups. Only nodes in the same group reach each other. This replaces the groups of an
    *  earlier call. Connections that were stopped by `cut` stay stopped. */
@@ -46,7 +46,7 @@ export interface RunningCluster extends Inspection {
   cut(from: number, to: number): void
   /** Ends the effects of `partition` and of every `cut`. Data that was held back is then delivered. */
   heal(): void
-  /** Makes the next requests of clients fail or wait, on any broker. */
+  /** Makes the next client requests fail or wait, whichever broker receives them. */
   readonly faults: Pick<RequestFaults, 'fail' | 'delay' | 'clear'>
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
    *  milliseconds. Resolves when retention has deleted the records that are too old at the new time. */

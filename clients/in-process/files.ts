@@ -1,6 +1,6 @@
-// The file system for one run of a broker in this process. After the broker is killed, its new operations are ignored.
-// Operations that have already begun are finished, as the operating system does for a killed process. Then the broker's
-// files are closed and its lock is released.
+// The file system for one run of a broker in this process. After the broker is killed, any new file operations are
+// ignored. Operations that have already begun are finished, as the operating system does for a killed process. Then the
+// broker's files are closed and its lock is released.
 
 import type { KeyStore, OpenKeyStore } from '../../storage/catalog/snapshot-cache.ts'
 import type { Files } from '../../storage/files/files.ts'

@@ -1,7 +1,7 @@
 // The network for one run of a broker in this process. It uses real sockets. They stop while the broker is paused, are
-// reset when it is killed, and hold back data while the link to another broker is cut. The broker that has opened a
-// connection holds back the data of both directions. The accepting broker cannot do this, because it does not know
-// which broker has connected.
+// reset when it is killed, and hold back data while the link to another broker is cut. In both directions of a
+// connection, the data is held back by the broker that opened the connection. The accepting broker cannot do this,
+// because it does not know which broker has connected.
 import type { ByteStream, Listening, ListenOptions, Network } from '../../broker/net/network.ts'
 import type { Life } from './life.ts'
 import type { Links } from './links.ts'

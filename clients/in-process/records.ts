@@ -19,8 +19,9 @@ import { topicsOf } from '../remote/topics.ts'
 export interface Inspection {
   /** All records of a topic, by partition and offset. */
   records(topic: string): Promise<readonly TopicRecord[]>
-  /** Resolves when the committed offsets of a group have reached the end of every partition that it reads. Rejects
-   *  after the time limit, which is 10 seconds by default. The error names the partitions that are left. */
+  /** Resolves when the committed offsets of a group have reached the end of every partition that the group reads.
+   *  Rejects after the timeout, which is 10 seconds by default. The error names the partitions in which the group is
+   *  still behind. */
   caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>
 }
 

@@ -1,4 +1,4 @@
-// Errors and delays that a test requests. `fail` replaces the broker's response to the next requests of an API by an
+// Injects errors and delays for tests. `fail` replaces the broker's response to the next requests of an API by an
 // error. `delay` makes the broker handle the next requests later.
 import type { Handler } from '../../broker/handlers/handler.ts'
 import type { Services } from '../../broker/handlers/services.ts'

@@ -30,11 +30,11 @@ export class LifeStream implements ByteStream {
   #isPaused = false
   /** Whether data is being read from the socket. Null until this is decided for the first time. */
   #isFlowing: boolean | null = null
-  /** Data that waits because the outgoing direction is cut. */
+  /** Data that is held back because the outgoing direction is cut. */
   #held: Written[] = []
   #heldBytes = 0
   #pendingClose: CloseMethod | null = null
-  /** Events of the socket that wait because the incoming direction is cut. */
+  /** Socket events that are held back because the incoming direction is cut. */
   #unseen: (() => void)[] = []
 
   constructor(life: Life, open: () => ByteStream, way: Way | null) {
@@ -150,7 +150,7 @@ export class LifeStream implements ByteStream {
     const real = this.#open()
     this.#real = real
     real.on('data', chunk => {
-      // Copied, because the socket reuses its receive buffer.
+      // The chunk is copied, because the socket reuses its receive buffer.
       const own = Buffer.from(chunk)
       this.#see(() => this.#events.emit('data', own))
     })

@@ -11,9 +11,9 @@ export function usableCores(): number {
   return Math.min(availableParallelism(), Math.ceil(Number(quota) / Number(period)) || Infinity)
 }
 
-/** An additional broker's directory is a sibling of the first broker's directory. It is a subdirectory instead if the
- *  first is a mount point, such as a container volume, or if no sibling can be created. An existing directory is
- *  reused. */
+/** Returns the directory of an additional broker. Normally this is a sibling of `first`, the first broker's directory.
+ *  It is a subdirectory of `first` if `first` is a mount point, such as a container volume, or if no sibling can be
+ *  created. An existing directory is reused. */
 export function directoryOf(first: string, nodeId: number): string {
   if (!existsSync(first)) return `${resolve(first)}-${nodeId}`
   const real = realpathSync(first)

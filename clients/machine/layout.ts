@@ -17,7 +17,7 @@ export interface PlannedBroker {
   readonly listener: Listener
   readonly ports: readonly number[]
   readonly directories: readonly string[]
-  /** These override the settings of the machine. */
+  /** Settings of this broker that override the machine's settings. */
   readonly settings: Readonly<Record<string, string>>
 }
 
@@ -67,7 +67,7 @@ export function layoutOf(config: BrokerConfig, count: number, host: Host): Plann
         'log.dirs': directories.join(),
         'metadata.log.dir': placed(config.dataDirectory)
       }),
-      // Only the last broker creates the topics of moldau.topics, so that all brokers get partitions of them.
+      // Only the last broker creates the topics of moldau.topics, so that all brokers get partitions of these topics.
       ...(index < count - 1 && { 'moldau.topics': '', 'moldau.topics.file': '' })
     }
     return {

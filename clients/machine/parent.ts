@@ -50,8 +50,8 @@ export async function runBrokers(o: Starting, count: number): Promise<void> {
   if (failed.length > 0) throw new MoldauError('ERR_CLOSED', `broker ${failed.join(', ')} ended with an error`)
 }
 
-/** Chooses the HTTP port in the parent. If the first broker chose it, that broker could take another broker's port, or
- *  a different port after each restart. */
+/** Chooses the HTTP port in the parent. If the first broker chose the port itself, it could take another broker's port,
+ *  or a different port after each restart. */
 async function httpListener({ config }: Starting, layout: readonly PlannedBroker[]): Promise<string> {
   const listener = config.get('moldau.http.listener')
   const [, host, wanted] = /^(.*):(\d+)$/.exec(listener) ?? []
@@ -62,8 +62,8 @@ async function httpListener({ config }: Starting, layout: readonly PlannedBroker
   return `${host}:${port}`
 }
 
-/** Starts the first broker before the others, because it locks the machine's directory. The last broker creates the
- *  topics of moldau.topics. */
+/** Starts the first broker before the others, because the first broker locks the machine's directory. The last broker
+ *  creates the topics of moldau.topics. */
 async function startAll(brokers: readonly Supervised[]): Promise<void> {
   const start = (broker: Supervised): Promise<void> =>
     broker.start().catch((cause: Error) => {
@@ -73,7 +73,8 @@ async function startAll(brokers: readonly Supervised[]): Promise<void> {
     await Promise.all(group.map(start))
 }
 
-/** The first broker stops last, because the others may need its controller for their controlled shutdown. */
+/** The first broker stops last, because the other brokers may need the first broker's controller for their controlled
+ *  shutdown. */
 async function stopAll(brokers: readonly Supervised[]): Promise<void> {
   for (const each of brokers) each.release()
   await Promise.all(brokers.slice(1).map(each => each.process.stop()))

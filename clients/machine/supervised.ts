@@ -10,7 +10,7 @@ const PAUSE_MAX_MS = 30_000
 
 export interface SupervisedOptions extends Pick<NodeProcessOptions, 'nodeId' | 'command' | 'onLine' | 'onPrinted'> {
   readonly logger: Logger
-  /** Called for each new process. */
+  /** Called with the link to each newly started process. */
   readonly onLink: (link: ParentLink) => void
 }
 

@@ -65,7 +65,7 @@ function verdictOf(rules: AccessRules, question: AccessQuestion): Verdict {
   const caller = { principal: question.principal, clientHost: question.host ?? WILDCARD }
   const verdict = judge(policy, caller, question.operation, question.resourceType, question.resourceName)
   if (verdict.isAllowed || !createsTopic(question)) return verdict
-  // CREATE on the cluster allows every topic, even one for which an ACL denies it.
+  // CREATE on the cluster allows creating any topic, even if an ACL denies CREATE on that topic.
   const ofCluster = judge(policy, caller, 'CREATE', 'CLUSTER', CLUSTER_NAME)
   return ofCluster.isAllowed ? ofCluster : verdict
 }
@@ -101,7 +101,7 @@ function sentence(question: AccessQuestion, isAllowed: boolean, reason: string):
   return `${principal} ${isAllowed ? 'may' : 'may not'} ${what}: ${reason}`
 }
 
-/** Reads the settings of one broker. All brokers of a cluster are expected to have the same ones. */
+/** Reads the settings of one broker. All brokers of a cluster are expected to have the same settings. */
 async function authorizerSettings(remote: Remote): Promise<Omit<AccessRules, 'acls'>> {
   const hidden = { superUsers: null, allowsIfNoAcl: null }
   const [broker] = (await remote.metadata([])).brokers

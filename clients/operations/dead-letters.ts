@@ -15,14 +15,15 @@ export interface DeadLetter extends TopicPartition {
   readonly group: string
   readonly deliveries: number
   readonly reason: string
-  /** The record in the dead-letter topic. It has the original key and value only if the group copies them. */
+  /** The record in the dead-letter topic. It has the original key and value only if the group is configured to copy
+   *  them. */
   readonly record: LogRecord
 }
 
 export interface DeadLetterStatus {
   /** Null if the group has no dead-letter topic. */
   readonly topic: string | null
-  /** The number of dead letters that have not been redriven yet; null if it cannot be read. */
+  /** The number of dead letters that have not been redriven yet; null if the number cannot be determined. */
   readonly pending: number | null
 }
 
@@ -35,7 +36,8 @@ export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const PROGRESS_SUFFIX = '.redrive'
 
 /** Returns the name of the share group whose start offsets store the redrive progress of `group`. A consumer group is
- *  not used for this, because its committed offsets expire, and the next redrive would then send everything again. */
+ *  not used for this, because a consumer group's committed offsets expire, and the next redrive would then send
+ *  everything again. */
 export const progressGroupOf = (group: string): string => group + PROGRESS_SUFFIX
 
 export const isProgressGroup = ({ group, type }: { group: string; type: string }): boolean =>

@@ -15,8 +15,8 @@ import { createEach, whenKnown } from './topics.ts'
 
 export interface GroupChange {
   readonly settings?: SettingChanges | undefined
-  /** Enables dead letters with this topic. If it is empty, the topic name is the cluster's dead-letter prefix followed
-   *  by the group's name. */
+  /** Enables dead letters with this topic. If the string is empty, the topic name is the cluster's dead-letter prefix
+   *  followed by the group's name. */
   readonly deadLetterTopic?: string | undefined
 }
 
@@ -37,7 +37,7 @@ export async function deleteGroup(remote: Remote, { group, members }: GroupInfo)
   const error = new ResponseError(errorCode, `group ${group}`, errorMessage, 'DELETE')
   if (errorCode === ErrorCode.NON_EMPTY_GROUP) {
     // The list of members can be empty here: after a seek, the coordinator lists no members until they have rejoined.
-    // The message then omits their number.
+    // The message then omits the number of members.
     const count = members.length === 0 ? 'members' : plural(members.length, 'member')
     error.message = `group ${group} has ${count}; stop ${members.length === 1 ? 'it' : 'them'} first, then delete the group`
   }

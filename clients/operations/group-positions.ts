@@ -125,7 +125,7 @@ export async function timesAt(
 }
 
 /** Returns the time of the first record at or after `from`. Reads one batch after another until it finds a record,
- *  because compaction and transactions leave batches without such a record. */
+ *  because compaction and transactions can leave batches that contain no record at or after `from`. */
 async function timeAt(remote: Remote, bounds: Bounds, from: Offset): Promise<TimestampMs | null> {
   const { topic, partition, start, end } = bounds
   let offset = Math.max(start, from)

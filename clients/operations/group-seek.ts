@@ -71,7 +71,7 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
   const partitions = by === undefined ? chosen : chosen.filter(each => offsets.has(keyOf(each)))
   if (partitions.length === 0) {
     const hint = chosen.length === 0 ? 'name a topic: --topic orders' : 'use --to instead of --by'
-    throw new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} has committed no offset there; ${hint}`)
+    throw new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} has no committed offset to move; ${hint}`)
   }
   const bounds = await boundsOf(remote, partitions)
   const positions = bounds.map(each => ({ ...each, offset: offsets.get(keyOf(each)) ?? each.start }))
@@ -99,7 +99,7 @@ async function partitionsIn(remote: Remote, choices: readonly TopicChoice[]): Pr
 }
 
 /** Returns the new offset of each partition. A duration is added to the time of the next record that the group would
- *  read. If the group has read everything, it is added to the time of the newest record. */
+ *  read. If the group has read everything, the duration is added to the time of the newest record. */
 async function shifted(
   remote: Remote,
   positions: readonly (Bounds & { readonly offset: Offset })[],

@@ -12,7 +12,7 @@ export interface QueuePartition extends TopicPartition {
   /** Records that are rejected or out of deliveries, and whose dead letters are not written yet. */
   readonly awaitingDeadLetter: number
   readonly deadLetterFault: string | null
-  /** The time since which the leader has counted the totals below. It keeps them only in memory. */
+  /** The time at which the leader began to count the totals below. The totals are kept only in memory. */
   readonly countedSinceMs: TimestampMs
   readonly accepted: number
   /** Deliveries that were released or whose lock has expired. */
@@ -35,7 +35,7 @@ export interface QueueRange extends TopicPartition {
 export interface QueueStatus {
   /** Omits each partition whose leader is missing or does not report the state. */
   readonly partitions: QueuePartition[]
-  /** The records that have been in work longest come first. Omits records that wait for their first delivery. */
+  /** The records that workers have held longest come first. Omits records that wait for their first delivery. */
   readonly ranges: QueueRange[]
 }
 

@@ -32,7 +32,7 @@ export function rebalancesOf(history: readonly StateChange[]): readonly Rebalanc
       last.note ??= /; (did not rejoin .+)$/.exec(reason)?.[1] ?? null
       if (!MIDDLE_STATES.includes(state)) last.tookMs = atMs - last.atMs
     } else if (state === 'Empty' && last !== undefined) {
-      // When its last member leaves, a group that is not classic goes straight to Empty, without a rebalancing state.
+      // A non-classic group goes straight to Empty when its last member leaves, without a rebalancing state.
       found.push({ atMs, cause: reason, generation: generationId, tookMs: 0, note: null })
     }
   }

@@ -14,7 +14,7 @@ export interface Recovered {
   readonly letter: DeadLetter
   /** Null if the record cannot be sent back. */
   readonly content: Pick<LogRecord, 'key' | 'value' | 'headers'> | null
-  /** True if the content is the dead letter's copy, which has no headers. */
+  /** True if the content was taken from the copy in the dead letter. That copy has no headers. */
   readonly isCopy: boolean
 }
 

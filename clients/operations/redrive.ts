@@ -1,6 +1,6 @@
 // Sends the dead letters of a share group back: appends their original records to the partitions that they came from.
-// The progress is stored after each step, when the brokers have acknowledged its records. So an interrupted redrive
-// loses nothing, and the next one repeats at most one step.
+// The progress is stored after each step, once the brokers have acknowledged the records of that step. So an
+// interrupted redrive loses nothing, and the next redrive repeats at most one step.
 
 import { createHash } from 'node:crypto'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -45,7 +45,7 @@ export interface RedriveResult {
   /** A sample of the first dead letters. `value` is the truncated original value, or null if the record is
    *  unavailable. */
   readonly examples: (Omit<DeadLetter, 'record' | 'group'> & { readonly value: string | null })[]
-  /** What the user should know about the effects, one sentence each. */
+  /** Notes for the user about the effects of the redrive, one sentence each. */
   readonly notes: string[]
 }
 
@@ -55,7 +55,8 @@ const EXAMPLE_BYTES = 40
 /** The maximum size of the set that detects duplicate dead letters of the same record. */
 const REMEMBERED_MAX = 100_000
 
-/** Handles only the dead letters that exist when it starts, so it terminates even if the records fail again at once. */
+/** Handles only the dead letters that exist when the redrive starts. So the redrive terminates even if the records fail
+ *  again at once. */
 export async function redrive(remote: Remote, group: string, options: RedriveOptions): Promise<RedriveResult> {
   const { type } = await knownGroup(remote, group)
   if (type !== 'share')
@@ -109,7 +110,8 @@ class Redrive {
   async #sendSpan(span: PendingSpan): Promise<Offset> {
     let next = span.from
     if (this.#stepSize === 0) return next
-    // Stores the progress once up front, so that a user without the right to store it fails before any record is sent.
+    // Stores the progress once up front, so that a user who may not store the progress gets an error before any record
+    // is sent.
     await this.#storeProgress(span, next)
     for await (const read of readSpans(this.#remote, [span], { isolation: 'read_uncommitted' })) {
       const letters = [...read.records]

@@ -21,8 +21,8 @@ const ISOLATION = 'read_committed'
  *  transaction markers or compaction, so each retry reads a window that is larger by this factor. */
 const STEP_FACTOR = 16
 
-/** Returns the range of each partition. It never includes records that are written later: otherwise copying a topic to
- *  itself would never end. */
+/** Returns the range of each partition. A range never includes records that are written later: otherwise copying a
+ *  topic to itself would never end. */
 export async function rangesOf(
   remote: Remote,
   topic: TopicInfo,
@@ -45,8 +45,8 @@ export async function rangesOf(
   })
 }
 
-/** Finds the times of the first and the last record in each range, without reading the rest. `compression` is the codec
- *  of the last batch that was read. */
+/** Finds the times of the first and the last record in each range, without reading the records between them.
+ *  `compression` is the codec of the last batch that was read. */
 export async function preview(
   remote: Remote,
   ranges: readonly (Span & { readonly to: Offset })[]

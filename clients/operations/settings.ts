@@ -28,7 +28,7 @@ export async function checkSettingNames(remote: Remote, of: Resource, names: rea
 }
 
 /** Returns the broker `name` if it is running, and otherwise any running broker. Any broker can list the setting names,
- *  because all brokers know the same names, apart from those that were set for a single broker. */
+ *  because all brokers know the same names. The only exceptions are names that were set for a single broker. */
 export async function runningBroker(remote: Remote, name = ''): Promise<Resource> {
   const ids = (await remote.metadata([])).brokers.map(each => String(each.nodeId))
   return { type: 'broker', name: ids.includes(name) ? name : (ids[0] ?? '') }

@@ -39,7 +39,7 @@ export async function createEach(remote: Remote, drafts: readonly TopicDraft[]):
   })
 }
 
-/** Creates a topic with the same number of partitions and replicas as another topic, and with the same changed
+/** Creates a topic with the same number of partitions and replicas as another topic, and with that topic's non-default
  *  settings. */
 export async function createLike(remote: Remote, { name: source, partitions }: TopicInfo, name: string): Promise<void> {
   const [settings = []] = await settingsOf(remote, [ofTopic(source)])

@@ -1,5 +1,5 @@
-// Finds the open transactions of a cluster. A transaction is hanging if a partition has records of it without a marker,
-// and no coordinator is going to write one.
+// Finds the open transactions of a cluster. A transaction is hanging if a partition has its records but no marker, and
+// no coordinator is going to write the marker.
 import { randomUUID } from 'node:crypto'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
@@ -16,11 +16,11 @@ export interface OpenTransaction {
   readonly producerId: number
   /** The state at the coordinator, or HANGING. */
   readonly state: string
-  /** The start of the transaction. For a hanging one, the timestamp of its last record. */
+  /** The start of the transaction. For a hanging transaction, this is the timestamp of its last record. */
   readonly sinceMs: TimestampMs
   /** Null if no coordinator knows the producer id. */
   readonly info: TransactionInfo | null
-  /** The records without a marker, by partition. Consumers with read_committed stop at the first of them. */
+  /** The records without a marker, by partition. Consumers with read_committed stop at the first of these records. */
   readonly undecided: readonly UndecidedRecords[]
 }
 
@@ -72,7 +72,7 @@ async function hangingOf(
   const still = new Map(
     (await undecidedIn(remote, suspects)).map(each => [placeOf(each.producerId, each), each.firstOffset])
   )
-  // Retries if a coordinator has moved meanwhile, because neither the old nor the new one may have listed the
+  // Retries if a coordinator has moved meanwhile, because neither the old nor the new coordinator may have listed the
   // transaction.
   if (coordinatorsIn(await topicsOf(remote, [STATE_TOPIC])).join() !== coordinators.join()) throw unavailable()
   const hanging = suspects.filter(
@@ -88,8 +88,8 @@ async function hangingOf(
   }))
 }
 
-/** Throws unless the user may describe all transactional ids, which is tested with a random id. ListTransactions omits
- *  the ids that the user may not describe, so their transactions would appear to be hanging. */
+/** Throws unless the user may describe all transactional ids. The right is tested with a random id. ListTransactions
+ *  omits the ids that the user may not describe, so transactions with those ids would appear to be hanging. */
 async function checkSeesAllIds(remote: Remote): Promise<void> {
   const { transactionStates } = await remote.any(describeTransactions, { transactionalIds: [randomUUID()] })
   const errorCode = transactionStates[0]?.errorCode
@@ -97,7 +97,8 @@ async function checkSeesAllIds(remote: Remote): Promise<void> {
     throw new ResponseError(errorCode, "transactional id '*'", null, 'DESCRIBE')
 }
 
-/** The leader of each partition of __transaction_state. Throws a retriable error if one has none. */
+/** Returns the leader of each partition of __transaction_state. Throws a retriable error if a partition has no
+ *  leader. */
 function coordinatorsIn(topics: readonly TopicInfo[]): readonly BrokerId[] {
   const leaders = topics.find(({ name }) => name === STATE_TOPIC)?.partitions.map(({ leader }) => leader)
   if (leaders === undefined || leaders.some(leader => leader < 0)) throw unavailable()

@@ -1,5 +1,5 @@
 // Finds the acquired records in a ShareFetch response. The response contains whole batches, which may include records
-// of other workers. Its acquired ranges may include transaction markers and offsets that compaction has removed.
+// of other workers. The acquired ranges may include transaction markers and offsets that compaction has removed.
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
 import { baseOffset, batchesOf, checkBatch, isControl, lastOffset } from '../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'

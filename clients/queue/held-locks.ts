@@ -40,8 +40,8 @@ export class HeldLocks {
   }
 
   add(lock: Lock): void {
-    // If the record was delivered again, the earlier job loses its lock. An acknowledgement names only the offset, so
-    // acknowledging the earlier job would settle the new delivery.
+    // If the record has been delivered again, the job of the earlier delivery loses its lock. An acknowledgement names
+    // only the offset, so acknowledging the earlier job would settle the new delivery.
     this.#locks.get(lockKey(lock))?.lose('the broker has delivered the record again')
     this.#locks.set(lockKey(lock), lock)
   }

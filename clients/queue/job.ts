@@ -1,5 +1,5 @@
 // A job is one delivery of a record to one worker. The broker locks the record for that worker until the worker settles
-// the job, which means that it accepts, releases or rejects it.
+// the job by accepting, releasing or rejecting it.
 import type { TopicRecord } from '../records/topic-record.ts'
 
 export interface Job extends TopicRecord {
@@ -11,15 +11,17 @@ export interface Job extends TopicRecord {
   /** Marks the record as done. Like `release` and `reject`, it resolves when the broker has stored the change, and
    *  fails with ERR_LOCK_LOST if the lock was lost before the broker confirmed the change. */
   accept(): Promise<void>
-  /** Returns the record to the queue for another delivery, unless it has reached the group's delivery limit. */
+  /** Returns the record to the queue for another delivery, unless the record has reached the group's delivery limit. */
   release(): Promise<void>
-  /** Ends the deliveries of the record. It becomes a dead letter if the group has a dead-letter topic. */
+  /** Prevents further deliveries of the record. The record becomes a dead letter if the group has a dead-letter
+   *  topic. */
   reject(): Promise<void>
 }
 
 export interface Queue extends AsyncIterable<Job> {
   /** Calls `handler` for each job, for up to `concurrency` jobs at a time. If the handler has not settled its job, the
-   *  job is accepted when the handler returns and released when it throws. Resolves when the queue has stopped. */
+   *  job is accepted when the handler returns and released when the handler throws. Resolves when the queue has
+   *  stopped. */
   run(handler: (job: Job) => unknown): Promise<void>
   /** Stops the queue, like aborting the `signal` option. Resolves when the worker has left the group and closed its
    *  connections. Stopping waits for running jobs, so a handler should not await this promise. */

@@ -1,5 +1,5 @@
-// The worker's view of a lock that a partition leader holds for it, from the fetch until the acknowledgement is
-// confirmed or the lock is lost.
+// The worker's state for one record lock at a partition leader. The state exists from the fetch until the
+// acknowledgement is confirmed or the lock is lost.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'

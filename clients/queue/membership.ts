@@ -1,5 +1,5 @@
-// Keeps a worker in its share group, and finds the leaders of the partitions that the coordinator assigns to it.
-// Heartbeats and metadata requests repeat independently, so that the worker finds a new leader even while the
+// Keeps a worker in its share group, and finds the leaders of the partitions that the coordinator assigns to the
+// worker. Heartbeats and metadata requests repeat independently, so that the worker finds a new leader even while the
 // coordinator is unavailable.
 import type { Address } from '../../broker/net/network.ts'
 import type { Clock, Timer } from '../../broker/runtime/clock.ts'
@@ -23,7 +23,7 @@ export interface MembershipOptions {
   readonly memberId: string
   readonly topics: readonly string[]
   readonly onRoutes: (routes: Routes) => void
-  /** Called for a failed request, which is repeated later. */
+  /** Called when a request fails. The request is retried later. */
   readonly onFailure: (error: Error) => void
 }
 
@@ -106,7 +106,7 @@ export class Membership {
     this.#epoch = memberEpoch
     this.#assignment = assignment?.topicPartitions ?? this.#assignment
     // The heartbeat interval starts short and grows to the coordinator's value. The assignment is often ready soon
-    // after the join, and a new member would otherwise wait a full interval for it.
+    // after the join, and a new member would otherwise wait a full interval for the assignment.
     this.#intervalMs = Math.min(heartbeatIntervalMs, this.#intervalMs * INTERVAL_GROWTH)
     void this.#findRoutes()
   }

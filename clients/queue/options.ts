@@ -9,10 +9,10 @@ export interface QueueOptions {
    *  localhost:9092. */
   readonly bootstrap?: string | readonly string[] | undefined
   /** The maximum number of unsettled jobs at a time. Without this option the worker has one job at a time, and a loop
-   *  must settle each job before it takes the next one. */
+   *  must settle each job before it takes the next job. */
   readonly concurrency?: number | undefined
-  /** Where the group begins in a topic that it has never read. The default is the group's share.auto.offset.reset if
-   *  that is set, and otherwise 'start'. */
+  /** Where the group starts reading a topic that it has never read before. The default is the group's
+   *  share.auto.offset.reset if that is set, and otherwise 'start'. */
   readonly from?: 'start' | 'end' | undefined
   /** Stops the queue: the worker requests no further records, finishes its jobs and leaves the group. */
   readonly signal?: AbortSignal | undefined
@@ -55,7 +55,7 @@ const RULES: Readonly<Record<keyof QueueOptions, Rule>> = {
   onWarning: { expected: 'a function', allows: value => typeof value === 'function' }
 }
 
-/** Options of kafkajs, each with the option of queue() that has the same purpose. */
+/** Maps kafkajs option names to the equivalent options of queue(). */
 const KAFKAJS_OPTIONS = new Map<string, keyof QueueOptions>([
   ['groupId', 'group'],
   ['brokers', 'bootstrap'],

@@ -1,5 +1,5 @@
 // What a worker does before it joins its group: it checks the broker and the topics, and sets the offsets at which the
-// group begins in topics that it has never read.
+// group begins in topics that the group has never read.
 import { clientNetwork } from '../../broker/security/client-network.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -17,8 +17,8 @@ import { SHARE_VERSION } from './session.ts'
 
 export type Connection = RemoteOptions & Required<Pick<RemoteOptions, 'network' | 'clientId' | 'requestTimeoutMs'>>
 
-/** Shorter than the lock duration and the session timeout, so that the worker can try another broker before either
- *  expires. */
+/** This timeout is shorter than the lock duration and the session timeout, so that the worker can try another broker
+ *  before it loses its locks or its membership. */
 const REQUEST_TIMEOUT_MS = 10_000
 const RESET = 'share.auto.offset.reset'
 
@@ -36,8 +36,8 @@ export async function connectionOf(options: QueueOptions): Promise<Connection> {
   }
 }
 
-/** Sets the group's start offsets in topics that it has never read. By default, a share group would skip the records
- *  written before its first fetch, which the user of a queue does not expect. The worker sets offsets instead of
+/** Sets the group's start offsets in topics that the group has never read. By default, a share group skips the records
+ *  written before its first fetch, and the user of a queue does not expect that. The worker sets offsets instead of
  *  changing share.auto.offset.reset, because setting offsets needs only the rights of a consumer. */
 export async function prepareGroup(
   remote: Remote,
@@ -79,7 +79,8 @@ async function unreadTopics(
   group: string,
   topics: readonly TopicInfo[]
 ): Promise<readonly TopicInfo[]> {
-  // A partition can be listed with the offset -1, if a member has joined but never fetched. It counts as unread.
+  // A partition can be listed with the offset -1, if a member has joined but never fetched. That partition counts as
+  // never read.
   const offsets = await shareOffsets(remote, group)
   const read = new Set(
     offsets.filter(each => each.offset >= 0 || each.errorCode !== ErrorCode.NONE).map(each => each.topic)

@@ -1,6 +1,6 @@
-// A share session: the connection on which a worker fetches from one leader and acknowledges to it. It has at most one
-// request in flight, because each request carries the next epoch. The leader releases the session's locks when the
-// connection ends.
+// A share session: the connection on which a worker fetches from one leader and sends acknowledgements to that leader.
+// It has at most one request in flight, because each request carries the next epoch. The leader releases the session's
+// locks when the connection ends.
 import type { Address, Network } from '../../broker/net/network.ts'
 import { PeerLink } from '../../broker/net/peers.ts'
 import type { Clock } from '../../broker/runtime/clock.ts'
@@ -43,7 +43,7 @@ const RECORD_LIMIT_MODE = 1
 const OPENING_EPOCH = 0
 const CLOSING_EPOCH = -1
 const EPOCH_MAX = 0x7fffffff
-/** The size limit of a fetch. A leader returns the first batch even if it is larger. */
+/** The size limit of a fetch. A leader returns the first batch even if that batch exceeds the limit. */
 const FETCH_BYTES = 1024 * 1024
 const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: 'the response omits the partition' }
 
@@ -77,7 +77,7 @@ export class Session implements LeaderState {
   }
 
   /** Sends a fetch. If there is no connection yet, only connects and sends ApiVersions. A fetch sent to a hung broker
-   *  would tie up the worker's capacity until the timeout, so that it could not fetch from other leaders. */
+   *  would tie up the worker's capacity until the timeout, and the worker could not fetch from other leaders. */
   fetch(maxRecords: number, maxWaitMs: number): void {
     if (this.#link === null) {
       void this.#track(this.#connection().send(apiVersions, 0, {}))

@@ -93,7 +93,7 @@ export class Sessions {
   }
 
   /** Sets a timer for the next future deadline. An overdue request needs no timer: it is waiting for another request or
-   *  a job, and `schedule` is called when that one ends. */
+   *  a job, and `schedule` is called when that request or job ends. */
   #setTimer(nowMs: number): void {
     const times = this.#all
       .flatMap(({ fetchDueMs, locks }) => [fetchDueMs, ...locks.all.flatMap(each => [each.dueMs, each.expiresMs])])

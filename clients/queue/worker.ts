@@ -20,7 +20,7 @@ const STOP_TIMEOUT_MS = 10_000
 const LAST_REQUESTS_MS = 3000
 /** A record with at least this delivery count may be one that crashes workers, so the worker pauses fetching while it
  *  handles the record. Otherwise the crashes would also use up the last deliveries of other records. With the default
- *  delivery limit, the leader isolates records from the same count on, but only within one response. */
+ *  delivery limit, the leader also isolates records with at least this delivery count, but only within one response. */
 const ISOLATED_FROM_DELIVERY = 4
 /** The maximum time for which an isolated job pauses fetching, so that a long job does not leave the worker's other
  *  capacity unused. */
@@ -59,8 +59,8 @@ export class Worker {
     for await (const { job, lock } of this.#deliveries(isSequential)) {
       this.#countUntil(lock.ended)
       yield job
-      // A sequential loop must settle each job, so this throws. Waiting for the job would block forever, and releasing
-      // it automatically would use up the deliveries of every record.
+      // Throws if a sequential loop has not settled its job. Waiting for the job would block forever, and releasing it
+      // automatically would use up the deliveries of every record.
       if (isSequential && lock.isOpen) {
         const advice = "call accept(), release() or reject(), or set 'concurrency' to settle jobs later"
         throw usageError(`${lock.title}: the loop continued without settling the job; ${advice}`)
@@ -86,7 +86,8 @@ export class Worker {
       lock.settle('release')
       const reason = cause instanceof Error ? cause.message : inspect(cause)
       const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${reason}`
-      // If the lock was lost, only that is reported (below), because it is usually why the handler has failed.
+      // If the lock was lost, only the lost lock is reported (below), because that is usually why the handler has
+      // failed.
       if (!job.signal.aborted) this.#warn(new Error(message, { cause }))
     }
     const lost = await lock.ended
@@ -238,7 +239,7 @@ export class Worker {
     for (const check of this.#waiters) check()
   }
 
-  /** Resolves when the condition holds or the time limit has passed. `#changed` checks the condition again. */
+  /** Resolves when the condition holds or the timeout has expired. `#changed` checks the condition again. */
   #until(condition: () => boolean, limitMs?: number): Promise<void> {
     return new Promise(resolve => {
       const end = (): void => {

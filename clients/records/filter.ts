@@ -18,7 +18,7 @@ export const FILTERS_HELP = `A FILTER is
 /** Compiles a regular expression in which a dot also matches line ends. */
 type Compile = (expression: string) => Pick<RegExp, 'test'>
 
-/** Throws ERR_USAGE with the forms that can be used. */
+/** Throws ERR_USAGE for an invalid filter. The message lists the valid forms. */
 export function parseFilter(typed: string): Filter {
   return parseFilterWith(typed, expression => new RegExp(expression, 'su'))
 }
@@ -54,7 +54,7 @@ function parsedJson(text: string): unknown {
   }
 }
 
-/** Returns the values at a path in a JSON value. In an array, a name is searched in each element, and a number selects
+/** Returns the values at a path in a JSON value. In an array, a name is looked up in each element, and a number selects
  *  one element. */
 function fieldsAt(value: unknown, path: readonly string[]): readonly unknown[] {
   const [name, ...rest] = path

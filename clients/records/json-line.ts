@@ -1,6 +1,6 @@
 // Records as JSON lines, which keep every byte: `moldau consume -o json` writes them and `moldau produce --json` reads
-// them. A key or value that is valid UTF-8 becomes a string, any other becomes {"base64": "..."}. Headers are a list,
-// because a name may occur more than once.
+// them. A key or value that is valid UTF-8 becomes a string. Any other key or value becomes {"base64": "..."}. Headers
+// are a list, because a name may occur more than once.
 import { isUtf8 } from 'node:buffer'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord, RecordHeader } from '../../protocol/records/records.ts'

@@ -9,7 +9,7 @@ const CR = 0x0d
 const MAX_LINE_BYTES = 104_857_600
 
 /** Yields the lines of each chunk, without their line breaks (LF or CRLF). A last line without a line break is
- *  included. But if the signal has ended the reading, this line is omitted, because it may be incomplete. */
+ *  included. But if the signal has ended the reading, that last line is omitted, because it may be incomplete. */
 export async function* linesOf(
   stream: Readable,
   signal: AbortSignal

@@ -7,7 +7,7 @@ export interface Rate {
 }
 
 const UNITS: Readonly<Record<string, number>> = { B: 1, KB: 1e3, MB: 1e6, GB: 1e9 }
-/** Waits shorter than this are skipped. The skipped time is added to the wait of a later record. */
+/** A wait is skipped if it is shorter than this. The skipped time is added to the wait of a later record. */
 const SHORTEST_WAIT_MS = 5
 
 /** Parses 1000/s or 5MB/s. Throws ERR_USAGE for everything else. */

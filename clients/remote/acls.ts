@@ -1,4 +1,5 @@
-// Lists, adds and removes ACLs. Their fields have Kafka's names here instead of the codes of the protocol.
+// Lists, adds and removes ACLs. In this file, the fields of an ACL hold Kafka's names instead of the protocol's numeric
+// codes.
 import {
   type Acl,
   type AclFilter,
@@ -68,8 +69,8 @@ export function javaHost(host: string): string {
   return groups?.length === 8 ? groups.map(group => group.replace(/^0+(?=.)/, '')).join(':') : host
 }
 
-/** Adds the prefix `User:` to a name without a principal type. A colon after an equals sign does not end a type,
- *  because it is part of a certificate's subject. */
+/** Adds the prefix `User:` to a name without a principal type. A colon after an equals sign does not indicate a
+ *  principal type, because that colon is part of a certificate's subject. */
 export function principalOf(name: string): string {
   return /^[A-Za-z]+:/.test(name) ? name.replace(/^user:/i, 'User:') : `User:${name}`
 }

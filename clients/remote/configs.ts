@@ -48,7 +48,8 @@ const SET = 0
 const DELETE = 1
 const LIST_OPERATIONS = { append: 2, subtract: 3 } as const
 
-/** A request about one broker goes to that broker, because only that broker knows the settings in its file. */
+/** A request about one broker goes to that broker, because only that broker knows the settings in its own properties
+ *  file. */
 function receiverOf(resource: Resource | undefined): BrokerId | null {
   return resource?.type === 'broker' && resource.name !== '' ? Number(resource.name) : null
 }

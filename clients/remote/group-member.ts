@@ -113,8 +113,8 @@ export class GroupMember {
   }
 
   /** Commits all positions. Also waits for a commit that the heartbeat timer has started, because otherwise the member
-   *  could leave before the coordinator has received it. If the group has rebalanced in the meantime, the commit is
-   *  dropped, because another member has the partitions now. */
+   *  could leave before the coordinator has received that commit. If the group has rebalanced in the meantime, the
+   *  commit is dropped, because another member has the partitions now. */
   commit(): Promise<void> {
     this.#commits = this.#commits.then(() => this.#commitPositions())
     return this.#commits
@@ -146,8 +146,8 @@ export class GroupMember {
   async leave(): Promise<void> {
     this.#stopBeating()
     const memberId = this.#memberId
-    // LeaveGroup needs a new connection. A JoinGroup request may still be waiting on the old one, and a broker responds
-    // to the requests of a connection in order.
+    // LeaveGroup needs a new connection. A JoinGroup request may still be waiting on the old connection, and a broker
+    // responds to the requests of a connection in order.
     const remote = await this.#remote.another()
     this.#remote.close()
     try {

@@ -115,7 +115,7 @@ function assignedMembers(
   }))
 }
 
-/** An active task reads the partition with its number in each source topic of its subtopology. */
+/** An active task with partition number N reads partition N of each source topic of the task's subtopology. */
 function streamsMembers({ members, topology }: Entry<typeof streamsGroupDescribe>): readonly GroupMember[] {
   const sources = new Map(
     topology?.subtopologies?.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => {

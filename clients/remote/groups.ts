@@ -26,7 +26,7 @@ export interface CommittedOffset extends TopicPartition {
 /** A committed offset, or the start offset of a share group. */
 export interface Position extends TopicPartition {
   readonly offset: Offset
-  /** Only set for share groups. Their lag cannot be computed from `offset`, because some later records may be
+  /** Only set for share groups. A share group's lag cannot be computed from `offset`, because some later records may be
    *  finished. */
   readonly lag?: number | null
 }
@@ -89,7 +89,8 @@ function noneIfUnsupported(error: unknown): readonly Described[] {
   throw error
 }
 
-/** Like `groupInfo`, but throws if the group does not exist. The message suggests a similar name if there is one. */
+/** Like `groupInfo`, but throws if the group does not exist. The message suggests a similar name if a group with a
+ *  similar name exists. */
 export async function knownGroup(remote: Remote, groupId: string): Promise<GroupInfo> {
   const info = await groupInfo(remote, groupId)
   if (info.state !== 'Dead') return info

@@ -11,7 +11,8 @@ import { saslHandshake } from '../../protocol/messages/sasl-handshake.ts'
 const LIMIT_MS = 2000
 
 /** Returns the listener's SASL mechanisms if it requires a login and `network` does not log in. Otherwise returns null.
- *  Such a listener answers ApiVersions, and closes the connection at the next request without giving a reason. */
+ *  If the login is missing, the listener answers ApiVersions, and then closes the connection at the next request
+ *  without giving a reason. */
 export async function missingLogin(network: Network, address: Address): Promise<readonly string[] | null> {
   const link = new PeerLink({
     network,

@@ -1,4 +1,5 @@
-// Chooses partitions as Kafka's Java producer does, so that a key has the same partition whichever program writes it.
+// Chooses partitions as Kafka's Java producer does, so that records with the same key go to the same partition,
+// whichever program writes them.
 
 /** murmur2 with Kafka's seed (org.apache.kafka.common.utils.Utils). */
 export function murmur2(data: Uint8Array): number {

@@ -1,5 +1,5 @@
-// The metadata quorum of a cluster: its state, and changes of its voters (KIP-853). The controller in Metadata and
-// DescribeCluster responses is not used, because Apache Kafka names a random broker there.
+// The metadata quorum of a cluster: its state, and changes of its voters (KIP-853). The controller id in Metadata and
+// DescribeCluster responses is ignored, because Apache Kafka names a random broker there.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -22,7 +22,7 @@ export interface QuorumMember {
   readonly logEndOffset: Offset
   /** The number of records by which the node is behind the leader. */
   readonly lag: number
-  /** By the leader's clock; -1 for never. */
+  /** Measured with the leader's clock; -1 if the node has never fetched. */
   readonly lastFetchTimestamp: TimestampMs
   readonly lastCaughtUpTimestamp: TimestampMs
   /** The controller listeners. Empty for a node that is only a broker. */
@@ -84,14 +84,14 @@ export async function describeQuorum(remote: Remote): Promise<QuorumDescription>
   }
 }
 
-/** Raises kraft.version to 1, at which the voters can change. */
+/** Raises kraft.version to 1, which allows changing the voters. */
 export async function upgradeQuorum(remote: Remote): Promise<void> {
   const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: UPGRADE }]
   check(await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 }), 'kraft.version')
 }
 
-/** Makes a running controller a voter. If a stopped voter has the same node id but another directory id, it is removed
- *  first. Raises kraft.version if necessary. Returns false if the node is a voter already. */
+/** Makes a running controller a voter. If a stopped voter has the same node id but another directory id, that voter is
+ *  removed first. Raises kraft.version if necessary. Returns false if the node is a voter already. */
 export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
   const { kraftVersion, voters, observers } = await describeQuorum(remote)
   const voter = voters.find(each => each.nodeId === nodeId)

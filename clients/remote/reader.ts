@@ -1,6 +1,6 @@
 // Reads ranges of partitions from their leaders, without a consumer group. `consume` and `replay` use this file,
 // because they need exact offsets, binary headers and every codec. Each leader has at most one fetch in flight, and at
-// most one of its responses waits for the caller. So memory does not grow if the caller is slow.
+// most one response per leader is buffered for the caller. So memory does not grow if the caller is slow.
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -23,7 +23,7 @@ import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.t
 
 export interface Span extends TopicPartition {
   readonly from: Offset
-  /** The offset after the last one to read. Null to wait for new records at the end. */
+  /** The offset after the last one to read. If null, the reader waits for new records at the end of the partition. */
   readonly to: Offset | null
 }
 
@@ -89,7 +89,8 @@ export async function* readSpans(
           if (result.records.length > 0) read.push(result)
         }
       }
-      // Sends the next fetch before yielding the current records, so that it is in flight while the caller works.
+      // Sends the next fetch before yielding the current records, so that the fetch is in flight while the caller
+      // works.
       if (read.length > 0 && left.size > 0) await fetches.send(left)
       for (const result of read) {
         // The caller may have aborted the signal while it handled the previous result.
@@ -170,7 +171,7 @@ class Fetches {
 function grouped(left: ReadonlySet<Progress>, leaders: ReadonlyMap<Progress, BrokerId>): Map<BrokerId, Progress[]> {
   const groups = new Map<BrokerId, Progress[]>()
   for (const each of left) {
-    // After a change of the leader, the partition may still be in a fetch to the previous leader.
+    // After a leader change, a fetch for this partition may still be in flight to the previous leader.
     if (each.isAsked) continue
     const leader = leaders.get(each) as BrokerId
     groups.set(leader, [...(groups.get(leader) ?? []), each])

@@ -59,7 +59,7 @@ export async function reassign(
   })
 }
 
-/** A partition whose preferred leader is not in sync keeps its leader. */
+/** Elects the preferred leaders. If a partition's preferred leader is not in sync, the current leader stays. */
 export async function electPreferred(remote: Requests, partitions: readonly TopicPartition[]): Promise<void> {
   if (partitions.length === 0) return
   const topicPartitions = [...groupedBy(partitions, each => each.topic)].map(([topic, list]) => ({

@@ -1,6 +1,6 @@
 // A client for any cluster of moldau or Apache Kafka. Sends a request to any broker, to a certain broker, to the leader
 // of a partition or to the coordinator of a group, at the newest version that both sides support. If a request fails
-// because the cluster is changing, it is repeated until its time is up.
+// because the cluster is changing, the request is retried until its timeout expires.
 import { type Address, type Network, nodeNetwork } from '../../broker/net/network.ts'
 import { PeerLink } from '../../broker/net/peers.ts'
 import { systemClock } from '../../broker/runtime/clock.ts'
@@ -19,16 +19,17 @@ import { listenerProblem, whatAnswers } from './what-answers.ts'
 export interface RemoteOptions {
   readonly addresses: readonly Address[]
   readonly clientId?: string
-  /** The time limit for one response. */
+  /** The timeout for one response. */
   readonly requestTimeoutMs?: number
-  /** The time limit for a request including all its retries. */
+  /** The timeout for a request including all its retries. */
   readonly apiTimeoutMs?: number
   readonly network?: Network
   /** Called when an operation has been retried for WAIT_NOTED_MS. It is called only once for each distinct reason. */
   readonly onWait?: (reason: string) => void
   /** Closes the client, even while it connects. */
   readonly signal?: AbortSignal
-  /** The flag or option that takes security settings. The error message about a missing login names it. */
+  /** The flag or option that takes security settings. The error message about a missing login names this flag or
+   *  option. */
   readonly securityOrigin?: string
 }
 
@@ -51,11 +52,11 @@ export interface SendOptions {
 
 const REQUEST_TIMEOUT_MS = 30_000
 const API_TIMEOUT_MS = 60_000
-/** Time limit for the response to ApiVersions, with which every connection begins. */
+/** The timeout for ApiVersions, the first request on every connection. */
 const HANDSHAKE_MS = 5000
 const RETRY_MS = 100
 const WAIT_NOTED_MS = 3000
-/** The number of attempts for a request that any broker can handle. Such a request is retried only after a lost
+/** The number of attempts for a request that any broker can handle. These requests are retried only after a lost
  *  connection. */
 const ATTEMPTS = 3
 const GROUP = 0
@@ -146,8 +147,8 @@ export class Remote {
     }
   }
 
-  /** Sends a request to the coordinator of a group. `codeOf` returns the error code in the response, from which this
-   *  client learns that the coordinator has changed. */
+  /** Sends a request to the coordinator of a group. `codeOf` returns the error code in the response. This client uses
+   *  the code to detect that the coordinator has changed. */
   async toCoordinator<A extends Api>(
     groupId: string,
     api: A,
@@ -175,7 +176,7 @@ export class Remote {
   }
 
   /** Repeats an operation while it fails for a temporary reason: a lost connection, an election, a coordinator that is
-   *  still loading. Rejects with the last failure when the time is up. */
+   *  still loading. Rejects with the last failure when the timeout expires. */
   async persist<T>(operation: () => Promise<T>): Promise<T> {
     const startMs = performance.now()
     const endMs = startMs + (this.#o.apiTimeoutMs ?? API_TIMEOUT_MS)
@@ -306,11 +307,11 @@ export const DENIED_RESOURCES: Readonly<Record<number, string>> = {
 export class ResponseError extends MoldauError {
   readonly errorCode: number
 
-  /** `what` names the topic, group or partition. `message` is the broker's own message, which is preferred because it
-   *  is more precise. `needed` is the operation to name if the error is an authorization error. */
+  /** `what` names the topic, group or partition. `message` is the broker's own message. It is used if present, because
+   *  it is more precise. `needed` is the operation to name if the error is an authorization error. */
   constructor(errorCode: number, what: string, message?: string | null, needed?: Operation) {
     // For an authorization error the broker's message is not used, because Kafka may put a dump of the whole request in
-    // it.
+    // that message.
     const right = needed === undefined ? 'a right' : `the right ${needed}`
     const resource = DENIED_RESOURCES[errorCode]
     const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`

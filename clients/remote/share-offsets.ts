@@ -14,7 +14,7 @@ export interface ShareOffset extends TopicPartition {
   readonly lag: number | null
 }
 
-/** By default, returns all partitions that the group reads. A missing group is no error. */
+/** By default, returns all partitions that the group reads. A missing group is not an error. */
 export async function shareOffsets(
   remote: Remote,
   groupId: string,
@@ -36,8 +36,8 @@ export async function shareOffsets(
   )
 }
 
-/** Creates the group if it does not exist. The group forgets which records it has finished in these partitions, and their
- *  delivery counts. Fails with NON_EMPTY_GROUP while the group has members. */
+/** Creates the group if it does not exist. For these partitions, the group forgets the delivery counts and which
+ *  records are finished. Fails with NON_EMPTY_GROUP while the group has members. */
 export async function setShareOffsets(
   remote: Remote,
   groupId: string,

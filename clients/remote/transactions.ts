@@ -25,7 +25,7 @@ export interface LedPartition extends TopicPartition {
   readonly leader: BrokerId
 }
 
-/** Records of one producer in one partition that have no marker yet. */
+/** One producer's records in one partition that are not yet followed by a transaction marker. */
 export interface UndecidedRecords extends LedPartition {
   readonly producerId: number
   readonly producerEpoch: number
@@ -75,7 +75,7 @@ async function describe(remote: Remote, coordinator: BrokerId, transactionalIds:
   })
 }
 
-/** Returns the records that have no transaction marker yet. Skips partitions that their leader cannot describe right
+/** Returns the records that have no transaction marker yet. Skips a partition if its leader cannot describe it right
  *  now. */
 export async function undecidedIn(
   remote: Remote,
@@ -123,7 +123,7 @@ export async function fence(
   })
 }
 
-/** Writes an abort marker without the coordinator. This is only safe for records that no coordinator knows. */
+/** Writes an abort marker without the coordinator. This is only safe if no coordinator knows the transaction. */
 export async function abortRecords(remote: Remote, records: UndecidedRecords): Promise<void> {
   const { topic, partition, leader, producerId, producerEpoch } = records
   const topics = [{ name: topic, partitionIndexes: [partition] }]

@@ -21,7 +21,7 @@ export interface User {
 }
 
 export interface PasswordOptions {
-  /** The default is both SCRAM mechanisms, so that the user can log in with whichever one a listener offers. */
+  /** The default is both SCRAM mechanisms, so that the user can log in with whichever mechanism a listener offers. */
   readonly mechanisms?: readonly ScramMechanism[]
   readonly iterations?: number
 }
@@ -78,7 +78,7 @@ export async function setPassword(
   await deleteCredentials(remote, name, others)
 }
 
-/** Rejects with ERR_UNKNOWN_NAME if there is no such user. Its ACLs and quotas remain. */
+/** Rejects with ERR_UNKNOWN_NAME if there is no such user. The ACLs and quotas of a deleted user remain. */
 export async function deleteUser(remote: Remote, name: string): Promise<void> {
   if (await deleteCredentials(remote, name, SCRAM_MECHANISMS)) return
   throw new MoldauError('ERR_UNKNOWN_NAME', `there is no user '${name}'`)

@@ -22,8 +22,8 @@ export async function whatAnswers(address: Address, limitMs = LIMIT_MS): Promise
   return 'unknown'
 }
 
-/** Sends an ApiVersions request and returns the first bytes of the response. They are empty if the listener closes the
- *  connection. */
+/** Sends an ApiVersions request and returns the first bytes of the response. The result is empty if the listener closes
+ *  the connection. */
 function firstBytes({ host, port }: Address, limitMs: number): Promise<Buffer | Listener> {
   return new Promise(resolve => {
     const stream = nodeNetwork.connect(host, port)

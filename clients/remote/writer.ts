@@ -36,7 +36,7 @@ export class RefusedRecord extends MoldauError {
 
 export interface WriterOptions {
   readonly compression?: Codec
-  /** Called when records are acknowledged, with the number of all acknowledged records. */
+  /** Called when records are acknowledged, with the total number of records acknowledged so far. */
   readonly onAcknowledged?: (total: number, topic: string, origins: readonly (number | null)[]) => void
 }
 
@@ -55,7 +55,7 @@ interface Queue {
 
 /** A batch of this size is sent at once. The size is below the default of max.message.bytes. */
 const BATCH_BYTES = 512 * 1024
-/** `write` waits while more than this number of bytes is not acknowledged. */
+/** `write` waits while the unacknowledged bytes exceed this limit. */
 const QUEUED_BYTES = 32 * 1024 * 1024
 const LINGER_MS = 5
 /** The assumed size of a record without its key, value and headers. The real size is usually smaller. */
@@ -75,7 +75,7 @@ export class RecordWriter {
   #failure: Error | null = null
   #wake: (() => void)[] = []
   #timer: NodeJS.Timeout | null = null
-  /** Determines the partition of records without a key. It changes with each batch. */
+  /** Determines the partition of records without a key. The value changes with each batch. */
   #turn = 0
 
   private constructor(remote: Remote, options: WriterOptions) {
@@ -88,8 +88,8 @@ export class RecordWriter {
     await prepareCompression()
     const response = await remote.persist(async () => {
       const given = await remote.any(initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, { upTo: 5 })
-      // InitProducerId fails with this code if the user may not write to any topic. It is reported as a missing right
-      // on the topic, because a producer needs no right on the cluster.
+      // InitProducerId fails with this code if the user has the Write right on no topic. The error is reported as a
+      // missing right on the topic, because a producer needs no right on the cluster.
       if (given.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
         throw new ResponseError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'producer', null, 'WRITE')
       }
@@ -244,7 +244,7 @@ export class RecordWriter {
       try {
         const response = await this.#remote.to(leader, produce, request, { upTo: PRODUCE_BY_NAME })
         const answer = response.responses[0]?.partitionResponses[0]
-        if (answer === undefined) throw new MoldauError('ERR_MALFORMED', 'a Produce response without its partition')
+        if (answer === undefined) throw new MoldauError('ERR_MALFORMED', 'the Produce response lacks the partition')
         const { errorCode, errorMessage, recordErrors } = answer
         const { NONE, DUPLICATE_SEQUENCE_NUMBER, MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE } = ErrorCode
         if (errorCode === NONE || errorCode === DUPLICATE_SEQUENCE_NUMBER) return NONE

@@ -30,7 +30,8 @@ export function javaSettings({ servers, user, password, authorityFile }: Login):
   ])
 }
 
-/** For `kcat -F`, which knows no escapes, and for the clients of other languages that are built on librdkafka. */
+/** Returns the settings for `kcat -F` and for other clients that are built on librdkafka. `kcat -F` supports no escape
+ *  sequences. */
 export function librdkafkaSettings({ servers, user, password, authorityFile }: Login): string {
   return `bootstrap.servers=${servers.join(',')}
 security.protocol=SASL_SSL

@@ -57,14 +57,14 @@ export function secretsDirectoryOf({ config }: NodeFile): string | null {
 export function secured(file: NodeFile, security: NodeSecurity): NodeFile {
   const directory = secretsDirectoryOf(file)
   if (directory === null) checkIsOpen(file)
-  // If the file is already secured, only its key store path is updated, so manual edits are kept. A file that was
-  // copied for a new node thereby gets that node's certificate.
+  // If the file is already secured, only its key store path is updated, so manual edits are kept. If the file was
+  // copied from another node, this update makes it use the new node's own certificate.
   const changes =
     directory === null
       ? securedSettings(file.config, security)
       : new Map([['ssl.keystore.location', join(directory, basename(security.nodeFile))]])
-  // Refuses to change a setting that contains a ${...} placeholder. The new value is derived from the resolved value,
-  // which must not be written to the file.
+  // Refuses to change a setting that contains a ${...} placeholder. The new value is derived from the resolved
+  // placeholder, and a resolved placeholder must not be written to the file.
   const provided = readProperties(file.text, file.path).find(
     ({ key, value }) => changes.has(key) && value.includes('${')
   )

@@ -12,10 +12,10 @@ export interface NodeSecurity {
   readonly nodeFile: string
   readonly authorityFile: string
   readonly administrator: Pick<Administrator, 'name' | 'firstUser'>
-  /** The port for a new inter-broker listener, used if the node does not have a separate one yet. */
+  /** The port for a new inter-broker listener, used if the node does not have a separate inter-broker listener yet. */
   readonly brokerPort: number
-  /** True if the settings of any node name another node. This node's own settings cannot tell, because the first node
-   *  of a cluster need not name the others. */
+  /** True if the settings of any node name another node. This node's own settings are not enough to decide this,
+   *  because the first node of a cluster need not name the other nodes. */
   readonly hasOtherNodes: boolean
 }
 
@@ -83,7 +83,7 @@ function listenerSettings(config: BrokerConfig, { brokerPort, hasOtherNodes }: N
   )
   const addedName = listeners.some(each => each.name === 'BROKER') ? 'REPLICATION' : 'BROKER'
   if (!isDedicated) {
-    // On a single node, only its own console and health check use this listener.
+    // In a single-node cluster, only the node's own console and health check use the inter-broker listener.
     const isAlone = !hasOtherNodes
     const added = {
       ...shared,
@@ -99,7 +99,7 @@ function listenerSettings(config: BrokerConfig, { brokerPort, hasOtherNodes }: N
   const outgoing = config.outgoingListener ? [`${config.outgoingListener.name}:SSL`] : []
   const forNodes = listeners.filter(each => each.protocol === 'SSL')
   const forClients = listeners.find(each => each.protocol === 'SASL_SSL')
-  if (forClients === undefined) throw new MoldauError('ERR_CONFIG', 'listeners: none of them is for clients')
+  if (forClients === undefined) throw new MoldauError('ERR_CONFIG', 'listeners: there is no listener for clients')
   return [
     ['listeners', listeners.map(endpointText).join(',')],
     ['advertised.listeners', advertised.length === 0 ? null : advertised.join(',')],
@@ -115,7 +115,8 @@ function listenerSettings(config: BrokerConfig, { brokerPort, hasOtherNodes }: N
   ]
 }
 
-/** Renames the settings with the prefix of the PLAINTEXT listener, so that they apply to the renamed listener. */
+/** Renames the settings that have the PLAINTEXT listener's prefix, so that they still apply after that listener is
+ *  renamed. */
 function movedSettings(config: BrokerConfig, name: string): Entry[] {
   const old = prefixOf('PLAINTEXT')
   return config.prefixedKeys
@@ -126,7 +127,7 @@ function movedSettings(config: BrokerConfig, name: string): Entry[] {
     ])
 }
 
-/** True if other machines can reach the HTTP listener. It then needs HTTPS, because passwords are sent to it. */
+/** True if other machines can reach the HTTP listener. The listener then needs HTTPS, because it receives passwords. */
 function servesHttpToOthers(config: BrokerConfig): boolean {
   const address = config.get('moldau.http.listener')
   return address !== 'off' && !isLoopback(address.replace(/^\[|\]?:\d+$/g, ''))

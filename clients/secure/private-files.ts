@@ -1,5 +1,5 @@
-// Writes files that contain secrets. Such a file is never readable by others, not even for a moment, and a reader never
-// sees half of it.
+// Writes files that contain secrets. Other users can never read these files, not even for a moment, and a reader never
+// sees a partly written file.
 import { randomUUID } from 'node:crypto'
 import { chownSync, existsSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { getSystemErrorMap } from 'node:util'
@@ -30,7 +30,7 @@ export function replaceFile(path: string, content: string | Buffer): void {
   })
 }
 
-/** Never overwrites an earlier backup. Returns the path of the new one. */
+/** Never overwrites an earlier backup. Returns the path of the new backup. */
 export function writeBackup(path: string, content: Buffer): string {
   let backup = `${path}.backup`
   for (let number = 2; existsSync(backup); number++) backup = `${path}.backup-${number}`

@@ -1,4 +1,5 @@
-// Writes Java properties, and changes settings in an existing text while its comments, order and line ends remain.
+// Writes Java properties, and changes settings in an existing text without changing its comments, order or line
+// endings.
 import { readProperties } from '../../broker/config/properties.ts'
 
 /** New values by key. Null removes a setting. */

@@ -1,5 +1,5 @@
-// The directory with the authority of a cluster, the certificates of its nodes and the login of its administrator.
-// Existing keys and passwords are kept, so that a second run cannot lock out running nodes or clients.
+// The directory with a cluster's certificate authority, the node certificates and the administrator's login. Existing
+// keys and passwords are kept, so that a second run cannot lock out running nodes or clients.
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -74,7 +74,7 @@ export class Secrets {
     if (this.nodeIds.length > 0 || existsSync(this.authorityKeyFile)) {
       throw new MoldauError('ERR_CONFIG', `${this.authorityFile} is missing; restore it from a node or a client`)
     }
-    // The random part tells the authorities of several clusters apart in one trust store.
+    // The name has a random part, so that the authorities of several clusters can be told apart in one trust store.
     const { key, certificate } = await createAuthority(`moldau authority ${randomBytes(4).toString('hex')}`)
     const created = onDisk(this.directory, () => mkdirSync(this.directory, { recursive: true, mode: 0o700 }))
     if (created !== undefined) createFile(join(this.directory, '.gitignore'), '*\n')
@@ -84,7 +84,7 @@ export class Secrets {
   }
 
   /** Issues a certificate if the node has none, or if its certificate lacks a host or expires soon. A new certificate
-   *  keeps the hosts of the earlier one. */
+   *  keeps the hosts of the earlier certificate. */
   async ensureCertificate(
     nodeId: number,
     hosts: readonly string[],
@@ -116,7 +116,7 @@ export class Secrets {
     )
     const name = wanted ?? (known.length === 1 ? (known[0] as string) : 'admin')
     if (known.length > 0 && !known.includes(name)) {
-      const advice = "name the existing one with --admin, and add other users with 'moldau user add'"
+      const advice = "name the existing administrator with --admin, and add other users with 'moldau user add'"
       throw new MoldauError('ERR_USAGE', `the administrator in ${this.directory} is ${known.join(' or ')}; ${advice}`)
     }
     const base = join(this.directory, name)
@@ -146,8 +146,8 @@ export class Secrets {
     return login
   }
 
-  /** The authority's key is read only to issue a certificate, so the operator can keep it in a safer place at other
-   *  times. */
+  /** The authority's key is read only to issue a certificate, so the operator can keep the key in a safer place at
+   *  other times. */
   async #authority(): Promise<Issued> {
     const parts = [this.authorityKeyFile, this.authorityFile].map(path =>
       readInputFile(path, 'a new certificate needs')

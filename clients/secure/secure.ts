@@ -1,5 +1,5 @@
-// What `moldau secure` does. All settings are changed and checked in memory before the first file is written, and the
-// settings files are written last, so that none of them names a certificate that does not exist.
+// What `moldau secure` does. All settings are changed and checked in memory before the first file is written. The
+// settings files are written last, so that they never name a certificate that does not exist.
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -45,11 +45,12 @@ export interface Certified {
 export interface Secured extends Certified {
   readonly files: readonly (NodeFile & { readonly isChanged: boolean; readonly backup: string | null })[]
   readonly administrator: Administrator
-  /** Null if the password is not in the directory any more, or no listener accepts it. */
+  /** Null if the password is not in the directory any more, or if no listener accepts the password. */
   readonly login: Login | null
 }
 
-/** Makes or renews certificates, and changes no settings. If no node is named, it covers all nodes in the directory. */
+/** Makes or renews certificates, and changes no settings. If no node is named, this applies to all nodes in the
+ *  directory. */
 export async function makeCertificates(paths: readonly string[], options: SecureOptions): Promise<Certified> {
   const files = readFiles(paths)
   return await certify(secretsFor(files, options), files, options)
@@ -59,12 +60,13 @@ export async function secure(paths: readonly string[], options: SecureOptions): 
   const before = paths.length > 0 ? readFiles(paths) : [defaultFile(options)]
   const secrets = secretsFor(before, options)
   const administrator = await secrets.administrator(options.admin)
-  // No new password is generated for a cluster that is already secured, because the running cluster would not know it.
+  // No new password is generated for a cluster that is already secured, because the running cluster would not know the
+  // new password.
   const hasPassword =
     existsSync(administrator.passwordFile) ||
     (!secrets.hasLogin && before.every(file => secretsDirectoryOf(file) === null))
   if (!hasPassword && before.some(file => secretsDirectoryOf(file) === null)) {
-    const advice = 'restore it, or make the file of a new node from a copy of a secured one'
+    const advice = 'restore it, or for a new node, start from a copy of the settings file of a secured node'
     throw new MoldauError('ERR_CONFIG', `${administrator.passwordFile} is missing; ${advice}`)
   }
   const taken = new Set(before.flatMap(portsOf))
@@ -111,7 +113,7 @@ function secretsFor(files: readonly NodeFile[], { dir, renew }: SecureOptions): 
   if (dir === undefined && used.length > 1) {
     throw new MoldauError(
       'ERR_CONFIG',
-      `the files use ${used.join(' and ')}; use --dir to name the one that contains the certificate authority`
+      `the files use ${used.join(' and ')}; use --dir to name the directory that contains the certificate authority`
     )
   }
   const secrets = new Secrets(dir ?? used[0] ?? join(dirname(files[0]?.path ?? DEFAULT_FILE), DEFAULT_DIRECTORY))
@@ -141,7 +143,7 @@ function portsOf({ config }: NodeFile): number[] {
   return [httpPort, ...[...config.listeners, ...config.voters, ...config.bootstrapServers].map(each => each.port)]
 }
 
-/** Nodes on one machine cannot share the port for other brokers. */
+/** Nodes on one machine cannot share an inter-broker port. */
 function checkAddressesDiffer(files: readonly NodeFile[]): void {
   const addresses = files.flatMap(({ config }) =>
     config.advertisedListeners

@@ -1,5 +1,5 @@
-// What faults can do to the simulated nodes, disks and links. Nodes are numbered from 0. The number after the last node
-// stands for all clients.
+// What faults can do to the simulated nodes, disks and links. Nodes are numbered from 0. The index `nodeCount` stands
+// for all clients.
 
 /** How a node dies. kill: the disk keeps all written data. power-loss: the node's connections become silent, and the
  *  disk keeps only synced data. crash: the node's connections are reset, and the disk keeps synced data and some random
@@ -14,7 +14,7 @@ export interface Arena {
   /** All nodes on the machine of this node. */
   machineOf(node: number): number[]
   isPaused(node: number): boolean
-  /** Ends the node's process. If the node has none, only the unsynced data on its machine is affected. */
+  /** Ends the node's process. If the node has no process, only the unsynced data on its machine is affected. */
   kill(node: number, death: Death): void
   /** Resolves with true when the node is in service, or with false if its start failed. */
   start(node: number): Promise<boolean>
@@ -31,7 +31,8 @@ export interface Arena {
   setDiskSlow(node: number, isSlow: boolean): void
   /** Makes the next sync fail. The returned function ends this fault, and returns true if a sync has failed. */
   failSync(node: number): () => boolean
-  /** Makes one log directory fail, but never the one with the metadata log. The returned function ends this fault. */
+  /** Makes one log directory fail, but never the directory with the metadata log. The returned function ends this
+   *  fault. */
   failDirectory(node: number): () => void
   hasOfflineDirectory(node: number): boolean
   /** Replaces the disk by an empty one. Allowed only while the node has no process. */

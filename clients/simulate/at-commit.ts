@@ -14,8 +14,8 @@ export type CommitListeners = Set<() => void>
 
 export interface Moments {
   readonly commits: readonly CommitListeners[]
-  /** Functions that are called with the id of a node that changes the voters or moves a log. Null if the run has no
-   *  such changes. */
+  /** Listeners that are called with a node's id when that node changes the voters or moves a log. Null if the run
+   *  neither changes voters nor moves logs. */
   readonly changes: Set<(nodeId: number) => void> | null
 }
 

@@ -34,8 +34,8 @@ export type Print = (line: string) => void
 
 const HOUR_MS = 3_600_000
 
-/** Runs one seed after the other, until a violation. `onEnd` is called after each run, before a violation is
- *  explained. */
+/** Runs one seed after the other, until an invariant is violated. `onEnd` is called after each run, before a violation
+ *  is explained. */
 export async function simulateSeeds(
   o: SimOptions,
   print: Print,

@@ -18,7 +18,7 @@ export class Dice implements Random {
     for (let round = 0; round < 12; round++) this.next()
   }
 
-  /** Returns the generator with this name. Its numbers do not depend on those of other generators. */
+  /** Returns the generator with this name. Its numbers do not depend on how the other generators are used. */
   of(name: string): Dice {
     return new Dice(`${this.#name}/${name}`)
   }

@@ -1,4 +1,4 @@
-// The disk of one simulated node. It outlives the node's processes. Operations take time, a power failure loses
+// The disk of one simulated node. The disk outlives the node's processes. Operations take time, a power failure loses
 // unsynced data, and the disk can be full, slow, stuck or damaged. The lock of the log directory and the coordinators'
 // cache are on this disk too.
 
@@ -128,13 +128,13 @@ export class SimDisk {
     }
   }
 
-  /** From now on, the operation in `fault` fails on every path that contains the path in `fault`. */
+  /** From now on, the operation named in `fault` fails for every file whose path contains the fault's path. */
   inject(fault: Fault): void {
     this.#files.inject(fault)
   }
 
-  /** Ends the effect of `inject`. Returns true if the fault was limited to a number of failures, and all of them have
-   *  happened. */
+  /** Ends the effect of `inject`. Returns true if the fault was limited to a number of failures, and all these failures
+   *  have happened. */
   withdraw(fault: Fault): boolean {
     this.#files.heal(fault)
     return fault.times === 0

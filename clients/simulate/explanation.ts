@@ -46,8 +46,8 @@ export async function explain(
   )
 }
 
-/** Describes one fault. The fault may have hit a different node than the seed chose, if it could not be applied to the
- *  chosen node. */
+/** Describes one fault. If the fault could not be applied to the node that the seed chose, it may have hit another
+ *  node. */
 function shownStruck({ kind, node, fromMs, toMs, fault }: Struck, drawn: readonly Fault[], brokers: number): string {
   const number = fault === undefined ? '' : ` (drawn as ${drawn.indexOf(fault)})`
   const end = Number.isFinite(toMs) ? `to ${seconds(toMs)}` : 'not over'

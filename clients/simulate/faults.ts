@@ -36,10 +36,10 @@ export const GENERAL_KINDS = FAULT_KINDS.filter(kind => kind !== 'failed-directo
 export interface Fault {
   readonly atMs: number
   readonly kind: FaultKind
-  /** Index of the affected node. The injector may choose another node if this one cannot be affected. */
+  /** Index of the affected node. The injector may choose another node if the fault cannot be applied to this node. */
   readonly node: number
-  /** Index of the node at the other end of an affected link. It always differs from `node`. If it equals the number of
-   *  nodes, the links to all clients are affected. */
+  /** Index of the node at the other end of an affected link. It always differs from `node`. If the index equals the
+   *  number of nodes, the links to all clients are affected. */
   readonly other: number
   /** Duration of the fault, or of the node's downtime. */
   readonly ms: number
@@ -140,7 +140,8 @@ function drawDuration(random: Random, kind: FaultKind): number {
     case 'power-loss-one-stays':
     case 'wipe':
     case 'flipped-bit':
-      // Half of these faults are short. The rest keep the node down for longer, possibly beyond its session timeout.
+      // Half of these faults are short. The long ones keep the node down for longer, possibly beyond its session
+      // timeout.
       return random.below(2) === 0 ? 50 + random.below(1500) : 1000 + random.below(14_000)
     case 'restart':
     case 'restart-all':
@@ -152,7 +153,7 @@ function drawDuration(random: Random, kind: FaultKind): number {
   }
 }
 
-/** Chooses kinds of faults at random, but each one equally often: every kind is chosen once before any kind is chosen
+/** Chooses kinds of faults in random order, but equally often: every kind is chosen once before any kind is chosen
  *  again. */
 class Bag {
   readonly #random: Random
@@ -178,7 +179,7 @@ export function parseKinds(text: string): { kinds: FaultKind[]; unknown: string[
   return { kinds, unknown: names.filter(name => !FAULT_KINDS.includes(name as FaultKind)) }
 }
 
-/** Describes a fault with the ids of brokers, which begin at 1. */
+/** Describes a fault using broker ids, which begin at 1, instead of node indexes. */
 export function shownFault({ atMs, kind, node, other, ms }: Fault, brokers: number): string {
   const where = kind.endsWith('-all') ? '' : ` broker ${node + 1}`
   const end = other === brokers ? 'the clients' : `broker ${other + 1}`

@@ -1,5 +1,5 @@
-// The consumer and streams groups of one run, and an administrator that changes their topics and moves their offsets.
-// These clients use only the Kafka protocol, so the soak with real processes runs them too.
+// The consumer and streams groups of one run, and an administrator that changes the groups' topics and moves their
+// offsets. These clients use only the Kafka protocol, so the soak with real processes runs them too.
 
 import type { CommitListeners } from './at-commit.ts'
 import { demandSoon } from './checkers/settled.ts'
@@ -57,7 +57,7 @@ export class GroupWorkload {
     await this.#feeds.create()
     for (const group of this.#groups) group.run().catch(onFailed)
     // Some topic changes are left for `verify`. By then no member joins and no coordinator moves, so nothing else can
-    // trigger a rebalance and hide that the coordinator has missed a change.
+    // trigger a rebalance. An unrelated rebalance would hide that the coordinator has missed a topic change.
     const changes = dice.between(1, FEED_CHANGES.length)
     while (!this.#isStopping) {
       if (this.#feeds.version < changes && dice.isOneIn(15)) await this.#feeds.change()

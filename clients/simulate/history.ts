@@ -51,8 +51,7 @@ export class History {
   lastAckMs = Number.NEGATIVE_INFINITY
   /** For each partition, the time of the newest acknowledgement. */
   readonly lastAckMsOf = new Map<string, number>()
-  /** Batches of idempotent producers that are not acknowledged yet. Each of them is sent again until it is
-   *  acknowledged. */
+  /** The unacknowledged batches of idempotent producers. Each batch is sent again until it is acknowledged. */
   readonly #waiting = new Set<Send>()
 
   begin(send: Omit<Send, 'possible' | 'refused' | 'ackedAt' | 'found'>): Send {

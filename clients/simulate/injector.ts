@@ -13,7 +13,7 @@ import type { Struck } from './statistics.ts'
 const DAMAGING = new Set<FaultKind>([...LOSES_A_COPY, 'disk-full'])
 /** Delay before a process that ended by itself is started again. */
 const RESTART_MS = 1000
-/** The number of failed starts after which a node with a flipped bit gets an empty disk. */
+/** If a node with a flipped bit fails to start this many times, it gets an empty disk. */
 const HOPELESS_AFTER = 12
 /** A fault without a duration, such as a reset of connections, counts as active for this time. */
 const SHOCK_MS = 3000
@@ -26,13 +26,13 @@ export class Injector {
   strikes = 0
   /** Number of faults that could not affect any node or had no effect, by kind. */
   readonly skipped = new Map<FaultKind, number>()
-  /** Number of empty disks that nodes got because they could not start. */
+  /** How often a node got an empty disk because it could not start. */
   disksReplaced = 0
   readonly #arena: Arena
   readonly #clock: Clock
   readonly #beforeLoss: (node: number) => void
-  /** The number of active faults that cause each condition of a node or link. A condition ends when the last of its
-   *  faults has ended. */
+  /** For each condition of a node or link, such as a pause or a cut, the number of active faults that cause it. A
+   *  condition ends when the last of its faults has ended. */
   readonly #kept = new Map<string, number>()
   /** Nodes that are starting, stopping, or down for a planned time. */
   readonly #busy = new Set<number>()
@@ -71,7 +71,7 @@ export class Injector {
     return this.#active === 0 && this.#busy.size === 0
   }
 
-  /** After this call no further fault begins. Active faults end at their time. */
+  /** After this call no further fault begins. Active faults end at their scheduled time. */
   heal(): void {
     this.#isHealing = true
   }
@@ -88,8 +88,8 @@ export class Injector {
     const isDamaging = DAMAGING.has(fault.kind)
     if (isDamaging) {
       this.#damaging++
-      // A failed directory does not go through `#damage`, which would allow the broker to exit: a broker must survive
-      // the failure of one directory.
+      // A failed directory does not go through `#damage`, because `#damage` permits the broker to exit. A broker must
+      // survive the failure of one directory.
       if (fault.kind === 'failed-directory') this.#damaged = node
       else this.#damage(node, fault.ms)
     }
@@ -306,7 +306,7 @@ export class Injector {
     return results.includes(true)
   }
 
-  /** Ends a node and starts it again later. If the node is already down, its downtime does not become longer, but its
+  /** Ends a node and starts it again later. If the node is already down, the downtime is not extended, but the node's
    *  machine can still lose unsynced data. */
   async #die(node: number, death: Death, ms: number): Promise<boolean> {
     const wasUp = this.#arena.isUp(node)

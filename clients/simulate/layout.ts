@@ -13,9 +13,10 @@ export const RACKS = ['north', 'south', 'west']
 
 /** In a fixed cluster of at most this size, every node votes and has a replica of every partition. */
 const SMALL = 5
-/** The replication factor and the number of initial voters in all other clusters. */
+/** In all clusters that SMALL does not cover, this is the replication factor and the number of initial voters. */
 const USUAL_COPIES = 3
-/** If voters change, this many nodes are controllers only, and this many brokers can become controllers too. */
+/** In a run whose voters change: the number of controller-only nodes, and the number of brokers that can become
+ *  controllers too. */
 const CANDIDATES = { controllers: 2, brokers: 4 }
 
 export interface NodePlan {
@@ -45,7 +46,7 @@ export interface Layout {
   /** The nodes that can be voters at some time. */
   readonly candidates: readonly number[]
   readonly replicationFactor: number
-  /** The number of partitions of the basic producers. Every broker of a large cluster gets some load. */
+  /** The number of partitions that the basic producers write to. Every broker of a large cluster gets some load. */
   readonly partitions: number
 }
 

@@ -1,5 +1,5 @@
 // What is known about one partition: the committed batches in order, and the leader of each epoch. A batch is added
-// when a leader's high watermark passes it, and never changes afterwards.
+// when a leader's high watermark passes the batch, and the entry never changes afterwards.
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
 import { StableOffset } from './checkers/stable-offset.ts'
 import { Mirror } from './mirror.ts'

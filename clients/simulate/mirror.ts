@@ -1,6 +1,6 @@
 // The content of one replica on its disk. The mirror reads the batches of the log from the files as they are written.
-// Checkers use it because the broker's own view may be wrong. The mirror outlives the broker's process, as the disk
-// does.
+// Checkers use the mirror because the broker's own view may be wrong. The mirror outlives the broker's process, as the
+// disk does.
 import { BATCH_HEADER_BYTES, batchLength, checkBatch, LOG_OVERHEAD } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { demand, Violation } from './checkers/violation.ts'
@@ -22,7 +22,7 @@ export interface SegmentView {
   readonly writtenBytes: number
 }
 
-/** Reads a file on the node's disk. Injected faults have no effect on this. */
+/** Reads a file on the node's disk. Injected faults have no effect on these reads. */
 export type ReadAt = (path: string, buffer: Buffer, position: number) => number
 
 /** Called with batches that a running process has truncated. */
@@ -46,11 +46,12 @@ export class Mirror {
   /** Batches that were durable on a disk before that disk was replaced or damaged. These batches still count as
    *  replicated. */
   readonly #taken = new Set<Row>()
-  /** The offset up to which an earlier process of this node had synced the log. It is kept because a new process may
-   *  report less: until it syncs again, it knows only the synced offset that was checkpointed on the disk. */
+  /** The offset up to which an earlier process of this node had synced the log. The offset is kept because a new
+   *  process may report a lower one: until its first sync, the new process knows only the synced offset that was
+   *  checkpointed on the disk. */
   #earlierEnd: Offset = 0
   #isDamaged = false
-  /** The batches below this index were compared with the committed ones. */
+  /** The batches below this index were compared with the committed batches. */
   verified = 0
   readonly #places: Place[] = []
   /** The file positions of the batches before the last directory move. A power failure can undo an unfinished move. */
@@ -58,13 +59,14 @@ export class Mirror {
   readonly #known: Rows
   /** True for a compacted log, in which offsets may be missing. */
   readonly #mayHaveGaps: boolean
-  /** The log start offset. If the log is empty after a snapshot, this is also its end. */
+  /** The log start offset. If the log is empty after a snapshot, this is also the log end offset. */
   #start: Offset = 0
   /** Where the next batch is expected: `#segmentBase` is the base offset of its segment, and `#position` is its
    *  position in the segment's file. */
   #segmentBase: Offset = -1
   #position = 0
-  /** True if the content is that of an earlier process. The log of the current process was not read yet. */
+  /** True if the mirror still has the log of an earlier process, because the log of the current process has not been
+   *  read yet. */
   isOld = true
 
   constructor(name: string, known: Rows, mayHaveGaps = false) {
@@ -112,7 +114,7 @@ export class Mirror {
     return (this.rows[index] === row && this.#isDurable(index)) || this.hasLost(row)
   }
 
-  /** True if this batch was durable on the disk before it was replaced or damaged. */
+  /** True if this batch was durable on the disk before the disk was replaced or damaged. */
   hasLost(row: Row): boolean {
     return this.#taken.has(row)
   }
@@ -179,7 +181,7 @@ export class Mirror {
     while (kept > 0 && !this.#isStillThere(kept - 1, readAt)) kept--
     if (kept === rows.length) return []
     // Reading continues directly after the last remaining batch. New batches may be in the same segment, even if the
-    // removed batches were in a later one.
+    // removed batches were in a later segment.
     const last = this.#places[kept - 1]
     this.#segmentBase = last?.segmentBase ?? -1
     this.#position = last?.endPosition ?? 0

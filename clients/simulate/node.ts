@@ -76,12 +76,12 @@ export class SimNode {
     return this.#process?.isPaused === true ? 'paused' : this.#status
   }
 
-  /** The running broker, for checkers, which must not change it. */
+  /** The running broker. Checkers may read its state, but must not change it. */
   get broker(): Broker | null {
     return this.#broker
   }
 
-  /** The parts of the broker, also for checkers. They are available during the start, before `broker` is. */
+  /** The broker's services, for checkers. Unlike `broker`, they are already available while the broker is starting. */
   get services(): Services | null {
     return this.#services
   }
@@ -199,7 +199,7 @@ export class SimNode {
     this.#o.onEnded(this)
   }
 
-  /** Crashes the machine, which is available again at once. Like `kill`, but unsynced data is lost too. */
+  /** Crashes the machine. The machine is available again at once. Like `kill`, but unsynced data is lost too. */
   crash(kind: 'drop' | 'mixed' = 'mixed'): void {
     if (this.#process !== null) this.#end('down')
     this.disk.powerLost(kind)
@@ -229,7 +229,7 @@ export class SimNode {
     this.#lastJumpUs = this.#o.agenda.nowUs
   }
 
-  /** True if a jump has displaced the wall clock at any moment since this time of the run. */
+  /** True if a jump has made the wall clock wrong at any moment since the simulated time `atMs`. */
   hadWrongClockSince(atMs: number): boolean {
     return this.#jumpedMs !== 0 || this.#lastJumpUs >= Math.max(0, atMs * 1000)
   }

@@ -1,4 +1,5 @@
-// Converts between keys of the form `topic-partition`, which models and checkers keep, and the lists in requests.
+// Models and checkers identify a partition by a key of the form `topic-partition`. This file converts between these
+// keys and the partition lists in requests.
 
 export interface TopicPartitions {
   readonly topic: string

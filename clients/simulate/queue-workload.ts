@@ -37,7 +37,8 @@ export interface QueueWorkloadOptions extends Pick<WorkerParts, 'leaderEpochOf'>
   readonly onFailed: (error: unknown) => void
 }
 
-/** One set of workers with its checker. A run has one round before the offsets are reset, and one after. */
+/** One set of workers with its checker. A run has one round before the offsets are reset, and a second round after the
+ *  reset. */
 interface Round {
   readonly deliveries: Deliveries
   readonly workers: readonly Worker[]
@@ -89,8 +90,8 @@ export class QueueWorkload {
       await sleep(admin.room.clock, dice.below(500 * rest))
     }
     await createDeadLetterTopic(admin)
-    // Writes a last record to each partition, because the coordinator reports no lag for a partition until it has
-    // stored the state of at least one record.
+    // Writes a last record to each partition, because the coordinator reports no lag for a partition until the
+    // coordinator has stored the state of at least one record.
     for (let partition = 0; partition < this.#partitionCount; partition++) await this.#produce(partition, false)
   }
 
@@ -153,6 +154,6 @@ export class QueueWorkload {
     const link = new CoordinatorLink(this.#admin, QUEUE_GROUP)
     const response = await link.ask(alterShareGroupOffsets, 0, { groupId: QUEUE_GROUP, topics })
     const errorCode = response?.errorCode || response?.responses[0]?.partitions[0]?.errorCode
-    return errorCode === ErrorCode.NONE ? null : `the offsets of the queue are not set: ${JSON.stringify(response)}`
+    return errorCode === ErrorCode.NONE ? null : `resetting the queue's offsets failed: ${JSON.stringify(response)}`
   }
 }

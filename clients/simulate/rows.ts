@@ -23,8 +23,8 @@ export interface Row {
   readonly last: Offset
   readonly epoch: LeaderEpoch
   readonly crc: number
-  /** Identifies the batch that the producer sent. Made from the checksum and the timestamp, because the broker changes
-   *  the offset and the epoch. */
+  /** Identifies the batch that the producer sent. The fingerprint is computed from the checksum and the timestamp. The
+   *  offset and the epoch are not used, because the broker changes them. */
   readonly fingerprint: number
   readonly count: number
   readonly producerId: number
@@ -103,7 +103,7 @@ export function shown(row: Row): string {
   return `${row.count} records ${row.base}-${row.last}${by} (epoch ${row.epoch}, crc ${row.crc.toString(16)})`
 }
 
-/** Returns the index of the row that contains `offset`, or of the first row after it. */
+/** Returns the index of the row that contains `offset`, or of the first row after `offset`. */
 export function rowIndexOf(rows: readonly Row[], offset: Offset): number {
   let low = 0
   let high = rows.length

@@ -20,7 +20,7 @@ export function copiesFor(seed: number, replicationFactor: number): number {
   return seed % 7 === 5 ? 1 : Math.min(2, replicationFactor)
 }
 
-/** Returns the kinds of faults that apply to this cluster and that it must survive without losing data. */
+/** Returns the kinds of faults that apply to this cluster and that the cluster must survive without losing data. */
 export function kindsFor(kinds: readonly FaultKind[], layout: Layout, copies: number): FaultKind[] {
   const { features, replicationFactor, nodes } = layout
   return kinds.filter(kind => {
@@ -31,8 +31,8 @@ export function kindsFor(kinds: readonly FaultKind[], layout: Layout, copies: nu
 }
 
 /** Returns offsets.topic.num.partitions. With three partitions, the classic group and the transactional programs' group
- *  are in different ones. In a shared partition, the classic group's unreplicated offset commits would keep a stale
- *  coordinator from answering, which would hide its stale responses from the checkers. */
+ *  are in different partitions. In a shared partition, the classic group's unreplicated offset commits would keep a
+ *  stale coordinator from responding. The checkers would then never see a stale response. */
 export function offsetsPartitionsFor(clients: readonly ClientKind[]): number {
   return clients.includes('transactions') ? 3 : 1
 }
@@ -45,7 +45,7 @@ const CALM = {
   'replica.fetch.wait.max.ms': 2000
 }
 
-/** Both limits are in bytes. They are so small that the metadata records of a few elections reach them. */
+/** Both limits are in bytes. They are so small that the metadata records of a few elections reach these limits. */
 const SHORT_METADATA_LOG = {
   'metadata.log.max.record.bytes.between.snapshots': 4000,
   'internal.metadata.log.segment.bytes': 4000
@@ -80,10 +80,10 @@ export function settingsFor(
     'moldau.disk.reserve.bytes': DISK_RESERVE_BYTES,
     // In every second run the cache is small, so that a reader that is only slightly behind has to read from files.
     ...(seed % 2 === 0 ? { 'moldau.tail.cache.bytes': 32 * 1024 } : {}),
-    // In two of four runs, records that a snapshot contains are soon deleted from the metadata log. Lagging followers
-    // then have to fetch the snapshot.
+    // In half of the runs, records are deleted from the metadata log soon after a snapshot covers them. Lagging
+    // followers then have to fetch the snapshot.
     ...(seed % 4 > 1 ? SHORT_METADATA_LOG : {}),
-    // Small replica fetches make a new replica need many of them, so that the throttle takes effect between fetches.
+    // With a small fetch size, a new replica needs many fetches, so the throttle takes effect between them.
     ...(features.includes('throttles') ? { 'replica.fetch.max.bytes': 2000 } : {}),
     ...(features.includes('racks') ? { 'replica.selector.class': RACK_AWARE } : {}),
     ...(rest > 1 ? CALM : {})

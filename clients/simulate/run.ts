@@ -34,7 +34,7 @@ export interface RunOptions extends LayoutOptions {
   readonly rest?: number
   /** Uses these faults instead of the faults of the seed. */
   readonly faults?: readonly Fault[]
-  /** Uses only the faults with these numbers, counted from 0. */
+  /** Injects only the faults with these numbers. Faults are numbered from 0. */
   readonly only?: readonly number[]
   /** By default, all kinds of clients run. */
   readonly clients?: readonly ClientKind[]
@@ -66,7 +66,7 @@ const BALANCED_SPREAD = 2
 const TICK_MS = 500
 /** ResourceType of topics in configuration records. */
 const TOPIC_RESOURCE = 2
-/** A gap between two acknowledgements that is longer than this does not count as time under load. */
+/** If two acknowledgements are further apart than this, the time between them does not count as time under load. */
 const ACK_GAP_MS = 5000
 
 export async function simulate(options: RunOptions): Promise<RunResult> {

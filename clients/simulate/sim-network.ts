@@ -1,6 +1,6 @@
 // Simulated hosts, listening ports and connections. A host behaves like an operating system: it accepts connections for
-// a paused process, and refuses connections to a port on which no process listens. It does not respond if it has no
-// power or if the link to it is cut.
+// a paused process, and refuses connections to a port on which no process listens. A host does not respond if it has no
+// power or if its link is cut.
 import type { ByteStream, Listening, ListenOptions, Network } from '../../broker/net/network.ts'
 import type { Agenda } from './agenda.ts'
 import type { Dice } from './dice.ts'
@@ -68,8 +68,8 @@ export class SimNetwork {
     this.#hosts.set(name, new Host(name, `10.0.${count >> 8}.${count & 255}`))
   }
 
-  /** Returns the network for a process on this host. The ports and connections of the process are closed when it
-   *  ends. */
+  /** Returns the network for a process on this host. The ports and connections of the process are closed when the
+   *  process ends. */
   attach(hostName: string, process: SimProcess): Network {
     const host = this.#host(hostName)
     process.onEnd(() => this.#leave(host, process))
@@ -165,8 +165,8 @@ export class SimNetwork {
     for (const each of host.streams) {
       if (each.process !== process) continue
       host.streams.delete(each)
-      // When a process ends, its connections with unread data are reset. Of its other connections, one in four is reset
-      // too, and the rest are closed without a reset.
+      // When a process ends, its connections with unread data are reset. Each of its other connections is reset with a
+      // probability of 1/4, and is otherwise closed normally.
       each.give(this.#dice.isOneIn(4))
     }
   }
@@ -222,7 +222,7 @@ export class SimNetwork {
     stream.once('close', () => host.streams.delete(stream))
   }
 
-  /** Tries to connect, again and again until the host responds. */
+  /** Tries to connect, and retries until the host responds. */
   #ask(stream: SimStream, host: Host, target: Host, attempt: number): void {
     const link = this.link(host.name, target.name)
     const unheard = (): void => {

@@ -119,7 +119,7 @@ export class SimProcess {
         }
       },
       // All callbacks for the end of a turn run at the same simulated time. Everything that arrives earlier in the turn
-      // is handled before them.
+      // is handled before these callbacks.
       endOfTurn: fn => {
         if (turnUs <= agenda.nowUs) turnUs = agenda.nowUs + lateness.between(TURN_US.least, TURN_US.most)
         agenda.after(turnUs - agenda.nowUs, () => this.run('io', fn))

@@ -1,5 +1,5 @@
-// One end of a simulated TCP connection. It simulates the operating system, whose received and unsent data outlives the
-// process. It also simulates net.Socket, with its back-pressure, half-open connections and events.
+// One end of a simulated TCP connection. This class simulates the operating system's socket, whose received and unsent
+// data outlives the process. It also simulates net.Socket, with its back-pressure, half-open connections and events.
 import { EventEmitter } from 'node:events'
 import type { ByteStream } from '../../broker/net/network.ts'
 import { Flow, type Link, type Receiver, type SegmentKind } from './sim-links.ts'
@@ -7,7 +7,7 @@ import type { SimProcess } from './sim-process.ts'
 
 /** If this number of bytes is in flight or unread in one direction, the sender has to wait. */
 const WINDOW_BYTES = 512 * 1024
-/** If a write finds at least this number of unsent bytes, net.Socket emits 'drain' later. */
+/** If a write occurs while at least this many bytes are unsent, net.Socket emits 'drain' later. */
 const HIGH_WATER_BYTES = 64 * 1024
 
 export interface StreamParts {
@@ -35,7 +35,8 @@ export class SimStream extends EventEmitter implements ByteStream, Receiver {
   readonly #allowHalfOpen: boolean
   #peer: SimStream | null = null
   #out: Flow | null = null
-  /** True when the operating system has closed the connection. It answers further data with a reset. */
+  /** True when the operating system has closed the connection. The operating system then answers further data with a
+   *  reset. */
   #isGone = false
   #isConnected: boolean
   #inbox: Inbound[] = []

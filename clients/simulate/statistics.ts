@@ -5,7 +5,7 @@ import { FAULT_KINDS, type Fault, type FaultKind } from './faults.ts'
 /** A fault that occurred, with times in milliseconds of the run. */
 export interface Struck {
   readonly kind: FaultKind
-  /** The index of the affected node, or of the first one if the fault affected several nodes. */
+  /** The index of the affected node, or of the first node if the fault affected several nodes. */
   readonly node: number
   readonly fromMs: number
   /** The end of the fault. Infinity while the fault lasts. */
@@ -49,7 +49,7 @@ export interface Statistics {
   directoryMoves: number
   /** Fetches in which a consumer got records from a follower. */
   followerReads: number
-  /** Number of brokers that could not start after a bit on their disk had changed, and then got an empty disk. */
+  /** How often a broker got an empty disk because a flipped bit kept it from starting. */
   disksReplaced: number
   /** Metadata snapshots written by all brokers. */
   snapshotsWritten: number

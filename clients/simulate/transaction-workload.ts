@@ -119,7 +119,7 @@ export class TransactionWorkload {
       demand(
         found.get(key) === number,
         'compaction',
-        () => `${STATE_TOPIC}: transaction ${number} has set ${key}, a consumer gets the value of ${found.get(key)}`
+        () => `${STATE_TOPIC}: transaction ${number} has set ${key}, but a consumer gets the value of ${found.get(key)}`
       )
     }
   }

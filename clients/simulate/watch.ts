@@ -1,5 +1,5 @@
 // Examines the brokers after every event, and calls the checkers for everything that has changed. The interfaces in
-// this file list all that is read from a broker.
+// this file list everything that the checkers read from a broker.
 import type { LeaderEpoch, Offset, TopicPartition } from '../../protocol/types.ts'
 import { commitUpTo } from './checkers/commits.ts'
 import { checkMoved } from './checkers/directories.ts'
@@ -67,7 +67,8 @@ const METADATA_TOPIC = '__cluster_metadata'
 export class Watch {
   readonly ledgers = new Map<string, Ledger>()
   readonly voters: Voters
-  /** Called with the id of a leader that has appended a voter set, or of a broker that has moved a log. */
+  /** Listeners that are called with a node's id when the node has appended a voter set as the leader, or has moved a
+   *  log. */
   readonly onChange = new Set<(nodeId: number) => void>()
   directoryMoves = 0
   readonly #images = new Images()
@@ -84,8 +85,8 @@ export class Watch {
     if (known !== undefined) return known
     const topic = name.slice(0, name.lastIndexOf('-'))
     const { nodeIds, topics } = this.#o
-    // The ledger does not count copies of the metadata log. checkers/voters.ts does, because only copies on voters
-    // count.
+    // The ledger does not count copies of the metadata log. checkers/voters.ts counts them instead, because only copies
+    // on voters count.
     const copies = topic === METADATA_TOPIC ? 0 : this.#o.copies
     const ledger = new Ledger({ name, topic, copies, nodeIds, isOfWriters: topics.has(topic) })
     this.ledgers.set(name, ledger)
@@ -162,8 +163,8 @@ export class Watch {
     if (isLeader) {
       if (checkOneLeader(ledger, { nodeId, life }, leaderEpoch)) {
         voters?.checkElected(nodeId)
-        // Only the leader of the newest epoch must have all committed batches. A broker may apply an old election late.
-        // Its log may then lack newer batches, but no follower fetches from it.
+        // Only the leader of the newest epoch must have all committed batches. A broker may learn late that it was
+        // elected in an old epoch. Its log may then lack newer batches, but no follower fetches from that broker.
         if (leaderEpoch === ledger.newestEpoch) checkComplete(ledger, mirror, leaderEpoch)
       }
       checkHighWatermark(ledger, mirror.name, leaderEpoch, {

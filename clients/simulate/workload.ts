@@ -42,7 +42,7 @@ import type { Watch } from './watch.ts'
 import type { World } from './world.ts'
 
 export const TOPIC = 'events'
-/** The number of partitions that are the input of a transactional program, with one program for each. */
+/** The number of input partitions for transactional programs. Each of these partitions has its own program. */
 const INPUTS = 3
 /** Topics whose replicas the checkers do not compare, because compaction and retention change their logs. */
 export const UNWATCHED: ReadonlySet<string> = new Set([TIMED_TOPIC, KEYED_TOPIC, STATE_TOPIC, '__share_group_state'])
@@ -306,7 +306,7 @@ export class Workload {
     this.#operating = Promise.all([this.#operating, this.#replicaAdder.run().catch(onFailed)])
   }
 
-  /** For each partition, the time since which consumers have got only errors. */
+  /** For each partition, the time since which every consumer fetch has failed. */
   get failingReadsSinceMs(): Map<string, number> {
     const since = new Map<string, number>()
     for (const [partition, { failingSinceMs }] of this.#readers) {

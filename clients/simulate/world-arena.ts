@@ -26,9 +26,9 @@ export class WorldArena implements Arena {
   readonly #unreadable = new Map<number, DiskFault>()
   /** The free space of each node whose disk is full. */
   readonly #freeBytes = new Map<number, number>()
-  /** The recovery points that the partitions of killed processes had. The keys have the form `node/process`. */
+  /** For each killed process, the recovery points of its partitions. The keys have the form `node/process`. */
   readonly #recoveryPoints = new Map<string, ReadonlyMap<string, number>>()
-  /** The directories of the damaged node that have had a fault. */
+  /** The damaged node's faulty directories, including those whose fault has ended. */
   #faulty: string[] = []
 
   constructor(world: World, clientHosts: readonly string[], ledgers: ReadonlyMap<string, Ledger>) {
@@ -115,9 +115,9 @@ export class WorldArena implements Arena {
     }
   }
 
-  /** Chooses how much space a full disk still has. In half of the cases it is less than the broker's reserve, and the
-   *  broker continues. In the other cases there is almost none, so the broker's next writes fail and the broker
-   *  ends. */
+  /** Chooses how much space a full disk still has. In half of the cases the free space is less than the broker's
+   *  reserve, and the broker continues. In the other cases there is almost no space, so the broker's next writes fail
+   *  and the broker ends. */
   #drawFreeBytes(): number {
     if (this.#dice.isOneIn(2)) return DISK_RESERVE_BYTES / 2
     return this.#dice.isOneIn(2) ? 0 : this.#dice.below(20_000)
@@ -164,7 +164,7 @@ export class WorldArena implements Arena {
   }
 
   /** Checks that only faulty directories are offline. `damaged` is the index of the only node that has had disk faults
-   *  since the cluster last recovered, or -1. */
+   *  since the cluster last recovered. It is -1 if no node has had any. */
   checkDirectories(damaged: number): void {
     if (damaged < 0) this.#faulty = []
     for (const [index, { id, status, services, offlineDirectories }] of this.#world.nodes.entries()) {
@@ -198,7 +198,7 @@ export class WorldArena implements Arena {
       return disk.flipBit(this.#dice.pick(['.index', '.timeindex', '.snapshot'])) !== null
     }
     const { path, position } = this.#dice.pick(places)
-    // The checksum does not cover the offset and the epoch. So the changed bit is after these fields.
+    // The checksum does not cover the offset and the epoch. So the bit to flip is chosen after these fields.
     return disk.flipBitAt(path, position + 17 + this.#dice.below(50))
   }
 

@@ -57,7 +57,7 @@ export class World {
   readonly heard = new Map<string, number>()
   /** Called after every event, when all pending promises have run. An exception ends the run. */
   afterEach: (() => void) | null = null
-  /** Called when a node's process has ended. If it has ended by itself, `failure` of the node is set. */
+  /** Called when a node's process has ended. If the process has ended by itself, the node's `failure` is set. */
   onEnded: ((node: SimNode) => void) | null = null
   #clients = 0
   #checkedCount = 0
@@ -122,9 +122,10 @@ export class World {
     return this.brokers.map(({ host }) => ({ host, port: BROKER_PORT }))
   }
 
-  /** Starts every node that is down, and waits until all are in service. Throws the reason of a failed start. */
+  /** Starts every node that is down, and waits until all are in service. If a node fails to start, throws that node's
+   *  error. */
   async start(): Promise<void> {
-    // Loads the compression codecs, which needs the real event loop. No other step of a start needs it.
+    // Loading the compression codecs is the only step of a start that needs the real event loop.
     await prepareCompression()
     const starting = this.nodes.filter(each => each.process === null).map(each => each.start())
     await this.until(Promise.all(starting), START_LIMIT_MS)
@@ -136,7 +137,7 @@ export class World {
     await this.agenda.run(this.agenda.nowUs + ms * 1000, () => this.#check(() => false))
   }
 
-  /** Advances simulated time until the promise settles, and returns its result. Throws after the time limit. */
+  /** Advances simulated time until the promise settles, and returns its result. Throws after the timeout. */
   async until<T>(promise: Promise<T>, limitMs: number): Promise<T> {
     let isSettled = false
     const settle = (): void => {
@@ -148,7 +149,7 @@ export class World {
     return await promise
   }
 
-  /** Advances simulated time until the condition holds. Returns false after the time limit. */
+  /** Advances simulated time until the condition holds. Returns false after the timeout. */
   waitFor(holds: () => boolean, limitMs: number): Promise<boolean> {
     return this.agenda.run(this.agenda.nowUs + limitMs * 1000, () => this.#check(holds))
   }

@@ -23,7 +23,7 @@ interface Side {
 }
 
 /** Only the last ACL allows the benchmark's requests. Of the other ACLs, 100 name the benchmark's topics and about 100
- *  name its user. */
+ *  name the benchmark's user. */
 function aclAt(index: number) {
   const allowing = {
     resourceType: AclResource.TOPIC,

@@ -26,7 +26,7 @@ export function ask<A extends Api>(pipe: Pipe, api: A, version: number, body: Re
   })
 }
 
-/** Repeats `attempt` until it does not return null. Throws after the time limit. */
+/** Repeats `attempt` as long as it returns null. Throws after the timeout. */
 export async function untilDone<T>(what: string, attempt: () => Promise<T | null>, limitMs = PATIENCE_MS): Promise<T> {
   const end = performance.now() + limitMs
   for (;;) {
@@ -102,7 +102,8 @@ export class Cluster {
     if (refused) throw new Error(`topic not deleted: error ${refused.errorCode}`)
   }
 
-  /** Returns the address (host:port) of the coordinator of a group, or with key type 1 of a transactional id. */
+  /** Returns the address (host:port) of a group's coordinator. With key type 1, `key` is a transactional id instead of
+   *  a group id. */
   async coordinator(key: string, keyType = 0): Promise<string> {
     return await untilDone(`coordinator of ${key}`, async () => {
       const found = await ask(this.pipe, findCoordinator, 2, { key, keyType })

@@ -9,8 +9,8 @@ import { checkProduced, in64k, untilAccepted } from './produce.ts'
 import { batchOf, produceFrame, Slot } from './request.ts'
 import type { Scene, Stage } from './workload.ts'
 
-/** The newest version with topic names instead of topic ids. In its responses all fields have fixed positions, so that
- *  they can be read without decoding the whole response. */
+/** The newest version with topic names instead of topic ids. In responses of this version, all fields have fixed
+ *  positions, so the fields can be read without decoding the whole response. */
 export const FETCH_VERSION = 11
 const KEEP_BYTES = 512
 const IN_FLIGHT = 20

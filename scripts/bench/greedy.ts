@@ -1,5 +1,5 @@
 // Measures the latency of a producer with a fixed rate in three phases: alone, beside a greedy producer that has a
-// quota, and beside one that has none.
+// quota, and beside a greedy producer without a quota.
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'

@@ -33,7 +33,7 @@ process.on('exit', () => {
 })
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130))
 
-/** Registers a function that runs when this process ends. The returned function cancels this. */
+/** Registers a function that runs when this process ends. The returned function cancels the registration. */
 export function atWorst(end: () => void): () => void {
   lastResorts.add(end)
   return () => lastResorts.delete(end)
@@ -72,8 +72,8 @@ export async function said(child: ChildProcess, what: RegExp): Promise<RegExpExe
 }
 
 export function spawnMoldau({ program, settings, flags }: Launch, more: readonly string[], stdio: 'pipe' | 'ignore') {
-  // The HTTP server provides the event loop measurements (/metrics). Rows that measure startup do not need them, so
-  // their brokers run without the server.
+  // The HTTP server provides the event loop measurements (/metrics). Benchmark rows that measure startup do not need
+  // these measurements, so their brokers run without the server.
   const http = stdio === 'pipe' ? '127.0.0.1:0' : 'off'
   const all = [`moldau.http.listener=${http}`, 'moldau.log.level=warn', ...SAME_FOR_BOTH, ...more, ...settings]
   const words = [...flags, program, 'start', ...all.flatMap(each => ['--set', each])]
@@ -118,7 +118,7 @@ export class KafkaHome {
     this.#forget()
   }
 
-  /** The broker is not a child of this process, so there is no exit event. Poll until it has exited. */
+  /** The broker is not a child of this process, so there is no exit event. Poll until the broker has exited. */
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (this.isRunning) process.kill(this.pid, signal)
     while (this.isRunning) await new Promise(done => setTimeout(done, 5))

@@ -13,8 +13,8 @@ import { batchOf, PRODUCE_VERSION, produceFrame } from './request.ts'
 import { CannotRun, type Life, type LifeScene, type Outcome } from './workload.ts'
 
 const PARTITIONS_A_TOPIC = 100
-/** Number of topics in one CreateTopics request. A controller writes the records for one request in a single batch,
- *  whose size is limited (KIP-868). */
+/** Number of topics in one CreateTopics request. A controller writes the records for one request in a single batch, and
+ *  the batch size is limited (KIP-868). */
 const TOPICS_A_REQUEST = 10
 const LIMIT_MS = 300_000
 const SETTLE_MS = 1000
@@ -167,8 +167,8 @@ export function livePartitions(scene: LifeScene, partitions: number): Promise<Ou
   })
 }
 
-/** Starts the broker after it was killed, waits until each of these partitions has accepted a record, and ends the
- *  broker again. */
+/** Restarts the killed broker, waits until each of these partitions has accepted a record, and ends the broker
+ *  again. */
 async function restarted(
   scene: LifeScene,
   { directory, port }: Home,

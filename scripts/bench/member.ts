@@ -20,7 +20,7 @@ export interface Membership {
 }
 
 export interface Joined extends Membership {
-  /** Number of members in the group. Only the leader of the group knows it. Other members have -1. */
+  /** Number of members in the group. Only the leader of the group knows this number. For the other members it is -1. */
   readonly members: number
 }
 

@@ -21,8 +21,8 @@ export interface Lane {
   check(frame: Buffer, size: number, tally: Tally): void
 }
 
-/** The thread sleeps this long before it reads the clock again. Without the sleep, it would use a whole core. A timer
- *  cannot wait for such a short time. */
+/** The thread sleeps this long before it reads the clock again. Without the sleep, the thread would use a whole core. A
+ *  timer is not used, because timers cannot wait this briefly. */
 const NAP_MS = 0.1
 const nap = new Int32Array(new SharedArrayBuffer(4))
 
@@ -106,7 +106,7 @@ export async function paced(pools: readonly LanePool[], perSecond: number, secon
   return { ...tally, seconds: tookSeconds, wireBytes: wireBytes(sample) - wireBefore, latency }
 }
 
-/** The lanes of one connection. If all of them are waiting for a response, the next request gets a new lane. */
+/** The lanes of one connection. If all lanes are waiting for a response, the next request gets a new lane. */
 export class LanePool {
   readonly sample: Lane
   readonly #make: () => Lane

@@ -20,7 +20,7 @@ export interface ProduceShape {
   /** Number of requests in flight on one connection. */
   readonly depth: number
   readonly codec?: Codec
-  /** Number of requests per second. If it is missing, the next request is sent as soon as a response has come. */
+  /** Number of requests per second. If no rate is given, the next request is sent as soon as a response has come. */
   readonly perSecond?: number
 }
 
@@ -252,7 +252,7 @@ class IdempotentLane implements Lane {
 }
 
 /** Sets up one producer that sends large batches as Kafka's Java client does. Each request to a leader has one batch
- *  for each of its partitions. */
+ *  for each partition that this broker leads. */
 export async function setUpIdempotent(scene: Scene, shape: ProduceShape): Promise<Stage> {
   if (scene.isFloor) return await setUpProduce(scene, { ...shape, connections: 1 })
   const cluster = await Cluster.open(scene.bootstrap)

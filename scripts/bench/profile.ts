@@ -1,6 +1,6 @@
 // `npm run bench -- profile ROW`: shows which functions and system calls take the time of a benchmark row. Runs the row
-// twice, each time on a new broker. The first run uses V8's sampling profiler, whose file can be opened in the
-// developer tools of a browser. The second run counts system calls. Prints the top ten entries of each run.
+// twice, each time on a new broker. The first run uses V8's sampling profiler, and writes a profile that can be opened
+// in the developer tools of a browser. The second run counts system calls. Prints the top ten entries of each run.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'

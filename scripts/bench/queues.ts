@@ -1,6 +1,6 @@
 // Benchmark rows with share groups. Workers take records from a prefilled topic, and accept all of them. Near the end
-// of the topic, they start again as a new group. They send no heartbeats, because partition leaders do not check the
-// membership.
+// of the topic, they start again as a new group. The workers send no heartbeats, because partition leaders do not check
+// the membership.
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'

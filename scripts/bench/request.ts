@@ -11,8 +11,8 @@ import type { Codec } from '../../protocol/records/compression.ts'
 export const CORRELATION_ID_AT = 8
 /** Length of a frame's start, up to and including the correlation id. */
 const HEAD_BYTES = 12
-/** Each request in flight has its own copy of a frame up to this size. For a larger frame, only the first bytes are
- *  copied, and the rest is shared. */
+/** A frame up to this size is copied completely for each request in flight. For a larger frame, only the first bytes
+ *  are copied, and the remaining bytes are shared. */
 const COPY_UP_TO = 4096
 export const PRODUCE_VERSION = 9
 const BASE_SEQUENCE_AT = 53
@@ -20,7 +20,7 @@ const CRC_AT = 17
 
 let correlationId = 0
 
-/** The bytes of one request in flight. The first bytes are always a copy. The rest may be shared with other
+/** The bytes of one request in flight. The first bytes are always a copy. The remaining bytes may be shared with other
  *  requests. */
 export class Slot {
   readonly #head: Buffer
@@ -121,8 +121,8 @@ export function placesOf(frame: Buffer, batch: Buffer, count: number): number[] 
 }
 
 /** Changes the sequence of a batch that is sent again and again, and corrects the checksum. If one bit of the sequence
- *  changes, CRC-32C always changes by the same constant, which depends only on the position of the bit. So 32 constants
- *  are enough for any sequence. */
+ *  changes, CRC-32C always changes by the same constant. That constant depends only on the position of the bit. So 32
+ *  constants are enough for any sequence. */
 export class SequencePatch {
   readonly #constants: Uint32Array
   readonly #recordCount: number

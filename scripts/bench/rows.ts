@@ -16,7 +16,7 @@ import type { Goal, Row, Scene } from './workload.ts'
 
 const MB = 1 << 20
 
-/** Makes a row that produces. `shape` contains what differs between these rows. */
+/** Creates a benchmark row that sends Produce requests. `shape` contains what differs between these rows. */
 const produceRow = (
   name: string,
   what: string,
@@ -369,5 +369,5 @@ export const ROWS: readonly Row[] = [
   ...TENFOLD
 ]
 
-/** Former names of rows, which still work. */
+/** Alternative names for benchmark rows. */
 export const ALIASES: Readonly<Record<string, string>> = { 'produce-64k': 'produce-acks1', 'fetch-tail': 'fetch-1m' }

@@ -11,7 +11,7 @@ import { CannotRun, type Measured, type Row, type Scene } from './workload.ts'
 export interface RunOptions {
   readonly seconds: number
   readonly rounds: number
-  /** Warm-up time for each row and subject. A subject that runs on the JVM gets 3 times as long, and 9 times as long
+  /** Warm-up time for each row and subject. A subject that runs on the JVM warms up 3 times as long, or 9 times as long
    *  before its first row. */
   readonly warmSeconds: number
   readonly oldBytes: number

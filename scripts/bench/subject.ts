@@ -34,11 +34,11 @@ export interface SubjectOptions {
   readonly asModules?: boolean
 }
 
-/** The bundled program of a build, or its modules where there is no bundle. */
+/** Returns the path of a build's bundled program, or of its unbundled entry module if there is no bundle. */
 function programOf(build: string, asModules: boolean): string {
   const bundle = resolve(build, 'bin/moldau.cjs')
   if (existsSync(bundle) && !asModules) return bundle
-  // Builds of version 0.1 contain the program at the second path.
+  // The second path is for builds of version 0.1, which have the program in broker/.
   const places = ['clients/moldau.cjs', 'broker/moldau.cjs'].map(place => resolve(build, place))
   return places.find(existsSync) ?? (places[0] as string)
 }
@@ -61,7 +61,8 @@ function withSecured(directory: string, subject: Subject & { readonly launch: La
   }
 }
 
-/** moldau from a build folder. There is one process for each flush policy. It is started when a row first needs it. */
+/** moldau from a build folder. There is one process for each flush policy. Each process is started when a row first
+ *  needs it. */
 export function moldauOf(name: string, build: string, options: SubjectOptions): Subject {
   const program = programOf(build, options.asModules === true)
   if (!existsSync(program)) throw new Error(`${build} holds no build of moldau`)

@@ -49,7 +49,7 @@ export function summaryOf(rounds: readonly Measured[]): Figures {
   return Object.fromEntries([...figures, ...extra].filter(([, each]) => Number.isFinite(each.median)))
 }
 
-/** Returns the name of the value that is the rate of this row. */
+/** Returns the name of the figure that serves as this row's rate. */
 export function rateOf(row: Pick<Row, 'unit'>): string {
   return { records: 'recordsPerSecond', requests: 'requestsPerSecond', bytes: 'megabytesPerSecond' }[row.unit]
 }
@@ -59,7 +59,7 @@ export function costOf(row: Pick<Row, 'unit'>): string {
 }
 
 /** Divides the medians of the first subject by those of the second. For rates, a ratio above 1 means that the first
- *  subject is better; for costs, a ratio below 1. */
+ *  subject is better. For costs, a ratio below 1 means that the first subject is better. */
 export function ratiosOf(first: Figures, second: Figures): Record<string, number> {
   const both = Object.entries(first).flatMap(([name, { median }]) => {
     const other = second[name]?.median

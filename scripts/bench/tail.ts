@@ -18,7 +18,7 @@ const MAX_BYTES = 1 << 20
 const WAIT_MS = 500
 const KEEP_BYTES = 512
 /** A marker for finding the fetch offset in an encoded request: the request is encoded with this offset, and the bytes
- *  are then searched for it. */
+ *  are then searched for the marker. */
 const PLACE_HOLDER = 0x0a0b0c0d0e0f
 const OLD_PARTITIONS = 4
 const LATE_MS = 10_000
@@ -144,7 +144,7 @@ async function lineOf(cluster: Cluster, scene: Scene, readers: number): Promise<
   return { writer, frame, readers: all, pipes, close }
 }
 
-/** Produces at a fixed rate. Resolves when every consumer has all records. */
+/** Produces at a fixed rate. Resolves when every consumer has received all records. */
 async function flow({ writer, frame, readers, pipes }: Line, perSecond: number, seconds: number): Promise<Outcome> {
   const due = new Due((readers[0] as TailReader).nextOffset)
   for (const each of readers) {

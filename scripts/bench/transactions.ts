@@ -22,7 +22,7 @@ const READ_COMMITTED = 1
  *  complete, on either of the compared brokers. */
 const INPUT_PAUSE_MS = 2
 
-/** Repeats each of the transactions for `seconds`, all of them at the same time. */
+/** Runs all the given transactions concurrently, and repeats each one for `seconds`. */
 async function repeat(
   transactions: readonly (() => Promise<unknown>)[],
   seconds: number,
@@ -82,7 +82,8 @@ function readerOf(pipe: Pipe, topic: string): () => Promise<Offset> {
   }
 }
 
-/** The latency is the time from sending an input record until a consumer with read_committed has its output record. */
+/** The latency is the time from sending an input record until a consumer with read_committed receives the corresponding
+ *  output record. */
 async function setUpChain(scene: Scene): Promise<Stage> {
   const cluster = await Cluster.open(scene.bootstrap)
   const { name: input } = await cluster.createTopic(1, scene.configs)

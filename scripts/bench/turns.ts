@@ -15,8 +15,8 @@ export function turnsIn(text: string): Turns {
   }))
 }
 
-/** Returns the upper bound of the bucket that contains this quantile of all turns since `before`. NaN if there were
- *  none. */
+/** Returns the upper bound of the bucket that contains this quantile of all turns since `before`. Returns NaN if there
+ *  were no turns. */
 export function turnMs(before: Turns, after: Turns, quantile: number): number {
   const since = after.map(({ boundMs, count }, index) => ({ boundMs, count: count - (before[index]?.count ?? 0) }))
   const total = since.at(-1)?.count ?? 0

@@ -106,7 +106,7 @@ export interface Row {
   /** What is counted as work. The rate is the number of these units per second, and the CPU cost is that of one
    *  unit. */
   readonly unit: 'records' | 'requests' | 'bytes'
-  /** The largest number of rounds. Set for rows that take long. */
+  /** The largest number of rounds. Only slow rows have this limit. */
   readonly mostRounds?: number
   readonly goal?: Goal
   /** Results that are shown instead of the rate and the CPU cost, with their units. */
@@ -115,13 +115,13 @@ export interface Row {
   readonly ratios?: { readonly rate: string; readonly cpu: string }
   /** What the baseline process (floor.ts) does in this row: receive bytes ('take') or send them ('give'). */
   readonly floor?: 'take' | 'give'
-  /** Set if the row needs new brokers with TLS and SASL, instead of the broker that the other rows share. */
+  /** Only present if the row needs new brokers with TLS and SASL, instead of the broker that the other rows share. */
   readonly secured?: readonly SecuredKind[]
   /** True if the row needs no warm-up. */
   readonly isWarm?: boolean
   /** Prepares the row on a running broker. Called in the load process. */
   readonly setUp?: (scene: Scene) => Promise<Stage>
-  /** Runs one round. The load process starts and ends the brokers for it. */
+  /** Runs one round. The load process starts and ends the brokers for that round. */
   readonly live?: (scene: LifeScene) => Promise<Outcome>
 }
 

@@ -32,14 +32,14 @@ export interface Api {
 
 const ROUTES = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes, ...securityRoutes]
 const BODY_BYTES = 32 * 1024 * 1024
-/** The header by which a route looks up the caller of its request. Only `respond` sets it. */
+/** A route uses this header to look up the caller of a request. Only `respond` sets the header. */
 const REQUEST_ID = 'request-id'
 
 export async function buildApi(callers: Callers<Cluster>, version: string): Promise<Api> {
   const open = new Map<unknown, RequestSecurity | null>()
   let lastId = 0
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES, ajv: { customOptions: { coerceTypes: 'array' } } })
-  // Responses are not checked against their schemas while the broker runs. Tests check them.
+  // Responses are not checked against their schemas while the broker runs. Only the tests check them.
   app.setSerializerCompiler(() => data => JSON.stringify(data))
   app.setErrorHandler((error: FastifyError | MoldauError, _, response) => {
     const { status, body } = failureOf(error)

@@ -1,5 +1,5 @@
-// The cluster as one caller sees it: connections with the rights of that caller, and everything that was read through
-// them. On a broker without security, all pages share one such object.
+// The cluster as one caller sees it: connections with the rights of that caller, and all data that was read through
+// these connections. On a broker without security, all pages share a single instance.
 import { isDeepStrictEqual } from 'node:util'
 import { type Address, type Network, nodeNetwork } from '../../../broker/net/network.ts'
 import type { Caller } from '../../../broker/net/request-context.ts'
@@ -43,7 +43,8 @@ export interface RequestSecurity {
 }
 
 const MEASURE_MS = 5000
-/** The pause after the first traffic measurement. It is short, because no rate can be shown before the second one. */
+/** The pause after the first traffic measurement. It is short, because no rate can be shown before the second
+ *  measurement. */
 const FIRST_PAUSE_MS = 1000
 /** Traffic measurement stops after this long without a request from a page. */
 const UNWATCHED_MS = 30_000
@@ -132,8 +133,8 @@ export class Cluster {
     this.#remote = null
   }
 
-  /** Opens a separate client for reading many records. A broker answers the requests of a connection in order, so such
-   *  reads would delay all other requests on the shared client. */
+  /** Opens a separate client for reading many records. A broker answers the requests of a connection in order, so a
+   *  long read on the shared client would delay all other requests. */
   async another(): Promise<Remote> {
     return await (await this.remote()).another()
   }
@@ -156,7 +157,7 @@ export class Cluster {
     this.#timer ??= setTimeout(() => void this.#measure(), 0)
   }
 
-  /** Returns the lags of all groups, cached for a few seconds. If they cannot be read, for example because a
+  /** Returns the lags of all groups, cached for a few seconds. If the lags cannot be read, for example because a
    *  coordinator is unavailable, the previous lags are returned and the overview reports the problem. */
   async measuredLags(): Promise<Lags> {
     await this.#lagging.get()

@@ -19,7 +19,7 @@ export function cursorText({ order, block, ranges }: Position): string {
 /** Throws ERR_USAGE if the text was not produced by `cursorText`. */
 export function parseCursor(text: string): Position {
   const refuse = (): never => {
-    throw new MoldauError('ERR_USAGE', 'the cursor is not one that this API has returned')
+    throw new MoldauError('ERR_USAGE', 'invalid cursor; use the cursor of a previous response')
   }
   const [, order, block, parts = ''] = /^(newest|oldest):(\d{1,6}):(.*)$/.exec(text) ?? refuse()
   const ranges = parts.split(',').map(part => {

@@ -1,11 +1,11 @@
-// When the oldest records of a topic will be deleted, and by which setting.
+// Computes when the oldest records of a topic will be deleted, and which setting causes the deletion.
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { bytesText } from '../../operations/quantities.ts'
 import type { Topic } from '../contract.ts'
 
 export interface Retention {
   readonly policy: string
-  /** -1 means no limit. This also holds for `bytes`. */
+  /** For both `ms` and `bytes`, -1 means no limit. */
   readonly ms: number
   readonly bytes: number
 }

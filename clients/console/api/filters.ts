@@ -1,5 +1,5 @@
-// The filters of searches, live views and replays. All users share the console's thread, so regular expressions use RE2,
-// whose time grows only linearly with the size of a record.
+// The filters of searches, live views and replays. All users share the console's thread, so regular expressions use
+// RE2, whose matching time grows only linearly with the size of a record.
 import { RE2JS } from 're2js'
 import { allOf, type Filter, parseFilterWith } from '../../records/filter.ts'
 

@@ -1,4 +1,4 @@
-// Groups that need attention: far behind and not catching up.
+// Finds groups that need attention because they are far behind and not catching up.
 import type { Finding } from '../../operations/checks/finding.ts'
 import { isProgressGroup } from '../../operations/dead-letters.ts'
 import { ageText } from '../../operations/quantities.ts'

@@ -16,7 +16,7 @@ interface Point {
 export interface GroupLag extends Omit<ListedGroup, 'committed'> {
   readonly lag: number | null
   readonly behindMs: number | null
-  /** By topic. */
+  /** The lag in each topic, keyed by topic name. */
   readonly topics: ReadonlyMap<string, { readonly lag: number; readonly behindMs: number | null }>
 }
 

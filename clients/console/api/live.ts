@@ -1,5 +1,5 @@
-// New records of a topic for the console's live views. A caller's views with the same query share one feed, so many
-// open pages cost the broker no more than one page. A feed reads the newest records at most once a second. If a topic
+// New records of a topic for the console's live views. All views with the same caller and query share one feed, so
+// opening more pages adds no load on the broker. A feed reads the newest records at most once a second. If a topic
 // grows faster than a page can show, the feed skips records and reports how many it has skipped.
 import type { Offset } from '../../../protocol/types.ts'
 import type { Filter } from '../../records/filter.ts'
@@ -69,8 +69,8 @@ class Feed {
     const [, id, number, skipped] = CURSOR.exec(cursor ?? '') ?? []
     const isKnown = Number(id) === this.#id
     const seen = isKnown ? Number(number) : 0
-    // If the feed's last read is stale, a new view triggers a fresh one. Otherwise the view would count all records
-    // since that read as new arrivals.
+    // If the feed's last read is stale, a new view makes the feed read again. Otherwise the view would count all
+    // records since the stale read as new arrivals.
     const isStale = !isKnown && performance.now() - this.#readMs > INTERVAL_MS
     if (isStale || (this.#ticks.at(-1)?.number ?? 0) <= seen) {
       this.#reading ??= this.#read(remote).finally(() => {

@@ -25,8 +25,8 @@ export interface RecordQuery {
 
 const ISOLATION = 'read_committed'
 const LIMIT = 50
-/** How many offsets of each partition a search reads in its first step, without and with a filter. The first number is
- *  small, because records may be large. */
+/** How many offsets of each partition a search reads in its first step. PAGE_BLOCK applies without a filter, and
+ *  FILTERED_BLOCK with a filter. PAGE_BLOCK is small, because records may be large. */
 const PAGE_BLOCK = 16
 const FILTERED_BLOCK = 4096
 /** One request searches for about this long. The page then shows the progress and sends another request. */
@@ -72,7 +72,7 @@ async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
 const placed = (remote: Remote, bounds: readonly Bounds[], text: string): Promise<readonly Offset[]> =>
   offsetsOf(remote, parsePlace(text), bounds, ISOLATION)
 
-/** Partitions without a leader are left out, so that the others can be read. */
+/** Partitions without a leader are left out, so that the remaining partitions can still be read. */
 export async function boundsFor(
   remote: Remote,
   topic: string,
@@ -130,8 +130,8 @@ function note(lane: Progress, partition: number, records: readonly LogRecord[], 
   lane.last = records.at(-1)?.timestamp ?? lane.last
 }
 
-/** Fetches one record. Rejects if the offset has none, because it was deleted, compacted, or is a transaction
- *  marker. */
+/** Fetches one record. Rejects if there is no record at the offset: the record was deleted or compacted away, or the
+ *  offset belongs to a transaction marker. */
 export async function oneRecord(
   remote: Remote,
   topic: string,

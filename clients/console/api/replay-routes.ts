@@ -85,7 +85,7 @@ async function start(request: ReplayRequest, cluster: Cluster): Promise<Replay> 
     if (known === undefined) await createLike(remote, topic, into)
     const target = known ?? (await whenKnown(remote, into))
     if (cluster.caller !== null && replays.running >= RUNNING_MAX) {
-      throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; wait for one, or stop one`)
+      throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; stop one or let one finish`)
     }
     const stop = new AbortController()
     const copy = new Copy(remote, ranges, {

@@ -37,7 +37,7 @@ export interface SearchOptions<T extends Found> {
   readonly read: (ranges: readonly Range[]) => Promise<readonly Read<T>[]>
   readonly isTimeUp: () => boolean
   /** The number of offsets that the first read of a partition covers; the default is BLOCK_MIN. Each later read is
-   *  larger. To continue a search, pass the `block` that it returned. */
+   *  larger. To continue a search, pass the `block` that the previous call returned. */
   readonly block?: number
 }
 
@@ -61,9 +61,9 @@ interface Lane<T extends Found> {
   from: Offset
   to: Offset
   block: number
-  /** Matches that are not returned yet, the next one first. */
+  /** The matching records that have not been returned yet, in search order. */
   readonly found: T[]
-  /** A bound for the timestamps of the unread records: in search order, none of them comes before this time. */
+  /** A bound for the timestamps of the unread records: in search order, no unread record comes before this time. */
   frontierMs: TimestampMs
 }
 
@@ -146,8 +146,8 @@ function take<T extends Found>(lane: Lane<T>, range: Range, part: Read<T>, isNew
   }
 }
 
-/** Returns the range of a partition that remains to be searched. It includes the matches that were found but not
- *  returned, so the next request finds them again. */
+/** Returns the range of a partition that remains to be searched. The range includes the matching records that were
+ *  found but not returned, so the next request finds them again. */
 function restOf<T extends Found>({ partition, from, to, found }: Lane<T>, isNewest: boolean): Range {
   const [first] = found
   if (first === undefined) return { partition, from, to }

@@ -201,7 +201,7 @@ async function givePassword(cluster: Cluster, name: string, chosen: string | und
   return { password: shown, snippets }
 }
 
-/** Refuses ACLs that a broker would accept, but that would never apply. */
+/** Refuses an ACL that could never match a request, although a broker would accept it. */
 function checkedAcl(acl: Acl): Acl {
   const { host, resourceName, patternType } = acl
   if (host !== WILDCARD && rangeOf(host) === null) {
@@ -216,7 +216,7 @@ function checkedAcl(acl: Acl): Acl {
   return withPrincipals(acl)
 }
 
-/** Adds the type User to bare names of users. */
+/** Adds the prefix `User:` to a user name that has no principal type. */
 function withPrincipals<T extends Acl | AccessQuestion>(subject: T): T {
   const { principal, resourceType, resourceName } = subject
   const isUser = resourceType === 'USER' && resourceName !== WILDCARD
@@ -232,7 +232,7 @@ function withPrincipals<T extends Acl | AccessQuestion>(subject: T): T {
 function checkEntity(entity: QuotaEntity): void {
   if (Object.values(entity).includes(WILDCARD))
     throw new MoldauError('ERR_USAGE', 'a quota has no wildcard; set the default instead')
-  if (entity.user?.startsWith('User:')) throw new MoldauError('ERR_USAGE', "a quota names its user without 'User:'")
+  if (entity.user?.startsWith('User:')) throw new MoldauError('ERR_USAGE', "omit 'User:' from the user of a quota")
 }
 
 function limitOf(name: string, text: string): number {

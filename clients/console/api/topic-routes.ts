@@ -1,4 +1,4 @@
-// /api/topics: the list, one topic with its partitions and settings, and changes.
+// The routes under /api/topics: list the topics, describe one with its partitions and settings, and make changes.
 import { Type } from 'typebox'
 import { plainValue } from '../../operations/quantities.ts'
 import { splitChanges } from '../../operations/settings.ts'
@@ -17,8 +17,8 @@ const Named = Type.Object({ topic: Type.String() })
 const LISTED_MAX = 1000
 /** ListOffsets with this timestamp returns the first record's offset together with its timestamp. */
 const FIRST_TIME = 0
-/** The time of the oldest record is shown only for topics with at most this many partitions, because it takes a lookup
- *  in each partition. */
+/** The time of the oldest record is shown only for topics with at most this many partitions, because finding that time
+ *  takes a lookup in each partition. */
 const ASKED_MAX = 1000
 
 const SORTS = ['name', 'records', 'bytes', 'partitions'] as const
@@ -31,7 +31,7 @@ export const topicRoutes: readonly Route[] = [
     needs: 'Describe on each topic that is listed',
     query: Type.Object({
       search: Type.Optional(Type.String({ description: 'A part of the name' })),
-      internal: Type.Optional(Type.Boolean({ description: 'Also topics that the cluster itself uses' })),
+      internal: Type.Optional(Type.Boolean({ description: 'Also list the internal topics' })),
       sort: Type.Optional(Type.Union(SORTS.map(each => Type.Literal(each)))),
       offset: Type.Optional(Type.Integer({ minimum: 0 })),
       limit: Type.Optional(Type.Integer({ minimum: 1, maximum: LISTED_MAX }))

@@ -37,7 +37,7 @@ export async function topicSizes(remote: Remote): Promise<Sizes> {
   return { topics, replicas }
 }
 
-/** Empty if the broker does not respond. */
+/** Returns the replicas on a broker's disks. The list is empty if the broker does not respond. */
 export async function replicasOn(
   remote: Remote,
   broker: BrokerId,

@@ -11,7 +11,7 @@ import type { Series } from '../contract.ts'
 
 export type Measures = ResponseOf<typeof describeCluster>['measures'][number]
 
-/** Per second. */
+/** All rates are per second. */
 export interface Rates {
   readonly recordsIn: number
   readonly bytesIn: number
@@ -38,7 +38,7 @@ const NONE: Rates = { recordsIn: 0, bytesIn: 0, bytesOut: 0 }
 const TIMEOUT_MS = 3000
 /** One hour of measurements at the usual interval. */
 const POINTS_MAX = 720
-/** A longer pause between two measurements is shown as a gap. */
+/** If two measurements are further apart than this, the chart shows a gap. */
 const GAP_MS = 30_000
 
 export class Traffic {
@@ -47,7 +47,7 @@ export class Traffic {
   #brokers: ReadonlyMap<BrokerId, BrokerRates> = new Map()
   #topics: ReadonlyMap<string, Rates> = new Map()
 
-  /** Null until the broker was measured twice. */
+  /** Null until there are two measurements of the broker. */
   ratesOf(broker: BrokerId): BrokerRates | null {
     return this.#brokers.get(broker) ?? null
   }

@@ -1,4 +1,5 @@
-// What the forms that add and check ACLs share: the fields for user, address and resource, and the matching command.
+// Parts shared by the form that adds an ACL and the form that checks access: the fields for user, address and resource,
+// and the equivalent command.
 import { html } from 'htm/preact'
 import { CLUSTER_NAME, type ResourceKind } from '../../../protocol/acls.ts'
 import type { Acl } from '../security-contract.ts'
@@ -33,7 +34,7 @@ export function operationText(operation: string): string {
 interface SubjectProps {
   readonly subject: Subject
   readonly set: (subject: Subject) => void
-  /** True in the form for an ACL, which offers wildcards, address ranges and prefixes. */
+  /** True in the form that adds an ACL. That form offers wildcards, address ranges and prefixes. */
   readonly isPattern?: boolean
 }
 

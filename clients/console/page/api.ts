@@ -1,5 +1,5 @@
-// Requests to /api. Data that a page shows is requested again while the page is visible. If the broker does not respond,
-// the last data stays on the page, with a note.
+// Requests to /api. While a page is visible, it reloads its data periodically. If the broker does not respond, the last
+// data stays on the page, with a note.
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import type { Failure } from '../contract.ts'
 
@@ -72,7 +72,7 @@ export function get<T>(path: string, signal?: AbortSignal): Promise<T> {
   return request<T>('GET', path, undefined, signal)
 }
 
-/** The text of an error for people. */
+/** Returns the message to show to the user for an error. */
 export function messageOf(error: unknown): string {
   if (error instanceof ApiError) return error.message
   return 'The broker does not respond. The page tries again by itself.'
@@ -127,7 +127,7 @@ export function useData<T>(path: string, everyMs: number): Data<T> {
   return { data: state.path === path ? state.data : null, error: state.error, reload }
 }
 
-/** Like `useData`, but keeps the last data while another path loads, for lists whose filter changes. */
+/** Like `useData`, but keeps the previous data while a new path loads. Used for lists whose filter changes. */
 export function useList<T>(path: string, everyMs: number): Data<T> {
   const found = useData<T>(path, everyMs)
   const last = useRef<T | null>(null)

@@ -1,4 +1,4 @@
-// Line charts over time. uPlot draws them on a canvas, and each has a text summary for screen readers.
+// Line charts over time. uPlot draws them on a canvas, and each chart has a text summary for screen readers.
 
 import { html } from 'htm/preact'
 import { useEffect, useRef } from 'preact/hooks'
@@ -45,7 +45,7 @@ export function Chart(props: ChartProps) {
       plot.current?.destroy()
       plot.current = null
     }
-    // The data is not a dependency: the next effect updates it without recreating the plot.
+    // The data is not a dependency of this effect. The next effect updates the data without recreating the plot.
   }, [lines.length])
   useEffect(() => plot.current?.setData(data), [atMs.at(-1), atMs.length])
   return html`<figure class="chart">

@@ -64,7 +64,7 @@ export function time(ms: number | null | undefined, withMs = false): string {
   return `${day} ${clock}${withMs ? `.${pad(date.getMilliseconds(), 3)}` : ''}`
 }
 
-/** Converts a UTC time from a link to the value of an <input type="datetime-local">. */
+/** Converts a UTC time, as it appears in a URL, to the value of an <input type="datetime-local">. */
 export function localInput(iso: string): string {
   const date = new Date(iso)
   return Number.isNaN(date.getTime()) ? '' : time(date.getTime()).replace(' ', 'T').slice(0, 16)

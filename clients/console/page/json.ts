@@ -5,7 +5,8 @@ import { useState } from 'preact/hooks'
 const SHOWN = 100
 const OPEN_DEPTH = 2
 
-/** Parses a JSON object or array. Returns undefined for any other text, which is easier to read unparsed. */
+/** Parses a JSON object or array. Returns undefined for any other text, because that text is easier to read
+ *  unparsed. */
 export function parsedJson(text: string): unknown {
   if (!/^\s*[[{]/.test(text)) return undefined
   try {

@@ -1,5 +1,5 @@
-// The records of a topic: the newest, from a time or an offset, or as they arrive. The URL contains the whole query, so
-// a link shows the same records again.
+// Shows the records of a topic: the newest records, the records from a given time or offset, or new records as they
+// arrive. The URL contains the whole query, so a link shows the same records again.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { localInput, plural, utcOf } from './format.ts'

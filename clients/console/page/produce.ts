@@ -1,4 +1,4 @@
-// The dialog that writes a record, also as a copy of an existing one.
+// The dialog that writes a record. It can be prefilled with an existing record.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import type { RecordDraft, RecordView } from '../contract.ts'

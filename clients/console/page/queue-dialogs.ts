@@ -1,4 +1,5 @@
-// The dialogs of a queue: what happens to records that fail, and sending dead letters back after a preview.
+// The two dialogs of a queue. One configures what happens to failed records. The other sends dead letters back after a
+// preview.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { Group, GroupChange, RedriveResult } from '../group-contract.ts'

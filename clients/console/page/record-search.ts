@@ -1,5 +1,5 @@
-// Finds records step by step: each request searches for a moment and returns where to continue, so that the page can
-// show the progress of a long search, and stop it.
+// Finds records step by step: each request searches briefly and returns where to continue. So the page can show the
+// progress of a long search, and can stop the search.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { RecordPage, RecordView } from '../contract.ts'

@@ -1,4 +1,5 @@
-// The dialog that moves the position of a group, with a preview of what each partition reads again or skips.
+// The dialog that moves the position of a group, with a preview of the records that the group will read again or skip
+// in each partition.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import type { SeekRequest, SeekResult } from '../group-contract.ts'

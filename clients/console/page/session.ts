@@ -18,8 +18,8 @@ export function useSession(): State {
     const load = async (): Promise<void> => {
       if (isPostponed) return
       try {
-        // Retries once. If the session has expired, the first response deletes its cookie, and the broker may accept
-        // the request without the cookie.
+        // Retries once. If the session has expired, the first response deletes the session cookie, and the broker may
+        // accept the second request without the cookie.
         setState(await get<Session>('session').catch(() => get<Session>('session')))
       } catch (error) {
         if (error instanceof ApiError && error.status === 401) setState('missing')

@@ -1,4 +1,4 @@
-// The list of topics, which the broker searches, sorts and divides into pages.
+// The list of topics. Searching, sorting and paging are done by the broker.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import type { TopicList, TopicRow } from '../contract.ts'

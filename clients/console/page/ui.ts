@@ -43,7 +43,7 @@ export interface Column<T> {
   readonly name: string
   readonly cell: (row: T) => ComponentChildren
   readonly isNumber?: boolean
-  /** Left out on narrow screens. */
+  /** If true, the column is hidden on narrow screens. */
   readonly isMinor?: boolean
   /** The sort key for /api. Without it, the column cannot be sorted. */
   readonly sort?: string
@@ -63,7 +63,7 @@ export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TablePro
     `${isNumber ? 'number' : ''} ${isMinor ? 'minor' : ''}`.trim()
   const heading = (column: Column<T>) => {
     const isSorted = column.sort !== undefined && column.sort === sort
-    // Names are sorted from A to Z, and numbers from the largest.
+    // Names are sorted from A to Z, and numbers in descending order.
     const [arrow, order] = column.sort === 'name' ? ['↑', 'ascending'] : ['↓', 'descending']
     const content =
       column.sort === undefined || onSort === undefined
@@ -128,7 +128,7 @@ interface DialogProps {
   readonly children?: ComponentChildren
 }
 
-/** Escape and a click beside the dialog close it. */
+/** A dialog that closes when the user presses Escape or clicks outside it. */
 export function Dialog({ title, onClose, children }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null)
   useEffect(() => {

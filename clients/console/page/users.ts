@@ -12,7 +12,7 @@ import { type Column, CopyButton, Dialog, Empty, inputOf, Table } from './ui.ts'
 const REFRESH_MS = 5000
 
 interface DialogProps {
-  /** Empty for a new user. */
+  /** The user name. Empty when the dialog adds a new user. */
   readonly user: string
   readonly bootstrap: string
   readonly onClose: () => void

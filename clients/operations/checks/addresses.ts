@@ -13,8 +13,8 @@ import type { Finding } from './finding.ts'
 
 const TOLERATED_CLOCK_MS = 2000
 
-/** Checks the address that each broker advertises. Clients use the bootstrap address only once, and these addresses
- *  afterwards. */
+/** Checks the address that each broker advertises. Clients use the bootstrap address only once, and the advertised
+ *  addresses afterwards. */
 export async function checkAddresses(remote: Remote): Promise<readonly Finding[]> {
   const { brokers } = await remote.metadata([])
   const { clusterId } = await remote.any(describeCluster, {})
@@ -73,15 +73,15 @@ async function isMember(remote: Remote, nodeId: BrokerId, clusterId: string): Pr
   try {
     return (await remote.to(nodeId, describeCluster, {})).clusterId === clusterId
   } catch (error) {
-    // The broker has just responded to another request, so it is assumed to belong to this cluster. If it has ended
-    // since then, the next check reports that.
+    // The broker has just responded to another request, so it is assumed to belong to this cluster. If the broker has
+    // stopped since then, the next check reports that.
     if (isFailure(error)) return true
     throw error
   }
 }
 
-/** Compares the clock of the active controller with the clock of this machine. DescribeQuorum reveals the controller's
- *  current time, as the last caught-up timestamp of the leader itself. */
+/** Compares the clock of the active controller with the clock of this machine. In a DescribeQuorum response, the
+ *  leader's own last caught-up timestamp is the controller's current time. */
 export async function checkClock(remote: Remote): Promise<readonly Finding[]> {
   const beforeMs = Date.now()
   const found = await metadataQuorum(remote, { from: 1 })
@@ -96,8 +96,8 @@ export async function checkClock(remote: Remote): Promise<readonly Finding[]> {
   return [
     {
       level: 'warning',
-      text: `the clock of the controller, node ${found.leaderId}, is ${seconds} s ${direction} the one of this machine`,
-      advice: 'synchronize both with NTP: retention and lookups by time depend on the clocks'
+      text: `the clock of the controller, node ${found.leaderId}, is ${seconds} s ${direction} this machine's clock`,
+      advice: 'synchronize both clocks with NTP: retention and lookups by time depend on the clocks'
     }
   ]
 }

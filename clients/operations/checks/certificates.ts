@@ -1,5 +1,5 @@
 // Checks the expiry dates of the certificates that the brokers present to this client. A certificate that has already
-// expired makes the handshake fail, which checkAddresses reports.
+// expired makes the handshake fail, and checkAddresses reports that failure.
 import { subjectOf } from '../../../broker/security/certificates/distinguished-name.ts'
 import { certificatesAt } from '../../remote/listener-security.ts'
 import type { Remote } from '../../remote/remote.ts'

@@ -17,7 +17,7 @@ export interface LogGrowth {
   readonly bytes: number
   /** The age of the oldest record in the log, from its timestamp. */
   readonly ageMs: number
-  /** -1 means no limit. The same holds for `retentionBytes`. */
+  /** For both `retentionMs` and `retentionBytes`, -1 means no limit. */
   readonly retentionMs: number
   readonly retentionBytes: number
 }
@@ -25,17 +25,17 @@ export interface LogGrowth {
 const DAY_MS = 86_400_000
 const HORIZON_DAYS = 90
 const WARNED_DAYS = 30
-/** The growth rate of a log is its size divided by its age. This is the minimum age in that division, because the rate
- *  of a very young log would be unreliable. */
+/** The growth rate of a log is its size divided by its age. A log younger than this is treated as having this age,
+ *  because the rate of a very young log would be unreliable. */
 const SHORTEST_AGE_MS = 3_600_000
 const NEARLY_FULL = 0.05
-/** The forecast uses only the growth of the largest partitions, at most this many. */
+/** The forecast considers only the largest partitions, up to this number. */
 const GROWING_MAX = 500
 const SETTINGS = ['cleanup.policy', 'retention.bytes', 'retention.ms']
 
 export interface DiskForecast {
   readonly broker: BrokerId
-  /** Set if the broker has several log directories. */
+  /** Only present if the broker has several log directories. */
   readonly directory?: string
   readonly isOffline?: boolean
   readonly freeBytes: number

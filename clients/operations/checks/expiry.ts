@@ -20,7 +20,7 @@ export function expiryFindings(certificates: readonly Certificate[], nowMs: numb
     return {
       level: expiryLevel(notAfterMs, nowMs),
       text: `the certificate ${subject} of ${listed([...listeners])} ${when}`,
-      advice: 'replace it in the key store or the trust store; the broker reads the new file without a restart'
+      advice: 'replace the certificate in the key store or trust store; the broker reloads it without a restart'
     }
   })
 }

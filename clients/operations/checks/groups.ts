@@ -1,4 +1,4 @@
-// Finds groups that rebalance again and again, and the reason. The coordinators of both Apache Kafka and moldau store
+// Finds groups that rebalance repeatedly, and determines why. The coordinators of both Apache Kafka and moldau store
 // each generation of a group with its members in __consumer_offsets.
 import { decodeOffsetsRecord } from '../../../protocol/cluster/offsets.ts'
 import { boundsOf, offsetsOf } from '../../remote/places.ts'
@@ -98,7 +98,7 @@ export function groupFindings(
 const nameOf = ({ clientId, clientHost }: Pick<GroupMember, 'clientId' | 'clientHost'>): string =>
   `${clientId} at ${clientHost.replace(/^\//, '')}`
 
-/** Returns, for each client, how often it left the group or returned as a new member. */
+/** Returns, for each client, how often the client left the group or returned as a new member. */
 function restlessOf(stored: readonly Generation[]): Map<string, number> {
   const counts = new Map<string, number>()
   for (const [index, { members }] of stored.entries()) {

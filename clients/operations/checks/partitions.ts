@@ -53,7 +53,7 @@ export function partitionFindings({ all, behind, topics, minimum, running, machi
   const findings: Finding[] = []
   const down = [...new Set(behind.flatMap(each => each.replicas.filter(id => !running.has(id))))].sort((a, b) => a - b)
   const start =
-    down.length === 0 ? 'look at the logs of their brokers' : `start ${down.map(id => `broker ${id}`).join(', ')}`
+    down.length === 0 ? 'check the log output of the brokers' : `start ${down.map(id => `broker ${id}`).join(', ')}`
   const leaderless = behind.filter(each => each.leader < 0)
   if (leaderless.length > 0) {
     const names = listed(leaderless.map(each => each.name))

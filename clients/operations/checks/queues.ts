@@ -1,4 +1,4 @@
-// Finds queues whose dead letters cannot be written. Their failed records stay in the queue until the cause is removed.
+// Finds queues whose dead letters cannot be written. Failed records stay in the queue until the cause is removed.
 import { unlessDenied } from '../../remote/denied.ts'
 import { groupNames } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'

@@ -14,7 +14,8 @@ export interface ReturningClient {
   returns: number
 }
 
-/** Counts how often each client came back after all its members had left. `changes` are in the order of the log. */
+/** Counts how often each client rejoined the group after all members of that client had left. `changes` are in the
+ *  order of the log. */
 export function returningClients(changes: readonly MemberChange[]): readonly ReturningClient[] {
   const clients = new Map<string, ReturningClient & { readonly members: Set<string> }>()
   const membersOfClient = new Map<string, Set<string>>()

@@ -5,8 +5,8 @@ import { ageText } from '../quantities.ts'
 import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../transactions.ts'
 import { type Finding, listed } from './finding.ts'
 
-/** Transactions that have been open for less than this are not reported. It is half of the producers' default
- *  transaction.timeout.ms. */
+/** Transactions that have been open for less than this time are not reported. The value is half of the producers'
+ *  default transaction.timeout.ms. */
 const TOLERATED_MS = 30_000
 const REPORTED_MAX = 5
 
@@ -44,6 +44,6 @@ function findingOf(transaction: OpenTransaction, nowMs: TimestampMs): Finding {
   return {
     level: 'warning',
     text,
-    advice: `look at that producer; the transaction times out in ${left}, or end it now: ${command}`
+    advice: `check that producer; the transaction times out in ${left}; to abort it now: ${command}`
   }
 }

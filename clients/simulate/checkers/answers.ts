@@ -21,8 +21,8 @@ export function checkAck(ledger: Ledger, send: Send, offset: Offset): void {
 }
 
 /** Checks a produce response with an error. An idempotent producer never gets an out-of-order error for a batch whose
- *  predecessors are all acknowledged. There is one exception, as in Kafka: a former leader may return this error while
- *  it does not know the new leader yet. The former leader lacks the batches that the new leader has acknowledged. */
+ *  predecessors are all acknowledged. There is one exception, as in Kafka: a former leader may return this error before
+ *  it learns of the new leader, because it lacks the batches that the new leader has acknowledged. */
 export function checkRefusal(ledger: Ledger, send: Send, errorCode: number, nodeId: number): void {
   const isLost =
     errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER ||
@@ -50,8 +50,8 @@ export function checkProducerId(
   history.producerIds.set(producerId, writer)
 }
 
-/** Checks the records of a fetch response, and returns the next fetch offset. `highWatermark` is the one in the
- *  response. */
+/** Checks the records of a fetch response, and returns the next fetch offset. `highWatermark` is the high watermark in
+ *  the response. */
 export function checkFetched(
   ledger: Ledger,
   reader: string,
@@ -96,7 +96,7 @@ function checkBatchRead(ledger: Ledger, reader: string, next: Offset, records: B
 
 /** What is known about the committed offset of one group in one partition. */
 export class Position {
-  /** The largest offset that was acknowledged or returned so far. No later response may contain a lower one. */
+  /** The largest offset that was acknowledged or returned so far. No later response may contain a lower offset. */
   atLeast: Offset = -1
   /** Every offset that a client tried to commit. */
   readonly tried: Set<Offset>
@@ -115,14 +115,14 @@ export function checkContinued(name: string, position: Position, told: Offset): 
   demand(
     movedTo === null || told === movedTo,
     'group-offsets',
-    () => `${name}: a member continues at ${told} after a seek to ${movedTo}`
+    () => `${name}: a member resumed at offset ${told}, although the group was moved to ${movedTo}`
   )
   position.movedTo = null
 }
 
 /** Checks the committed offset in a response. `since` is the value of `atLeast` when the request was sent. */
 export function checkPosition(name: string, position: Position, since: Offset, told: Offset): void {
-  demand(told >= since, 'group-offsets', () => `${name}: ${since} was committed, and a response has ${told}`)
+  demand(told >= since, 'group-offsets', () => `${name}: ${since} was committed, but a response has ${told}`)
   demand(
     told === -1 || position.tried.has(told),
     'group-offsets',

@@ -10,7 +10,7 @@ import { Violation } from './violation.ts'
 /** The time limit within which clients and replicas must make progress. It allows for a session timeout of 9 seconds,
  *  for clients trying the failed node before another one, and for a coordinator loading its groups. */
 const LIMIT_MS = 25_000
-/** The disk faults. If such a fault recurs on the same node, the time limits are not reset, because the broker must
+/** The disk faults. If a disk fault recurs on the same node, the time limits are not reset, because the broker must
  *  have reported the bad disk within seconds of the first fault. */
 const OF_A_DISK: ReadonlySet<FaultKind> = new Set(['disk-full', 'unreadable-disk'])
 /** The time limit for a restart. It includes moving the leaderships, the stop, and the next start. */
@@ -37,7 +37,7 @@ export interface Moment {
   readonly waitingSinceMs: ReadonlyMap<string, number>
   /** For each partition, the time of the newest acknowledgement. */
   readonly lastAckMs: ReadonlyMap<string, number>
-  /** For each partition, the time since which consumers have got only errors. */
+  /** For each partition, the time since which every consumer fetch has failed. */
   readonly failingReadsSinceMs: ReadonlyMap<string, number>
 }
 
@@ -52,7 +52,7 @@ export class Availability {
   #wasWhole = false
   #seen = 0
   #trouble: Trouble | null = null
-  /** For each partition, the time since which it has had enough healthy replicas. */
+  /** For each partition, the time since which the partition has had enough healthy replicas. */
   readonly #sufficientSinceMs = new Map<string, number>()
   /** For each partition and set of replicas, the time at which adding the new replicas began. */
   #addingSinceMs = new Map<string, number>()

@@ -1,6 +1,6 @@
-// Checks the deliveries of a queue (a share group), from what its workers send and receive. Locks are only in the memory
-// of a partition's leader, and a replaced leader may deliver records until it notices its replacement. So deliveries
-// are checked only if they come from the current leader, and locks only within one leader epoch.
+// Checks the deliveries of a queue (a share group), from what its workers send and receive. Locks are only in the
+// memory of a partition's leader, and a replaced leader may deliver records until it notices its replacement. So only
+// deliveries from the current leader are checked, and locks are checked only within one leader epoch.
 import type { LeaderEpoch } from '../../../protocol/types.ts'
 import { demand } from './violation.ts'
 
@@ -89,7 +89,7 @@ export class Deliveries {
       () => `${shown(delivery)}; the limit is ${deliveryLimit}`
     )
     // The check allows for clock skew since the start of the run, because a broker compares the header with its clock
-    // when it first reads the record, which may be long before the delivery.
+    // when it first reads the record. That read may happen long before the delivery.
     this.#checkTime(delivery, notBeforeMs, 0, 'the time in its header')
     const lock: Lock = { ...delivery, untilMs: sentMs + lockMs, isGivenUp: false, rival: null }
     const record = this.#records.get(key)
@@ -133,7 +133,8 @@ export class Deliveries {
     else if (hadLock) lock.untilMs = sentMs + this.#rules.lockMs
   }
 
-  /** Called when the broker reports that no record is left. `values` has all records of the queue by their keys. */
+  /** Called when the broker reports that no record is left. `values` maps the key of each record in the queue to its
+   *  value. */
   checkEnd(values: ReadonlyMap<string, string>, letters: readonly DeadLetter[]): void {
     for (const letter of letters) this.#checkLetter(letter, values.get(letter.key))
     for (const [key, { newest }] of this.#records) {
@@ -164,11 +165,11 @@ export class Deliveries {
     demand(value === original, 'dead-letters', () => `the dead letter of ${key} has ${value}, not ${original}`)
     const record = this.#records.get(key)
     const isAccepted = record?.finished?.verdict === 'accept' && record.finished.hadLock
-    demand(!isAccepted, 'dead-letters', () => `${key} was accepted, and has a dead letter`)
+    demand(!isAccepted, 'dead-letters', () => `${key} has a dead letter although it was accepted`)
     demand(
       count >= this.#rules.deliveryLimit || (record?.possible.reject ?? 0) > 0,
       'dead-letters',
-      () => `${key} was not rejected, and has a dead letter after ${count} deliveries`
+      () => `${key} has a dead letter after only ${count} deliveries, although it was not rejected`
     )
   }
 
@@ -204,7 +205,7 @@ export class Deliveries {
   }
 }
 
-/** True if it is certain that the broker delivered the record after it had handled the acknowledgement. */
+/** True if it is certain that the broker delivered the record after handling the acknowledgement. */
 function isAfter(delivery: Delivery, { atMs, hadLock, lock }: Confirmed): boolean {
   return delivery.sentMs > atMs || (hadLock && delivery.count > lock.count)
 }

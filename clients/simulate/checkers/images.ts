@@ -1,5 +1,5 @@
-// Checks that all nodes have the same metadata up to the same offset, whether a node has read it from records or from a
-// snapshot. Compares the resulting metadata, not the records.
+// Checks that all nodes have the same metadata up to the same offset, whether a node has built its metadata from
+// records or from a snapshot. Compares the resulting metadata, not the records.
 import { inspect } from 'node:util'
 import type { Offset } from '../../../protocol/types.ts'
 import { hashOf } from '../dice.ts'

@@ -1,5 +1,5 @@
 // Checks leaders. Only one process leads in each epoch, and its log contains everything that is committed. A restarted
-// process never leads in an epoch of an earlier run.
+// process never leads in an epoch in which an earlier process of the same node has led.
 import type { LeaderEpoch } from '../../../protocol/types.ts'
 import type { Ledger, Life } from '../ledger.ts'
 import type { Mirror } from '../mirror.ts'

@@ -3,7 +3,7 @@
 import type { LogLine } from '../node.ts'
 import { Violation } from './violation.ts'
 
-/** Log events that indicate a bug if they contain an error, unless a failing disk has caused the error. */
+/** If one of these log events contains an error, it indicates a bug, unless a failing disk has caused the error. */
 const UNFORESEEN = new Set([
   'request-failed',
   'metadata-change-failed',
@@ -21,7 +21,7 @@ export const OF_DISKS: ReadonlySet<string> = new Set([
 ])
 
 /** Returns a violation if the log line indicates a bug, and otherwise null. A stack trace always indicates a bug,
- *  because brokers log none for expected errors. */
+ *  because brokers write no stack trace for expected errors. */
 export function wrongIn(line: LogLine): Violation | null {
   for (const error of [line.fields.err, line.fields.error]) {
     const { code = '', message, stack } = errorIn(error)

@@ -25,7 +25,7 @@ export function checkMembership(image: ClusterImage): void {
           demand(
             broker !== undefined && !broker.fenced,
             'isr-alive',
-            () => `${topic.name}-${index}: node ${id} is fenced, and in sync with [${isr}]`
+            () => `${topic.name}-${index}: node ${id} is fenced, but is still in the ISR [${isr}]`
           )
         }
       }

@@ -1,6 +1,6 @@
-// Checks the changes that the simulated administrator (models/operator.ts) makes to its own topics. Every successful
-// change is in the final metadata, and every error code is one that can be expected. If a request gets no response, the
-// state of its topic is unknown.
+// Checks the changes that the simulated administrator (models/operator.ts) makes to the topics that it has created.
+// Every successful change is in the final metadata, and every error code is one that can be expected. If a request gets
+// no response, the state of its topic is unknown.
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { demand } from './violation.ts'
 

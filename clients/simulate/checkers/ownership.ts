@@ -17,8 +17,8 @@ export class Owner {
   readonly name: string
   /** What this member owns, by key: partitions, active tasks, and the task copies that its Streams process hosts. */
   readonly owned = new Map<string, Period>()
-  /** Before this time, the coordinator must not reassign any of the member's partitions unless the member has revoked
-   *  them. */
+  /** Before this time, the coordinator must not reassign any of the member's partitions unless the member has given
+   *  them up. */
   safeUntilMs = 0
 
   constructor(name: string) {
@@ -63,8 +63,9 @@ export class Ownership {
     }
   }
 
-  /** Called when the current coordinator has answered a request that was sent at `sentMs`, without revoking anything
-   *  from the member. `timeoutMs` is the shortest timeout after which the coordinator may remove a member. */
+  /** Called when the current coordinator has sent a response that revokes nothing from the member. `sentMs` is the time
+   *  at which the request was sent. `timeoutMs` is the shortest timeout after which the coordinator may remove a
+   *  member. */
   confirmed(owner: Owner, sentMs: number, timeoutMs: number): void {
     const nowMs = this.#nowMs()
     if (owner.owned.size === 0 || sentMs < this.#seekEndMs || sentMs + timeoutMs <= nowMs) return
@@ -104,7 +105,7 @@ export class Ownership {
     this.#seekEndMs = this.#nowMs()
     for (const key of keys) {
       // `from` is deliberately greater than `to`, so that this period overlaps only the periods that began before the
-      // seek and lasted beyond it.
+      // seek and ended after the seek.
       this.#addPeriod(key, { owner: 'a seek', from: ++this.#step, to: offset })
       this.#committed.set(key, offset)
     }

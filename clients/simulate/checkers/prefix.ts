@@ -1,12 +1,12 @@
 // Checks that every replica has all committed batches below its high watermark, and that a running process never
-// removes them.
+// removes these batches.
 import type { Offset } from '../../../protocol/types.ts'
 import type { Ledger } from '../ledger.ts'
 import type { Mirror } from '../mirror.ts'
 import { type Row, shown } from '../rows.ts'
 import { demand } from './violation.ts'
 
-/** Compares the batches that were added to the replica since the last check with the committed ones. */
+/** Compares the batches that were added to the replica since the last check with the committed batches. */
 export function checkPrefix(ledger: Ledger, mirror: Mirror, highWatermark: Offset): void {
   const upto = Math.min(highWatermark, ledger.end)
   while (mirror.verified < mirror.rows.length) {
@@ -24,7 +24,8 @@ export function checkPrefix(ledger: Ledger, mirror: Mirror, highWatermark: Offse
 }
 
 /** Checks the batches that a running process has truncated from its log. A committed batch must not be truncated. The
- *  only exception: if the leader's log begins after the end of this log, this whole log is removed. */
+ *  only exception: if the leader's log begins after the end of the follower's log, the follower removes its whole
+ *  log. */
 export function checkCut(ledger: Ledger, mirror: Mirror, gone: readonly Row[]): void {
   if (mirror.rows.length === 0) return
   for (const row of gone) {

@@ -33,13 +33,13 @@ export function unsettledIn(members: readonly MemberView[]): string | null {
   return null
 }
 
-/** True if `keys` contains two partitions of the same topic. Only that indicates an imbalance, because the range
- *  assignor balances each topic separately. */
+/** True if `keys` contains two partitions of the same topic. Only two partitions of the same topic indicate an
+ *  imbalance, because the range assignor balances each topic separately. */
 function hasTwoOfATopic(keys: readonly string[]): boolean {
   return byTopic(keys).length < keys.length
 }
 
-/** Polls until the callback returns null. After the time limit, throws a violation with the reason that the callback
+/** Polls until the callback returns null. After the timeout, throws a violation with the reason that the callback
  *  returned. */
 export async function demandSoon(
   clock: Clock,

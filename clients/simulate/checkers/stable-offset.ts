@@ -1,10 +1,11 @@
-// Computes the last stable offset of a partition from its committed batches, and compares it with that of the leader.
+// Computes the last stable offset of a partition from its committed batches, and compares the result with the leader's
+// last stable offset.
 import type { Offset } from '../../../protocol/types.ts'
 import { type Row, shown } from '../rows.ts'
 import { demand } from './violation.ts'
 
 export class StableOffset {
-  /** The first batch of each transaction without a committed marker, by producer id. */
+  /** For each transaction that has no committed marker yet, its first batch. The key is the producer id. */
   readonly open = new Map<number, Row>()
   readonly #name: string
   /** The first offset and the marker offset of each ended transaction, in the order of the markers. */

@@ -8,15 +8,15 @@ import { demand } from './violation.ts'
 export type Result = 'commit' | 'abort'
 
 export interface Attempt {
-  /** The transaction's number, unique within a run. The producer puts it in the transaction's records and in the
-   *  metadata of its offset commits. */
+  /** The transaction's number, unique within a run. The producer puts the number in the transaction's records and in
+   *  the metadata of its offset commits. */
   readonly number: number
   /** The input partition. Each input partition has its own transactional id. */
   readonly task: number
-  /** The transaction processes the input from this offset up to `to`. */
+  /** The transaction processes the input from offset `from` up to offset `to`. */
   readonly from: Offset
   readonly to: Offset
-  /** True if the producer sent EndTxn(commit) before it was fenced. */
+  /** True if the producer sent EndTxn(commit) before being fenced. */
   mayCommit: boolean
   /** True if a later InitProducerId for the transactional id has been answered. */
   isFenced: boolean

@@ -24,7 +24,7 @@ export class Voters {
   readonly #views = new Map<number, QuorumView>()
   /** The nodes that have voted for a candidate. The keys have the form `epoch/candidate`. */
   readonly #votes = new Map<string, VoterKey[]>()
-  /** The voter set that the node being checked had before the current event. */
+  /** The voter set of the node being checked, as it was before the current event. */
   #before: readonly VoterKey[] = []
   /** The newest committed voter set. */
   committed: readonly VoterKey[] = []
@@ -40,7 +40,7 @@ export class Voters {
     return this.#views.get(nodeId)?.self
   }
 
-  /** Called after each event of a node, before the checks. Returns true if its voters have changed. */
+  /** Called after each event of a node, before the checks. Returns true if the node's voters have changed. */
   see(nodeId: number, view: QuorumView): boolean {
     const old = this.#views.get(nodeId)
     this.#views.set(nodeId, view)
@@ -99,8 +99,8 @@ export class Voters {
     )
   }
 
-  /** Returns the newest voter set below `offset`. Below the node's log start offset it searches the ledger, because
-   *  those records are in a snapshot and therefore committed. */
+  /** Returns the newest voter set below `offset`. Below the node's log start offset the ledger is searched instead,
+   *  because those records are in a snapshot and therefore committed. */
   #votersBefore({ rows, end }: Mirror, offset: Offset): readonly VoterKey[] | undefined {
     const newest = (among: readonly Row[], upto: Offset): Row | undefined =>
       among.findLast(row => row.voters !== undefined && row.last < upto)

@@ -1,5 +1,5 @@
-// A client that asks for the committed offsets of a group at any time, as monitoring tools do. Every returned offset
-// must have been committed, and the returned offsets decrease only after a seek.
+// A client that asks for the committed offsets of a group at arbitrary times, as monitoring tools do. Every returned
+// offset must have been committed, and the returned offsets decrease only after a seek.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
@@ -54,7 +54,7 @@ export class Auditor {
     const answer = await courier.ask(found.response.nodeId, offsetFetch, VERSIONS.offsetFetch, request, PATIENCE_MS)
     if (answer.kind !== 'answered' || answer.response.errorCode !== ErrorCode.NONE) return
     // Only the current coordinator is checked strictly. A former coordinator that was paused may return older offsets
-    // until it notices its replacement.
+    // until it notices that it has been replaced.
     const isPresent = this.#o.isCoordinator(found.response.nodeId)
     for (const { partitionIndex, errorCode, committedOffset } of answer.response.topics[0]?.partitions ?? []) {
       if (errorCode !== ErrorCode.NONE) continue

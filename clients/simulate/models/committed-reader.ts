@@ -1,6 +1,6 @@
 // A consumer with read_committed for an output of the processors. Like the Java consumer, it knows of aborts only from
-// the list in each response (CompletedFetch.java). It reports to the checker which batches it delivers and which it
-// drops.
+// the list of aborted transactions in each fetch response (CompletedFetch.java). It reports to the checker which
+// batches it delivers and which it drops.
 import { readMarker } from '../../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
@@ -44,7 +44,7 @@ export interface ReadBatch {
   readonly records: Iterable<LogRecord>
 }
 
-/** Yields the batches of a fetch response. The partition must be one that is written only in transactions. */
+/** Yields the batches of a fetch response. All writes to the partition must be transactional. */
 export function* committedBatchesOf(fetched: Fetched): Generator<ReadBatch> {
   const bytes = fetched.records ?? Buffer.alloc(0)
   const listed = (fetched.abortedTransactions ?? []).toSorted((one, other) => one.firstOffset - other.firstOffset)
@@ -102,7 +102,7 @@ export class CommittedReader {
       demand(
         next <= fetched.lastStableOffset,
         'isolation',
-        () => `${topic}: a response has offset ${next - 1} and the last stable offset ${fetched.lastStableOffset}`
+        () => `${topic}: a response has offset ${next - 1}, but the last stable offset is ${fetched.lastStableOffset}`
       )
       for (const { offset, key, value } of records) {
         const [number, input] = String(value).split(' ').map(Number) as [number, number]

@@ -125,7 +125,7 @@ export class Courier {
       for (const { partitionIndex, leaderId, leaderEpoch } of topic.partitions) {
         const name = `${topic.name}-${partitionIndex}`
         const newest = this.#epochs.get(name) ?? -1
-        // A broker that is behind may return an older leader, which is ignored.
+        // A broker with stale metadata may return a former leader. That leader is ignored.
         if (newest > leaderEpoch) continue
         this.#epochs.set(name, leaderEpoch)
         if (leaderId >= 0) this.#leaders.set(name, { nodeId: leaderId, leaderEpoch })

@@ -56,7 +56,7 @@ export class Group {
     position.atLeast = Math.max(position.atLeast, offset)
   }
 
-  /** Called when a seek was acknowledged. Responses to earlier requests no longer count. */
+  /** Called when a seek was acknowledged. Responses to requests that were sent before the seek no longer count. */
   moved(partition: number, offset: Offset): void {
     const position = new Position([...this.positionOf(partition).tried, offset])
     position.atLeast = offset
@@ -64,7 +64,8 @@ export class Group {
     this.#positions.set(partition, position)
   }
 
-  /** Returns what is known about the committed offset before a request. `told` checks the response against it. */
+  /** Returns what is known about the committed offset before a request. `told` checks the response against the returned
+   *  value. */
   known(partition: number): Known {
     const position = this.positionOf(partition)
     return { position, since: position.atLeast }

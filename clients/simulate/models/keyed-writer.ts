@@ -1,7 +1,7 @@
 // A series of idempotent producers that write to a compacted topic, one after the other. Compaction keeps the last
-// batch of each producer, but removes its records if newer records have the same keys. At the end the topic is read
-// from the beginning. The position of the reader only moves when it gets records, as in kafkajs. So every fetch below
-// the high watermark has to return a record.
+// batch of each producer, but removes the records in that batch if newer records have the same keys. At the end the
+// topic is read from the beginning. The position of the reader only moves when it gets records, as in kafkajs. So every
+// fetch below the high watermark has to return a record.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
@@ -26,13 +26,14 @@ const KEYS = 6
 /** On average, a new producer begins after this number of batches. */
 const BATCHES_OF_A_PRODUCER = 3
 /** The key of the last record in the topic. No other record has this key, so compaction never removes that record.
- *  Without it, the log could end with empty batches, from which a fetch returns no record. */
+ *  Without that record, the log could end with empty batches, from which a fetch returns no record. */
 const LAST_KEY = 'last'
 /** The size limit of a fetch. It is so small that some fetches return a single batch. */
 const LARGEST_FETCH = 400
 const FETCH_VERSION = 11
 const PATIENCE_MS = 5000
-/** The number of consecutive fetches that may return no new records, because the high watermark may still be rising. */
+/** This many consecutive fetches are allowed to return no new records, because the high watermark may still be
+ *  rising. */
 const IDLE_FETCHES = 20
 
 export class KeyedWriter {
@@ -129,7 +130,7 @@ export class KeyedWriter {
         idleFetches < IDLE_FETCHES,
         'compaction',
         () =>
-          `${KEYED_TOPIC}: fetches at ${position} return no records, and the high watermark is ${told.highWatermark}`
+          `${KEYED_TOPIC}: fetches at ${position} return no records, but the high watermark is ${told.highWatermark}`
       )
     }
   }

@@ -32,7 +32,7 @@ export class Load {
     return this.#phases[0]?.patience ?? 1
   }
 
-  /** The time until the next busy phase. Returns 0 during a busy phase, and Infinity after the last one. */
+  /** The time until the next busy phase. Returns 0 during a busy phase, and Infinity after the last busy phase. */
   restMs(nowMs: number): number {
     while ((this.#phases[0]?.toMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#phases.shift()
     const next = this.#phases[0]

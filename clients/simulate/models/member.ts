@@ -89,7 +89,7 @@ export class Member {
     if (answer.kind !== 'answered' || answer.response.errorCode !== ErrorCode.NONE) return null
     const positions = new Map<number, Offset>()
     // Only the current coordinator is checked strictly. A former coordinator that was paused may return older offsets
-    // until it notices its replacement.
+    // until it notices that it has been replaced.
     const isPresent = this.#o.isCoordinator(nodeId)
     for (const told of answer.response.topics[0]?.partitions ?? []) {
       if (told.errorCode !== ErrorCode.NONE) return null

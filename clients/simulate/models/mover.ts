@@ -1,5 +1,5 @@
-// Moves a group to other offsets twice while its members run, as `moldau group seek` does. The second seek is sent
-// while the members are committing, to test that their commits do not undo it.
+// Seeks a group twice while its members are running, as `moldau group seek` does. The second seek is sent while the
+// members are committing, to test that their commits do not undo the seek.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import type { Offset } from '../../../protocol/types.ts'

@@ -14,7 +14,7 @@ import { type Courier, sleep } from './courier.ts'
 
 const VERSIONS = { alter: 1, create: 6, delete: 5, elect: 2, configs: 1, list: 0, metadata: 12 }
 const TIMEOUT_MS = 4000
-/** Time limit for a response. It is slightly longer than the timeout in the request. */
+/** The client's timeout for a response. It is slightly longer than the timeout in the request. */
 const PATIENCE_MS = 6000
 const PREFERRED = 0
 const TOPIC_RESOURCE = 2

@@ -20,8 +20,9 @@ const PATIENCE_MS = 3000
 const TIMEOUTS_MS = [2000, 6000, 20_000]
 const STATE_KEYS = 4
 
-/** `late-write`: a batch arrives after the abort. `stall`: the instance pauses, often beyond its timeout. `zombie`: it
- *  pauses, and continues beside its successor. `crash`: it never continues. */
+/** The ways in which a transaction goes wrong. `late-write`: a batch arrives after the abort. `stall`: the instance
+ *  pauses, often beyond its timeout. `zombie`: the instance pauses, and then continues while its successor runs.
+ *  `crash`: the instance never continues. */
 const MISHAPS = ['abort', 'abort', 'abort', 'late-write', 'stall', 'zombie', 'zombie', 'crash'] as const
 type Step = () => Promise<boolean>
 
@@ -53,7 +54,7 @@ export class Processor {
     this.#o = options
   }
 
-  /** Called when the input is complete. `run` then ends as soon as all of it is processed. */
+  /** Called when the input is complete. `run` then ends as soon as all input is processed. */
   finish(): void {
     this.#isFinishing = true
   }
@@ -61,7 +62,7 @@ export class Processor {
   async run(): Promise<void> {
     while (!this.#isDone) await this.#instance()
     await this.#zombies
-    // Leaves one last transaction open. No later producer aborts it, so only its timeout can end it.
+    // Leaves one last transaction open. No later producer aborts it, so only the transaction timeout can end it.
     const producer = this.#newProducer()
     if (await this.#init(producer, TIMEOUTS_MS[0] as number)) {
       const attempt = this.#o.transactions.begin(this.#o.task, this.#position, this.#position + 1)
@@ -88,14 +89,15 @@ export class Processor {
     const producer = this.#newProducer()
     let isAlive = await this.#init(producer, dice.pick(TIMEOUTS_MS))
     while (isAlive && !this.#isDone) {
-      // Pauses only sometimes, so that most transactions begin while the markers of the previous one are being written.
+      // Pauses only sometimes, so that most transactions begin while the markers of the previous transaction are being
+      // written.
       if (!this.#isFinishing && dice.isOneIn(4)) await this.#pause(1000 * rest)
       const to = await this.#read()
       if (to === this.#position) continue
       const next = await this.#transact(producer, transactions.begin(task, this.#position, to))
       if (next === 'replace') return
       // In the old protocol, a broker cannot distinguish a delayed request from a request of the next transaction in
-      // the same epoch. So the producer needs a new epoch after a request without a response.
+      // the same epoch. So the producer needs a new epoch after any request that got no response.
       const needsEpoch = next === 'init' || (producer.protocol === 0 && producer.hasUnanswered)
       if (needsEpoch) isAlive = dice.isOneIn(2) && (await this.#init(producer, dice.pick(TIMEOUTS_MS)))
     }

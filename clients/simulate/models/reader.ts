@@ -1,6 +1,6 @@
 // A consumer without a group. It reads a partition from the beginning, and compares every batch with the committed
-// ones. When it has reached the end, it sometimes reads old records again. At the end of a run, such readers also read
-// everything back.
+// batches. At the end of the log, it sometimes reads old records again. This class also reads all records back at the
+// end of a run.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
@@ -51,8 +51,8 @@ export async function fetchOnce(
   const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
   const found = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
   if (found === undefined || found.errorCode !== ErrorCode.NONE) {
-    // OFFSET_OUT_OF_RANGE is a violation only if it comes from a leader whose epoch is at least that of the last record
-    // read. A stale leader or a follower may lack the newer records.
+    // OFFSET_OUT_OF_RANGE is a violation only if it comes from a leader whose epoch is not older than the epoch of the
+    // last record that was read. A stale leader or a follower may lack the newer records.
     const isOfItsTime = (ledger.at(fetchOffset - 1)?.epoch ?? -1) <= leader.leaderEpoch
     if (found?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && isOfItsTime && nodeId === leader.nodeId) {
       throw new Violation(

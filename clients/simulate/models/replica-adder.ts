@@ -1,5 +1,6 @@
-// An administrator of partitions with two replicas. It adds a third replica while a broker is down, and removes it when
-// all brokers are in sync again. The topic has no records, so no acknowledged record is lost with a removed replica.
+// An administrator of partitions with two replicas. It adds a third replica while a broker is down, and removes that
+// replica when all brokers are in sync again. The topic has no records, so no acknowledged record is lost with a
+// removed replica.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
@@ -9,12 +10,12 @@ import { checkOperation } from '../checkers/operations.ts'
 import { type Courier, sleep } from './courier.ts'
 
 export const PAIRS_TOPIC = 'pairs'
-/** With fewer brokers, there would be no broker for a third replica. */
+/** The minimum number of brokers. With fewer, no broker would be left for a third replica. */
 export const LEAST_FOR_PAIRS = 3
 const REPLICAS = 2
 const VERSIONS = { alter: 1, create: 6, metadata: 12 }
 const TIMEOUT_MS = 2000
-/** Time limit for a response. It is slightly longer than the timeout in the request. */
+/** The client's timeout for a response. It is slightly longer than the timeout in the request. */
 const PATIENCE_MS = 3000
 
 export class ReplicaAdder {
@@ -44,7 +45,7 @@ export class ReplicaAdder {
     this.#courier.close()
   }
 
-  /** Creates one partition for each broker, so that every broker shares a partition with another one. */
+  /** Creates one partition for each broker, so that every broker shares a partition with another broker. */
   async #create(): Promise<boolean> {
     const brokers = this.#brokers
     const assignments = brokers.map((id, partitionIndex) => ({

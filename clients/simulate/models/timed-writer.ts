@@ -1,7 +1,7 @@
 // A producer whose batches each contain an old and a new record. The largest timestamp in the batch header is wrong: it
 // is the timestamp of the old record, a time in the future, or missing. kafkajs writes the old record's timestamp if
-// only some messages have an explicit one. At the end every new record must still exist, and a lookup by its timestamp
-// must find it. A lookup of the largest timestamp must find the newest record.
+// only some messages have an explicit timestamp. At the end every new record must still exist, and a lookup by its
+// timestamp must find it. A lookup of the largest timestamp must find the newest record.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { NO_TIMESTAMP } from '../../../protocol/records/batch.ts'

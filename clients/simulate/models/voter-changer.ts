@@ -1,5 +1,5 @@
 // An admin client that adds and removes voters during the faults, often two at once. It replaces voters that have lost
-// their disk, and gives brokers the role of a controller or takes it away.
+// their disk, and gives brokers the role of a controller or takes that role away.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addRaftVoter } from '../../../protocol/messages/add-raft-voter.ts'
 import { removeRaftVoter } from '../../../protocol/messages/remove-raft-voter.ts'
@@ -33,7 +33,7 @@ export interface VoterChangerOptions {
 
 export class VoterChanger {
   readonly #o: VoterChangerOptions
-  /** Requests that may still take effect, each with the time at which it ended. */
+  /** The requests that may still take effect, each with the time at which the request ended. */
   readonly #open = new Set<{ readonly key: VoterKey; endedMs: number }>()
   #troubleMs = 0
   #isStopping = false
@@ -83,7 +83,7 @@ export class VoterChanger {
     })
   }
 
-  /** Upgrades to kraft.version 1. The voters are then stored in the metadata log, so they are dropped from the
+  /** Upgrades to kraft.version 1. The voters are then stored in the metadata log, so the voter list is removed from the
    *  settings. */
   async #upgrade(): Promise<void> {
     const { couriers, candidates, voters } = this.#o

@@ -1,6 +1,6 @@
 // A producer with acks=all and one or more batches in flight to each partition. After an unknown result, a plain
-// producer sends the batch again or gives up. An idempotent producer sends it again until the result is known. It keeps
-// the order of its sequences, and sometimes continues with a new producer id.
+// producer sends the batch again or gives up. An idempotent producer sends the batch again until the result is known.
+// The producer keeps its sequence numbers in order, and sometimes continues with a new producer id.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -14,7 +14,7 @@ import { type ProducerId, requestProducerId } from './producer-id.ts'
 
 const PRODUCE_VERSION = 9
 const TIMEOUT_MS = 4000
-/** Time limit for a response. It is slightly longer than the timeout in the request. */
+/** The client's timeout for a response. It is slightly longer than the timeout in the request. */
 const PATIENCE_MS = 5000
 const LARGEST_BATCH = 40
 /** On average, one in this many rounds begins with a new producer id. */
@@ -89,8 +89,8 @@ export class Writer {
       if (this.#isStopping) return
       const batches: Batch[] = []
       // The first batch of a producer id is sent alone. Like Kafka's brokers, a broker accepts any sequence from a
-      // producer that it does not know. If a later batch arrived first, the broker would accept it, and would then
-      // refuse the first batch.
+      // producer that it does not know. If a later batch arrived first, the broker would accept that batch, and would
+      // then refuse the first batch.
       for (let left = inFlight === 1 || sequence === 0 ? 1 : 1 + random.below(inFlight); left > 0; left--) {
         const batch = this.#next(ledger, id, sequence)
         sequence += batch.send.count
@@ -157,9 +157,9 @@ export class Writer {
     }
   }
 
-  /** Sends all batches at once. Returns the failed ones, which have to be sent again. All batches before the first
-   *  failed one are acknowledged, and a broker remembers the last five batches of a producer even after a restart. So
-   *  the first failed batch must not have an out-of-order error. Later batches may have this error. */
+  /** Sends all batches at once. Returns the failed batches, which have to be sent again. All batches before the first
+   *  failed batch are acknowledged, and even a restarted broker remembers the last five batches of a producer. So the
+   *  first failed batch must not have an out-of-order error. Later batches may have this error. */
   async #round(ledger: Ledger, index: number, batches: readonly Batch[], nodeId: number): Promise<readonly Batch[]> {
     const errors = await Promise.all(batches.map(batch => this.#attempt(ledger, index, batch, nodeId)))
     const first = errors.findIndex(error => error !== ErrorCode.NONE)

@@ -1,5 +1,6 @@
-// The requests of a classic member in a group that may also have members of the consumer protocol. An eager member gives
-// up its partitions before it joins. A cooperative one keeps them and names them in its subscription (KIP-429).
+// The requests of a classic member in a group that may also have members of the consumer protocol. An eager member
+// gives up its partitions before it joins. A cooperative member keeps its partitions and names them in its subscription
+// (KIP-429).
 import {
   decodeAssignment,
   decodeSubscription,
@@ -31,7 +32,7 @@ export class ClassicProtocol implements GroupProtocol {
   readonly instanceId: string | null
   epoch = -1
   readonly topics = [GROWING_FEED, FIXED_FEED]
-  /** Called when this member computes the assignment, which it does only in a classic group. */
+  /** Called when this member computes the assignment. That happens only in a classic group. */
   onLeading: () => void = () => {}
   readonly #link: CoordinatorLink
   readonly #feeds: Feeds
@@ -48,8 +49,8 @@ export class ClassicProtocol implements GroupProtocol {
     this.#link = link
     this.instanceId = instanceId
     this.#feeds = feeds
-    // Static members are never cooperative: one that restarts between the two rounds of a cooperative rebalance would
-    // not trigger the second round.
+    // Static members are never cooperative: a static member that restarts between the two rounds of a cooperative
+    // rebalance would not trigger the second round.
     this.#isCooperative = instanceId === null && dice.isOneIn(2)
     this.#subscriptionVersion = dice.between(this.#isCooperative ? 1 : 0, 3)
   }
@@ -76,7 +77,7 @@ export class ClassicProtocol implements GroupProtocol {
   async #join(owned: Assignment): Promise<Beat> {
     this.#claimed = owned.active
     // Marks the topic changes as handled, except on the first join. A static member's first join causes no rebalance,
-    // so it does not assign new partitions.
+    // so new partitions stay unassigned after that join.
     if (this.memberId !== '') this.#feedsVersion = this.#feeds.version
     const subscription = { topics: this.topics, ownedPartitions: byTopic(owned.active), generationId: this.epoch }
     const metadata = encodeSubscription(this.#subscriptionVersion, subscription)
@@ -129,8 +130,8 @@ export class ClassicProtocol implements GroupProtocol {
   }
 }
 
-/** Gives the partitions to the members in turn. A partition that another member still owns is left out. That member
- *  gives it up and joins again. */
+/** Gives the partitions to the members in turn. A partition that another member still owns is left out. The owner then
+ *  gives up the partition and joins again. */
 function assign(members: Joined, keys: readonly string[]): { memberId: string; assignment: Buffer }[] {
   const sorted = members.toSorted((one, other) => (one.memberId < other.memberId ? -1 : 1))
   const owned = sorted.map(({ metadata }) => keysIn(decodeSubscription(metadata).subscription.ownedPartitions))

@@ -49,7 +49,7 @@ export class CoordinatorLink {
   }
 
   /** Returns true if there is no error. Throws for an error that is neither `expected` nor caused by a change of the
-   *  coordinator, because such an error is fatal for real clients. */
+   *  coordinator, because any other error is fatal for real clients. */
   isSuccess(api: Api, errorCode: ErrorCode, expected: readonly ErrorCode[]): boolean {
     if (errorCode === ErrorCode.NONE) return true
     if (UNAVAILABLE.includes(errorCode)) this.nodeId = -1

@@ -1,5 +1,5 @@
-// The topics to which the members of consumer and streams groups subscribe. They have no records. During a run, one of
-// them gets more partitions, and another one is created.
+// The topics to which the members of consumer and streams groups subscribe. These topics have no records. During a run,
+// one topic gets more partitions, and another topic is created.
 import { allKeysOf } from '../../partition-keys.ts'
 import type { Courier } from '../courier.ts'
 import { addPartitions, createOwnTopic } from '../delivery.ts'

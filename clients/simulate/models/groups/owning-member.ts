@@ -1,5 +1,6 @@
-// One process of a member that owns partitions or tasks, with any protocol. It follows its assignment, reads the offsets
-// of new partitions, and commits. Sometimes it stalls beyond its session, or gives up partitions late or never.
+// One process of a member that owns partitions or tasks, with any protocol. It follows its assignment, reads the
+// offsets of new partitions, and commits. Sometimes it stalls beyond its session timeout, or gives up partitions late
+// or never.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
@@ -47,11 +48,11 @@ export class OwningMember {
   readonly protocol: GroupProtocol
   readonly owner: Owner
   owned = NOTHING
-  /** The send time of the last request, if the member now owns exactly the assignment in its response. Otherwise
-   *  -Infinity. */
+  /** The send time of the last request, if the member now owns exactly the assignment in the response to that request.
+   *  Otherwise -Infinity. */
   settledAtMs = Number.NEGATIVE_INFINITY
   readonly #o: OwningMemberOptions
-  /** When the member will give up what is no longer assigned to it. */
+  /** The time at which the member will give up the partitions or tasks that are no longer assigned to it. */
   #revokeAtMs: number | null = null
 
   constructor(options: OwningMemberOptions) {
@@ -61,7 +62,7 @@ export class OwningMember {
     this.owner = new Owner(`${link.courier.clientId} (${protocol.memberId || 'classic'})`)
   }
 
-  /** Sends one heartbeat, and works until the next one is due. */
+  /** Sends one heartbeat, and works until the next heartbeat is due. */
   async step(): Promise<void> {
     const { link, protocol, dice, nowMs, isCalm } = this.#o
     const { clock } = link.courier.room
@@ -117,8 +118,8 @@ export class OwningMember {
   #revocationMs(): number {
     const { dice, isCalm, protocol } = this.#o
     if (isCalm() || !dice.isOneIn(3)) return 0
-    // Only members that are not classic may refuse to revoke forever. A classic group has no timeout that would remove
-    // such a member.
+    // Only non-classic members may keep revoked partitions forever. A classic group has no timeout that would remove a
+    // member for doing so.
     const isEndless = !(protocol instanceof ClassicProtocol) && dice.isOneIn(5)
     return isEndless ? Number.POSITIVE_INFINITY : dice.below(REBALANCE_MS / 2)
   }
@@ -149,7 +150,7 @@ export class OwningMember {
         demand(
           errorCode !== ErrorCode.NONE || committedOffset >= (least.get(key) as number),
           'group-offsets',
-          () => `${link.groupId}, ${key}: ${least.get(key)} was committed, and a response has ${committedOffset}`
+          () => `${link.groupId}, ${key}: ${least.get(key)} was committed, but a response has ${committedOffset}`
         )
       }
     }

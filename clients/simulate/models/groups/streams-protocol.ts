@@ -1,5 +1,5 @@
 // The requests of a member of a streams group (KIP-1071). Each subtopology has the name of the topic that it reads, so
-// a task has the same key as the partition whose offset it commits.
+// a task and its input partition have the same key.
 import { streamsGroupHeartbeat } from '../../../../protocol/messages/streams-group-heartbeat.ts'
 import { byTopic, keysOf } from '../../partition-keys.ts'
 import type { CoordinatorLink } from './coordinator-link.ts'

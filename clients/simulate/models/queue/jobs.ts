@@ -97,7 +97,7 @@ export async function backlogOf(courier: Courier, partitionCount: number): Promi
   const link = new CoordinatorLink(courier, QUEUE_GROUP)
   const response = await link.ask(describeShareGroupOffsets, 1, { groups: [{ groupId: QUEUE_GROUP, topics }] })
   const partitions = response?.groups[0]?.topics[0]?.partitions ?? []
-  if (partitions.length < partitionCount) return 'the coordinator does not describe the queue'
+  if (partitions.length < partitionCount) return 'the coordinator does not describe all partitions of the queue'
   const left = partitions.find(({ lag, errorCode }) => lag !== 0 || errorCode !== ErrorCode.NONE)
   return left === undefined ? null : `the queue is not empty: ${JSON.stringify(left)}`
 }

@@ -1,5 +1,5 @@
 // The share session of a worker with one broker. It fetches records, and accepts, releases, rejects, renews or ignores
-// each of them. Acknowledgements go with the next fetch or in a request of their own, sometimes after the lock has
+// each record. Acknowledgements go with the next fetch or in a request of their own, sometimes after the lock has
 // expired.
 import { ErrorCode, errorName, isRetriable } from '../../../../protocol/errors.ts'
 import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledge.ts'
@@ -56,7 +56,7 @@ interface Range {
 }
 
 export interface WorkerParts {
-  /** For heartbeats and metadata, which must not wait behind a fetch. */
+  /** The client for heartbeats and metadata, which must not wait behind a fetch. */
   readonly courier: Courier
   readonly fetcher: Courier
   readonly deliveries: Deliveries
@@ -188,8 +188,8 @@ export class ShareSession {
         'member-errors',
         () => `a response has no result for the ${verdict} of ${lock.key}`
       )
-      // The response to a renewal does not prove that the session is alive: it may have ended while the response was in
-      // flight.
+      // The response to a renewal does not prove that the session is alive: the session may have ended while the
+      // response was in flight.
       if (verdict !== 'renew') deliveries.sessionLasted(lock)
       if (NOT_LOCKED.includes(errorCode)) deliveries.refused(lock, verdict)
       else if (this.#isSuccess(errorCode)) {
@@ -208,8 +208,8 @@ export class ShareSession {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
         const key = jobKeyOf(partition, offset)
         const record = records.get(offset)
-        // An acquired offset without its record would lose data: real clients acknowledge it as a gap, and the broker
-        // then drops the record.
+        // The response must contain the record of each acquired offset. Otherwise data would be lost: real clients
+        // acknowledge the offset as a gap, and the broker then drops the record.
         demand(record !== undefined, 'queue-delivers', () => `${key} is acquired, but not in the response`)
         const content = { key, value: String(record.value), notBeforeMs: notBeforeMsOf(headerOf(record, NOT_BEFORE)) }
         const lock = deliveries.delivered({ ...content, worker: courier.clientId, count, sentMs, leaderEpoch })
@@ -237,7 +237,8 @@ function isRenewal({ verdict }: Acknowledgement): boolean {
   return verdict === 'renew'
 }
 
-/** Joins adjacent offsets. A range has one type for all offsets if they agree, and otherwise one for each. */
+/** Joins adjacent offsets. If all offsets of a range have the same acknowledgement type, the range lists the type once.
+ *  Otherwise it lists one type per offset. */
 function rangesOf(acknowledgements: readonly Acknowledgement[]): Range[] {
   const ranges: Range[] = []
   for (const { offset, verdict } of acknowledgements) {
