@@ -1,6 +1,6 @@
 // Rules of this project that the compiler does not check: which folders may import each other, which packages a folder
 // may use, the names and sizes of files, and what a folder must contain. Each rule is a function of all files and their
-// text. So each one can also be tested with files that violate it.
+// text. So each rule can also be tested with files that violate it.
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
@@ -68,7 +68,7 @@ function resolveFrom(path: string, specifier: string): string {
   return parts.join('/')
 }
 
-/** The command line may import everything, but no other file may import it. */
+/** The command line may import everything, but no other file may import the command line. */
 const COMMAND_LINE = 'clients/cli.ts'
 
 const layers: Rule = tree =>
@@ -82,7 +82,7 @@ const layers: Rule = tree =>
         .map(to => `${path} imports ${to}/`)
     )
 
-/** The folders in storage/, lowest first. Each one may only import itself and the folders before it. */
+/** The folders in storage/, lowest first. Each folder may only import itself and the folders before it. */
 const STORAGE_PARTS = ['files', 'log', 'cleaner', 'catalog']
 const BROKER_PARTS = [
   ...['version.ts', 'runtime', 'memory', 'net', 'config', 'security', 'quotas', 'quorum', 'partitions', 'membership'],

@@ -191,7 +191,7 @@ test('an unreadable partition.metadata makes only its own partition unavailable'
   t.same(lives.fatal, [])
 })
 
-test('a new cluster stores min.insync.replicas from the settings file; editing it later causes a warning', async t => {
+test('a new cluster stores min.insync.replicas from the settings file; later edits only cause a warning', async t => {
   const asked: string[] = []
   const lives = new Lives(t)
   const warnings = async (...set: string[]) => {

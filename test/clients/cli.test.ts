@@ -1,5 +1,5 @@
 // The command `moldau`, each time in a process of its own. Tests flags, exit codes, the messages for errors, the line
-// that says that the broker is ready, and how SIGINT and SIGTERM stop it.
+// that says that the broker is ready, and how SIGINT and SIGTERM stop the broker.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -156,7 +156,7 @@ test('moldau start refuses a port in use, a data directory in use, and the data 
     code: 1,
     err: /^moldau: .*not-a-directory.*\n$/m
   })
-  // The parent of this directory exists, but nothing can be created in it.
+  // The parent of this directory exists, but nothing can be created in that parent.
   t.match(await run(['start', ...LOCAL, '--set', 'log.dirs=/proc/moldau'], directory).ended, {
     code: 1,
     err: /^moldau: .*\n$/m

@@ -33,7 +33,7 @@ function answer(frame: Buffer): Buffer {
 
 const request = (generationId: number) => ({ groupId: 'g', generationId, memberId: 'm' })
 
-test('each of many requests in flight gets its response, however the received bytes are divided', async t => {
+test('each of many in-flight requests gets its response, no matter how the received bytes are split', async t => {
   const received: Buffer[] = []
   const server = await serve((frame, socket) => {
     received.push(Buffer.from(frame))
@@ -55,7 +55,7 @@ test('each of many requests in flight gets its response, however the received by
   server.close()
 })
 
-test('a client connection can send encoded frames, and requests that get no response', async t => {
+test('a client connection can send pre-encoded frames, and can send requests that expect no response', async t => {
   const server = await serve((frame, socket) => {
     if (parseRequestHeader(frame).correlationId !== 0) socket.write(answer(frame))
   })
@@ -70,7 +70,7 @@ test('a client connection can send encoded frames, and requests that get no resp
   server.close()
 })
 
-test('a lost connection, an invalid response and an unexpected response fail all requests in flight', async t => {
+test('all in-flight requests fail if the connection is lost or a response is invalid or unexpected', async t => {
   const server = await serve((frame, socket) => {
     const asked = parseRequestHeader(frame)
     if (asked.apiVersion === 0) socket.destroy()

@@ -1,5 +1,6 @@
 // `moldau dev`: the settings files of its nodes are valid, and its commands work. The cluster is ready when the output
-// says so, and a second start continues with the existing data. However the command ends, no broker process is left.
+// says so, and a second start continues with the existing data. No matter how the command ends, no broker process is
+// left.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -52,7 +53,7 @@ test('moldau dev writes a valid settings file for each node, and all files have 
   }
 })
 
-test('moldau dev keeps the number of brokers of an existing directory, and reports a port in use', async t => {
+test('moldau dev keeps the broker count of an existing cluster, and reports a port that is in use', async t => {
   const directory = t.testdir()
   const server = createServer().listen(0, '127.0.0.1')
   t.teardown(() => server.close())
@@ -209,7 +210,7 @@ test('moldau dev starts, kills and restarts nodes by command, stops cleanly, and
   t.equal(await second.ended, 0)
 })
 
-/** Types commands. The returned function waits for output that comes after them. */
+/** Types commands. The returned function waits for output that comes after these commands. */
 function typed(dev: Dev, ...lines: string[]): (what: RegExp) => Promise<RegExpExecArray> {
   const from = dev.out().length
   dev.child.stdin?.write(lines.map(each => `${each}\n`).join(''))
@@ -256,7 +257,7 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
   t.notMatch(dev.out(), /moldau stopping[\s\S]*node 1 starts/)
 })
 
-test('moldau dev refuses the directory of a running cluster, and its brokers exit with their parent', async t => {
+test('moldau dev refuses the directory of a running cluster; its brokers exit when moldau dev exits', async t => {
   const directory = t.testdir()
   const first = await startDev(t, directory, '--brokers', '1')
   await first.printed(/moldau is ready/)
@@ -287,7 +288,7 @@ test("moldau dev ends with the broker's error if a broker cannot start", async t
   t.match(wrong.out(), /^moldau: .*'three' is invalid\. It must be a whole number\.\n$/m)
 })
 
-test('moldau dev --secure runs three brokers, and the administrator logs in to them and to the console', async t => {
+test('moldau dev --secure runs three brokers; the administrator can log in to the brokers and console', async t => {
   const cwd = t.testdir()
   const dev = await startDev(t, cwd, '--secure')
   const [, address] = await dev.printed(/console (http:\S+)[\s\S]*Ctrl-C/)

@@ -10,7 +10,7 @@ const { freePorts } = await import('${MODULE}')
 console.log(JSON.stringify(await freePorts(120)))
 process.stdin.resume()`
 
-test('two processes with the same random numbers get different free ports, and both can exit afterwards', async t => {
+test('two processes that draw the same random numbers still get different free ports, and can then exit', async t => {
   const children = [1, 2].map(() => spawn(process.execPath, ['--input-type=module', '-e', PROGRAM], { env: {} }))
   const lines = await Promise.all(children.map(child => once(child.stdout, 'data')))
   t.equal(new Set(lines.flatMap(line => JSON.parse(String(line)))).size, 240)

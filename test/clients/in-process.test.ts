@@ -71,7 +71,7 @@ async function aWhile(): Promise<void> {
   for (let i = 0; i < 50; i++) await new Promise(resolve => setImmediate(resolve))
 }
 
-test('a link that is cut in one direction delays the bytes, and delivers them in order when it is healed', async t => {
+test('a link that is cut in one direction holds back the bytes, and delivers them in order once healed', async t => {
   const world = await twoLives(t)
   const stream = world.open()
   await world.until(world.received, '(accepted)')
@@ -96,7 +96,7 @@ test('a link that is cut in one direction delays the bytes, and delivers them in
   await world.until(world.seen, 'y')
 })
 
-test('a new network partition replaces the earlier one, but links cut individually stay cut until healed', async t => {
+test('a new network partition replaces the previous partition, but individually cut links stay cut', async t => {
   const links = new Links()
   const open = () =>
     [1, 2, 3, 4].flatMap(from =>
@@ -163,7 +163,7 @@ test('startBroker names an invalid setting in its error, and leaves no files', a
   t.same(readdirSync(directory), [])
 })
 
-test('while a link is cut, the other side does not see new connections or the end of existing ones', async t => {
+test('while a link is cut, the other side notices neither new connections nor closed connections', async t => {
   const world = await twoLives(t)
   const first = world.open()
   await world.until(world.received, '(accepted)')
@@ -206,7 +206,7 @@ test('a killed broker resets its connections and refuses new ones', async t => {
   t.equal(await refused, 'ECONNREFUSED')
 })
 
-test('timers and file operations of a broker have no effect after it was killed', async t => {
+test('after a broker is killed, its timers and file operations have no effect', async t => {
   const life = new Life()
   const due: { fn: () => void; isCancelled: boolean }[] = []
   const clock = clockOf(life, {
@@ -263,7 +263,7 @@ test('timers and file operations of a broker have no effect after it was killed'
   t.not(fileOf(fd), ino, 'the file is closed')
 })
 
-test('a killed broker can be started again on its data and its port', async t => {
+test('a killed broker can be restarted with the same data directory and port', async t => {
   const cluster = await startCluster({ brokers: 1 })
   t.teardown(() => cluster.stop())
   const [node] = cluster.nodes
@@ -345,8 +345,8 @@ test('a broker can be killed while it stops, and stop() then resolves', async t 
   t.notOk(existsSync(node.dataDirectory), 'the data directory is deleted')
 })
 
-/** Identifies the file behind a descriptor by its inode. The number of the descriptor does not identify it, because
- *  numbers are used again. */
+/** Identifies the file behind a descriptor by its inode. The descriptor number does not identify the file, because
+ *  numbers are reused. */
 function fileOf(fd: number): number | null {
   try {
     return fstatSync(fd).ino

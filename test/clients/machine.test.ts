@@ -17,7 +17,7 @@ function configsOf(count: number, ...set: string[]) {
   )
 }
 
-test('the first broker of a machine keeps its id, port and directory, and is its only controller', async t => {
+test("a machine's first broker keeps the configured id, port and directory, and is the only controller", async t => {
   t.match(configsOf(3, 'log.dirs=/a,/b'), [
     { nodeId: 1, isController: true, logDirectories: ['/a', '/b'], listeners: [{ port: 9092 }, { host: '127.0.0.1' }] },
     {
@@ -31,7 +31,7 @@ test('the first broker of a machine keeps its id, port and directory, and is its
   ])
 })
 
-test('32 brokers on a machine get distinct ports and the same rack; adding brokers changes no earlier one', async t => {
+test('32 brokers on a machine get distinct ports and one rack; adding brokers changes no existing broker', async t => {
   const set = [
     'node.id=2',
     'broker.rack=east',
@@ -90,7 +90,7 @@ function spawnMachine(t: Test, directory: string, set: Record<string, string | n
 const pidsOf = ({ stderr }: BrokerProcess, node: number): number[] =>
   [...stderr.matchAll(new RegExp(`"node":${node},"pid":(\\d+)`, 'g'))].map(match => Number(match[1]))
 
-test('a single broker can be restarted as the first of two, and each is restarted after kill -9', async t => {
+test('a single-broker machine can be restarted with two brokers, and each comes back after kill -9', async t => {
   const directory = `${t.testdir()}/data`
   const single = spawnMachine(t, directory, { 'moldau.topics': 'old:1' })
   await single.ready()

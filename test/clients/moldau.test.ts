@@ -1,5 +1,5 @@
-// The `moldau` command uses its V8 code cache only if the same version of Node has written it on the same kind of
-// machine. Otherwise it starts without the cache.
+// The `moldau` command uses its V8 code cache only if the cache was written by the same version of Node on the same
+// kind of machine. Otherwise the command starts without the cache.
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -18,7 +18,7 @@ function together(code: Uint8Array, script: string): Buffer {
   return Buffer.concat([length, code, Buffer.from(script)])
 }
 
-test('the moldau command uses its V8 code cache if Node accepts it, and otherwise loads the modules', async t => {
+test('the moldau command uses its V8 code cache, or loads the modules if Node rejects the cache', async t => {
   const bin = t.testdir({ 'cli.js': "process.stdout.write('modules')", 'package.json': '{"type":"module"}' })
   copyFileSync(command, join(bin, 'moldau.cjs'))
   const said = (...flags: string[]) => execFileSync(process.execPath, [...flags, join(bin, 'moldau.cjs')]).toString()

@@ -99,7 +99,7 @@ async function restart(cluster: LocalCluster, ...nodeIds: number[]): Promise<voi
 const partitionsOf = (cluster: LocalCluster): Promise<number>[] =>
   Array.from({ length: PARTITIONS }, (_, partition) => leaderOf(cluster, TOPIC, partition))
 
-test('kafkajs loses no acknowledged record while the processes of three nodes fail', LONG, async t => {
+test('kafkajs loses no acknowledged record while the processes of a three-node cluster fail', LONG, async t => {
   const { cluster, lines } = await local(t, { directory: t.testdir() })
   await cluster.start()
   await createTopic(cluster)
@@ -142,7 +142,7 @@ test('kafkajs loses no acknowledged record while the processes of three nodes fa
       'the paused node to be fenced'
     )
     // kafkajs would keep asking the paused broker, which does not answer. So this client gets only the addresses of the
-    // others.
+    // other brokers.
     const others = [1, 2, 3].filter(each => each !== victim)
     await until(
       async () => (await Promise.all(partitionsOf(cluster))).every(each => others.includes(each)),
@@ -276,7 +276,8 @@ test("three nodes with Kafka's settings files form a cluster, and refuse another
   await t.rejects(swapped.cluster.process(1).start(), { message: /it belongs to node 2, this is node 1 \(node\.id\)/ })
   await swapped.cluster.kill()
 
-  // Node 3 belongs to another cluster now. It reports this as soon as it learns the id of this cluster.
+  // Node 3 belongs to another cluster now. It reports the mismatch as soon as it learns the cluster id of the other
+  // nodes.
   renameSync(`${directory}/data-1`, `${directory}/data-x`)
   renameSync(`${directory}/data-2`, `${directory}/data-1`)
   renameSync(`${directory}/data-x`, `${directory}/data-2`)

@@ -77,8 +77,8 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
     alone.send({ topic: TOPIC, acks: -1, timeout: 500, messages: [{ partition: ofThree, value: 'never' }] })
   )
   await alone.disconnect()
-  // Only the connections between brokers are cut. Broker 3 still claims to lead its partitions, but the others name a
-  // new leader. So this producer uses only the others.
+  // Only the connections between brokers are cut. Broker 3 still claims to lead its partitions, but brokers 1 and 2
+  // name a new leader. So this producer uses only brokers 1 and 2.
   const majority = kafkaOf([1, 2].map(id => cluster.node(id).bootstrap)).producer()
   await majority.connect()
   await send('while 3 is cut off', majority)

@@ -61,7 +61,10 @@ export class RoleNodes {
     writeFileSync(this.file(nodeId), `${[...lines, ...more].join('\n')}\n`)
   }
 
-  /** Starts moldau, or Apache Kafka with the program `kafka`. Resolves with the output when it matches `ready`. */
+  /**
+   * Starts moldau, or Apache Kafka with the program `kafka`. Resolves with the output as soon as the output matches
+   * `ready`.
+   */
   async start(nodeId: number, { kafka = '', ready = /is ready/ } = {}): Promise<string> {
     const file = this.file(nodeId)
     const output = `${file}.out`

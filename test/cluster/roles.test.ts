@@ -14,7 +14,7 @@ async function nodesFor(t: Test): Promise<RoleNodes> {
   return nodes
 }
 
-test('a controller serves probes and metrics, is not a broker, and shuts down cleanly', async t => {
+test('a controller-only node serves probes and metrics, is not listed as a broker, and stops cleanly', async t => {
   const nodes = await nodesFor(t)
   const http = nodes.address(1, 'http')
   nodes.configure(1, 'controller', [], `moldau.http.listener=${http}`)
@@ -28,7 +28,7 @@ test('a controller serves probes and metrics, is not a broker, and shuts down cl
   t.equal(await nodes.end(1, 'SIGTERM'), 0)
 })
 
-test('a secured cluster grows from one controller to three, and continues after the first one is killed', async t => {
+test('a secured cluster grows from one controller to three, and survives a kill of the first controller', async t => {
   const nodes = await nodesFor(t)
   const ids = [1, 2, 3, 4]
   for (const id of ids) nodes.configure(id, id === 4 ? 'broker' : 'controller', [1])

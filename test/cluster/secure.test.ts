@@ -86,7 +86,7 @@ for (const [protocol, mechanism] of [
   })
 }
 
-test('a delegation token is valid on every broker, and no broker lets it create another token', async t => {
+test('a delegation token is valid on every broker, but cannot be used to create another token', async t => {
   const cluster = await startCluster({ settings: settingsFor('SASL_PLAINTEXT', 'SCRAM-SHA-512') })
   t.teardown(() => cluster.stop())
   const createAt = async (nodeId: number, ...account: [name: string, password: string, more?: string]) => {

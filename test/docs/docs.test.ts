@@ -54,7 +54,7 @@ test('the documented rights equal the table that the broker enforces', t => {
   t.end()
 })
 
-test('the documentation explains exactly the metrics that exist', t => {
+test('the documentation explains every metric, and lists no metric that does not exist', t => {
   const text = sources('broker/http')
     .map(path => readFileSync(path, 'utf8'))
     .join('')
@@ -65,7 +65,7 @@ test('the documentation explains exactly the metrics that exist', t => {
   t.end()
 })
 
-test('the documentation explains exactly the log events that exist', t => {
+test('the documentation explains every log event, and lists no event that does not exist', t => {
   const events = sources('broker', 'storage', 'clients/machine').flatMap(path => eventsIn(readFileSync(path, 'utf8')))
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]
   t.ok(names.length > 50, `${names.length} events`)
@@ -73,7 +73,7 @@ test('the documentation explains exactly the log events that exist', t => {
   t.end()
 })
 
-test('the scanner for log events finds their names in source code', t => {
+test('the log event scanner finds event names in source code', t => {
   const source = `
     log.info({ brokerId }, isFenced ? 'broker-fenced' : 'broker-unfenced')
     this.#o.log.warn({ ...{ a: f(1, 2) }, why: 'text' }, 'start-waits')

@@ -5,7 +5,7 @@ const CALL =
 const NAME = /'([a-z][a-z0-9]*(?:[ -][a-z0-9]+)*)'/g
 const LEVELS = new Set(['debug', 'info', 'warn', 'error', 'fatal'])
 
-/** Returns all events. Those at level `debug` are marked with `isDebug`, because they are not documented. */
+/** Returns all events. Events at level `debug` are marked with `isDebug`, because they are not documented. */
 export function eventsIn(source: string): { name: string; isDebug: boolean }[] {
   const found: { name: string; isDebug: boolean }[] = []
   for (const { 0: call, index } of source.matchAll(CALL)) {

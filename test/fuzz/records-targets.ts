@@ -1,5 +1,5 @@
-// Decoders of record batches that are fuzzed. Batches are validated as if a client had sent them, for topics with
-// different settings. Some targets correct the checksum first, because otherwise the checks after it would never run.
+// Fuzz targets for the decoders of record batches. Batches are validated as if a client had sent them, for topics with
+// different settings. Some targets correct the checksum first, because otherwise the later checks would never run.
 // Further targets are the compression codecs and compaction.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -71,8 +71,8 @@ function count(bytes: Buffer, at: number): void {
   assert(records <= MAX_BYTES)
 }
 
-/** Validates a batch as the broker does. If it is accepted, its records must be readable, and a log must be able to
- *  store it. */
+/** Validates a batch as the broker does. If the batch is accepted, its records must be readable, and a log must be able
+ *  to store the batch. */
 function produce(bytes: Buffer, config: Parameters<typeof validateClientBatch>[1]): unknown {
   const result = validateClientBatch(Buffer.from(bytes), config, NOW)
   if (result.kind === 'refused') return result.errorCode

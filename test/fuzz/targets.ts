@@ -28,7 +28,7 @@ export function wrongWith(target: Target, bytes: Buffer): string {
   }
 }
 
-/** Counts the elements of all arrays in a value. A valid decoder has read at least one byte for each of them. */
+/** Counts the elements of all arrays in a value. A valid decoder has read at least one byte for each element. */
 function weigh(value: unknown): number {
   if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return 0
   let count = Array.isArray(value) ? value.length : 0

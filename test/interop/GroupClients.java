@@ -100,7 +100,7 @@ public final class GroupClients extends Thread implements ConsumerRebalanceListe
     }
   }
 
-  /** A share consumer. The value of a record says how it is acknowledged. */
+  /** A share consumer. The value of a record says how to acknowledge the record. */
   private void work() {
     settings.put("share.acknowledgement.mode", "explicit");
     Set<Long> renewed = new HashSet<>();

@@ -1,6 +1,6 @@
 // Clients drop aborted records themselves, using the list of aborted transactions that the broker sends with the
-// records. Each client does this in its own way, so each one reads interleaved transactions from every offset, before
-// and after compaction.
+// records. Each client does this in its own way, so in this test each client reads interleaved transactions from every
+// offset, before and after compaction.
 import assert from 'node:assert/strict'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
@@ -70,7 +70,7 @@ async function readFromEach(reader: CommittedReader, topic: string, expected: St
   }
 }
 
-/** Returns the committed values. Each one ends with its key. */
+/** Returns the committed values. Each value ends with its key. */
 async function play(producers: Map<string, TransactionalProducer>, topic: string, round: string): Promise<string[]> {
   const committed: string[] = []
   const open = new Map<string, string[]>()

@@ -1,5 +1,5 @@
 // Requests that prepare or inspect a cluster. `bootstrap` contains the addresses of all its brokers, and a change is
-// complete when each of them knows it.
+// complete when every broker knows of the change.
 import assert from 'node:assert/strict'
 import { connect } from '../../clients/connection.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'

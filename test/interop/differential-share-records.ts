@@ -11,7 +11,10 @@ const [ACCEPT, RELEASE, REJECT, RENEW] = [1, 2, 3, 4]
 
 type Range = readonly [firstOffset: number, lastOffset: number, ...types: number[]]
 
-/** Returns functions for the requests of one member. Each request takes the next session epoch unless it names one. */
+/**
+ * Returns functions for the requests of one member. Each request takes the next session epoch unless the caller passes
+ * an epoch.
+ */
 async function memberOn(stage: Stage, version: number) {
   const { groupId, topicId } = await queueOn(stage)
   await stage.send(alterShareGroupOffsets, 0, { groupId, topics: [startingAt(stage.tag, 0, 0)] })
@@ -56,7 +59,7 @@ const sessions: Scenario = {
       topics: [{ topicId: id, partitions: [{ partitionIndex }] }]
     })
     // Acquires the remaining records. The first fetch of the next session then has to wait until closing this session
-    // has released them.
+    // has released the records.
     await fetch('last batch')
     await acknowledge('closes', [], { shareSessionEpoch: -1, topics: [] })
     await fetch('released by closing', [], { shareSessionEpoch: 0 })

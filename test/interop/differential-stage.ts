@@ -146,7 +146,7 @@ const OWN: Record<string, unknown[]> = {
 export const MESSAGE = '<message>'
 const isMessage = (key: string): boolean => key === 'errorMessage' || key === 'batchIndexErrorMessage'
 /** Replaces an error message by a fixed text, so that brokers may have different messages. Kafka's messages for "no
- *  error" are removed, because a broker may also send none. */
+ *  error" are removed, because a broker may also omit the message. */
 const messageOf = (text: unknown, isError: boolean): unknown =>
   isError || text === 'NONE' || text === '' ? MESSAGE : text
 

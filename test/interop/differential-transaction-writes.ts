@@ -15,8 +15,8 @@ import type { Scenario, Stage } from './differential-stage.ts'
 import { RECORD_TIME, startedProducer, type WireProducer } from './wire-producer.ts'
 
 const READ_COMMITTED = 1
-/** A marker's timestamp is years later than those of the records, which would normally roll the segment. This setting
- *  prevents that, because Kafka reads only one segment for a fetch. */
+/** A marker's timestamp is years later than the records' timestamps, so the marker would normally roll the segment.
+ *  This setting prevents the roll, because Kafka reads only one segment for a fetch. */
 const ONE_SEGMENT = { 'segment.ms': String(Number.MAX_SAFE_INTEGER) }
 
 /** Compares the batches and the producers of partition 0 of the topic `stage.tag`. */

@@ -151,8 +151,8 @@ export function differencesOf(expected: unknown, actual: unknown, path: string):
     const keys = new Set([...Object.keys(expected), ...Object.keys(actual)])
     return [...keys].flatMap(key => differencesOf(expected[key], actual[key], `${path} .${key}`))
   }
-  // If Apache Kafka has an error message, moldau may have another one or none. If there is no error, moldau must have
-  // no message, because some clients (kafkajs) treat every message as an error.
+  // If Apache Kafka has an error message, moldau may have a different message or no message. If there is no error,
+  // moldau must have no message, because some clients (kafkajs) treat every message as an error.
   if (expected === MESSAGE && (actual === null || actual === MESSAGE)) return []
   return Object.is(expected, actual) ? [] : [`${path}: ${JSON.stringify(expected)} | ${JSON.stringify(actual)}`]
 }

@@ -107,8 +107,8 @@ export class Scene {
           partition,
           value: String(sent.length + partition)
         }))
-        // When kafkajs repeats a call, it skips the brokers that have responded, also for partitions that have moved to
-        // them, and reports success. So each call has one partition.
+        // When kafkajs repeats a call, it skips the brokers that have responded, even if a failed partition has moved
+        // to one of these brokers, and still reports success. So each call has one partition.
         await Promise.all(messages.map(message => producer.send({ topic: this.name, messages: [message] })))
         sent.push(...messages.map(each => each.value))
         await sleep(25)

@@ -66,11 +66,11 @@ interface Scene {
   readonly remote: Remote
   readonly load: Load
   readonly checks: Checks
-  /** The number of members in each group. Each one has one partition. */
+  /** The number of members in each group. Each member has one partition. */
   readonly members: number
 }
 
-/** Two topics with records in all partitions. Records are added to the first one all the time. */
+/** Two topics with records in all partitions. Records are added to the first topic all the time. */
 class Load {
   readonly busy: string
   readonly idle: string

@@ -94,8 +94,8 @@ async function checkQuorum(target: Target, tools: Tools, checks: Checks): Promis
   })
 }
 
-/** Runs the tool that compares all replicas from their beginning. It does not end by itself, so it is stopped as soon
- *  as its output matches `said`. */
+/** Runs the tool that compares all replicas from their beginning. The tool does not end by itself, so it is stopped as
+ *  soon as its output matches `said`. */
 async function compareReplicas(target: Target, topic: string, tools: Tools, said: RegExp): Promise<string> {
   const args = ['--broker-list', target.bootstrap, '--topics-include', topic, '--time', '-2']
   const tool = tools.launch('kafka-replica-verification', [...args, '--report-interval-ms', '1000'])
@@ -160,8 +160,8 @@ async function checkReplicas(target: Target, topic: string, tools: Tools, checks
   )
 }
 
-/** Changes a value in the first batch, and corrects the checksum. So only a comparison of the replicas can find
- *  this. */
+/** Changes a value in the first batch, and corrects the checksum. So only a comparison of the replicas can find the
+ *  change. */
 function alter(file: string): void {
   const bytes = readFileSync(file)
   bytes.write('VALUE', bytes.indexOf('value'))

@@ -21,7 +21,10 @@ export async function checkAdmin(kafka: Kafka, target: Target, checks: Checks): 
   }
 }
 
-/** Like assert.rejects. kafkajs may put the errors of several topics into one. In that case, one of them must match. */
+/**
+ * Like assert.rejects. kafkajs may put the errors of several topics into one error. In that case, one of the inner
+ * errors must match.
+ */
 async function rejects(promise: Promise<unknown>, pattern: RegExp): Promise<void> {
   await assert.rejects(promise, (error: Error & { errors?: Error[] }) => {
     const messages = [error, ...(error.errors ?? [])].map(({ message }) => message).join('\n')

@@ -123,7 +123,7 @@ async function runAll(target: Target, checks: Checks, pass: Pass): Promise<void>
   const entries = entriesOf(pass, target).filter(entry => checks.wants(entry.title))
   if (entries.length === 0) return checks.skip('all', 'the options select no test of this suite')
   // The tests spend most of their time waiting, so several of them run at the same time. The tests that are marked
-  // `alone` must not do so.
+  // `alone` must run on their own.
   const together = entries.filter(entry => !entry.flags.includes('alone'))
   const again: Entry[] = []
   const lane = async (): Promise<void> => {

@@ -1,5 +1,5 @@
-// The consumer, share and streams groups of the suite `move`. Each broker must accept the members that the previous one
-// has stored, read its share state, and load the tombstones of the groups that it has deleted.
+// The consumer, share and streams groups of the suite `move`. Each broker must accept the members that the previous
+// broker has stored. It must also read that broker's share state, and load the tombstones of deleted groups.
 
 import assert from 'node:assert/strict'
 import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'

@@ -1,4 +1,4 @@
-// The transactions of the suite `move`. Each broker ends the transactions that the previous one has left open, and
+// The transactions of the suite `move`. Each broker ends the transactions that the previous broker has left open, and
 // leaves new ones open: one to commit and one to abort, with each of the two protocols.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'

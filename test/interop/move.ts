@@ -1,5 +1,5 @@
-// Three brokers use the same data directory, one after the other: moldau, Apache Kafka, and moldau again. Each one
-// reads the records, topics, settings, groups and transactions of the previous one. At the end moldau is killed, and
+// Three brokers use the same data directory, one after the other: moldau, Apache Kafka, and moldau again. Each broker
+// reads the records, topics, settings, groups and transactions of its predecessor. At the end moldau is killed, and
 // Kafka recovers the directory.
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'

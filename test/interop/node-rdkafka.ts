@@ -19,7 +19,8 @@ export const nodeRdkafka: Suite = {
     if (target.fast) return checks.skip('all', 'left out by --fast')
     await createTopics(target)
     const allowed = allowList()
-    // This test in the file `both` has to run alone. If other tests run beside it, it hangs, even with Apache Kafka.
+    // This test in the file `both` has to run alone. It hangs if other tests run at the same time, even with Apache
+    // Kafka.
     const stalls = "should emit 'partition.eof' events in consumeLoop"
     for (const file of new Set(allowed.map(title => title.split(' | ')[0] ?? ''))) {
       const wanted = allowed.filter(title => title.startsWith(`${file} | `))

@@ -1,5 +1,5 @@
-// queue() uses only Kafka's protocol. This suite runs its scenarios on the tested broker, and then on an Apache Kafka
-// (4.2 or later) with as many nodes.
+// queue() uses only Kafka's protocol. This suite runs the queue scenarios on the tested broker, and then on Apache
+// Kafka (4.2 or later) with the same number of nodes.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { join } from 'node:path'

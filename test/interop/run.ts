@@ -109,8 +109,8 @@ const longSuites: Suite[] = [
   librdkafkaConsumerAcls
 ]
 
-/** These suites mostly wait for the timers of their clients. The fast run has two of them running at a time, the longest
- *  first, and never beside a suite that keeps the processor busy. */
+/** These suites mostly wait for the timers of their clients. The fast run executes two of them at a time, the longest
+ *  first, and never together with a suite that keeps the processor busy. */
 const waitingSuites: Suite[] = [librdkafka, librdkafkaThreeNoAutoCreate, kafkajs, librdkafkaThree, kcat]
 
 interface Options {

@@ -1,5 +1,5 @@
 // The application that runs while a cluster is secured: a kafkajs producer with acks=all and a member of a group. It
-// records events in the same way as the soak test's clients, which cannot be used here because they cannot log in.
+// records events in the same way as the soak test's clients, but can also log in, which those clients cannot.
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Consumer, type Kafka, Partitioners, type Producer } from 'kafkajs'
 import { GROUP, idOf, type Notes, TOPIC } from '../../scripts/soak-real-load.ts'

@@ -99,7 +99,7 @@ export class Stage {
     })
   }
 
-  /** Changes the settings of one node after the other, and restarts it. */
+  /** For each node in turn, changes the settings and restarts the node. */
   async restartEach(changesOf: (node: SecuringNode) => Changes): Promise<void> {
     for (const node of this.nodes) {
       writeFileSync(node.file, editProperties(readFileSync(node.file, 'utf8'), changesOf(node), 'Security'))

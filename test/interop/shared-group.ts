@@ -37,7 +37,8 @@ async function share(target: Target, group: Group): Promise<void> {
   await createTopic(kafkaOf(target), topic, PARTITIONS)
   const scene = new Scene(target, group, topic, remote, await RecordWriter.open(remote))
   try {
-    // The first member is the leader of the group, and computes the assignment: first the other client, then moldau.
+    // The first member is the leader of the group, and computes the assignment. The other client takes this role first,
+    // and then moldau does.
     const stop = await scene.join()
     await scene.isShared(PARTITIONS)
     const first = scene.consume()

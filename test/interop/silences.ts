@@ -24,7 +24,9 @@ export class Silences {
     this.#delay.reset()
   }
 
-  /** The longest time without an acknowledgement since `begin`, in any partition. It may still be going on. */
+  /**
+   * The longest time without an acknowledgement since `begin`, in any partition. That period may not have ended yet.
+   */
   get longestMs(): number {
     for (let partition = 0; partition < this.#lastAckMs.length; partition++) this.#note(partition)
     return Math.max(0, Math.max(...this.#longestMs) - this.#delay.max / NANOSECONDS_PER_MS)

@@ -1,6 +1,7 @@
-// Kafka Streams counts words with exactly_once_v2 (WordCount.java), on this broker and on Apache Kafka. While it runs,
-// it is restarted and killed, and the brokers are killed. For each word, the output must be 1, 2, 3, ... up to its count.
-// With group.protocol=streams (KIP-1071), a second process runs all the time, and each process has standby tasks.
+// Kafka Streams counts words with exactly_once_v2 (WordCount.java), on this broker and on Apache Kafka. Meanwhile, the
+// application is restarted and killed, and the brokers are killed. For each word, the output must be 1, 2, 3, ... up to
+// its count. With group.protocol=streams (KIP-1071), a second process runs all the time, and each process has standby
+// tasks.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -124,8 +125,8 @@ async function countWords(target: Target, tools: Tools, protocol: Protocol): Pro
       await stop(second, 'SIGTERM')
       await deleteWithTools(target, tools)
     }
-    // Appends an end record to each partition. Once the reader has got these, it has read all output of the
-    // application.
+    // Appends an end record to each partition. Once the reader has received the end records, it has read all output of
+    // the application.
     const ends = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, key: 'end', value: '0' }))
     await send(patientKafka(bootstrap), topic, ends)
     await until('the end of the output', LIMIT_MS, () => reader.output.end?.length === PARTITIONS || undefined)

@@ -42,9 +42,9 @@ const ownPrograms = ['ToolServer', 'VerifiableConsumers'] as const
 
 export type ToolName = keyof typeof mainClasses
 
-/** Finds the program that starts Kafka's tools. MOLDAU_KAFKA_TOOLS names it; otherwise a file beside the repository is
- *  used, if it exists. The program reads the version of Kafka from KAFKA_VERSION. Kafka 4.4 is the version that moldau
- *  is compared with. */
+/** Finds the program that starts Kafka's tools. MOLDAU_KAFKA_TOOLS names the program; otherwise a file beside the
+ *  repository is used, if it exists. The program reads the version of Kafka from KAFKA_VERSION. Kafka 4.4 is the
+ *  version that moldau is compared with. */
 export function findTools(): string | undefined {
   process.env.KAFKA_VERSION ??= '4.4.0'
   const named = process.env.MOLDAU_KAFKA_TOOLS

@@ -1,5 +1,5 @@
 // Transactions of kafkajs and of the Java client: commit, abort, offsets of a group, and fencing. The checks run at
-// transaction.version 2 and 0, because the Java client chooses its protocol by this level.
+// transaction.version 2 and 0, because the Java client chooses its protocol according to this feature level.
 import assert from 'node:assert/strict'
 import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'

@@ -21,9 +21,9 @@ import { checkTransactionsAfterUpgrade, expectNoTransactions } from './upgrade-t
 
 const PARTITIONS = 6
 const NODE_IDS = [1, 2, 3]
-/** A leader that stops cleanly moves its leaderships first. If it did not, its partitions would have no leader until
- *  its session of 6 seconds has ended. Only the full run enforces this limit. The fast run just prints the measured
- *  time, because it must also pass on a busy machine. */
+/** A leader that stops cleanly moves its leaderships first. Otherwise its partitions would have no leader until its
+ *  session of 6 seconds has ended. Only the full run enforces this limit. The fast run just prints the measured time,
+ *  because it must also pass on a busy machine. */
 const LONGEST_SILENCE_MS = 1000
 const HEAL_LIMIT_MS = 60_000
 /** After each upgraded node, both versions run together for this time. */

@@ -1,5 +1,5 @@
-// Kafka's tools change the voters of a moldau cluster. In the long run, Apache Kafka and moldau also use each other's
-// directories at kraft.version 1.
+// Kafka's tools change the voters of a moldau cluster. In the full test run, Apache Kafka and moldau also use each
+// other's directories at kraft.version 1.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -66,8 +66,8 @@ async function checkTools(nodes: RoleNodes, tools: Tools, checks: Checks): Promi
   })
 }
 
-/** The controllers 1 and 2 are the initial voters, so a metadata record is committed only if both have it. Node 3 is a
- *  broker. */
+/** The controllers 1 and 2 are the initial voters, so a metadata record is committed only if both controllers have the
+ *  record. Node 3 is a broker. */
 async function checkDirectories(nodes: RoleNodes, tools: Tools, checks: Checks): Promise<void> {
   const ids = [1, 2, 3]
   for (const id of ids) nodes.configure(id, id === 3 ? 'broker' : 'controller', [1, 2], SNAPSHOTS)

@@ -65,7 +65,7 @@ export class WireProducer {
     return this
   }
 
-  /** Takes the id and the epoch from a response, if it has them. */
+  /** Takes the id and the epoch from a response, if the response contains them. */
   continueAs({ producerId, producerEpoch }: Omit<Identity, 'transactionalId'>): void {
     if (producerId < 0) return
     this.identity = { ...this.identity, producerId, producerEpoch }

@@ -1,5 +1,5 @@
-// A real broker process for tests, with its own port and directory. The test stops or kills it. When the test ends, a
-// process that is still running is killed.
+// A real broker process for tests, with its own port and directory. The test stops or kills the process. When the test
+// ends, a process that is still running is killed.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'

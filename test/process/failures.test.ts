@@ -165,7 +165,7 @@ test('if a segment is unreadable, fetches from this segment fail, and other part
   await broker.stop()
 })
 
-test('a partition that lacks synced records goes offline and is not truncated; other partitions continue', async t => {
+test('a partition that has lost synced records goes offline untruncated; other partitions keep working', async t => {
   const directory = join(t.testdir(), 'data')
   const set = { 'replica.high.watermark.checkpoint.interval.ms': 50 }
   const broker = await BrokerProcess.start({ directory, set })

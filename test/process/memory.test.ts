@@ -1,5 +1,6 @@
 // Whatever clients do, the memory of a broker with default settings stays below 512 MB. Group members keep their
-// sessions, and every client eventually gets its response. If the broker grows far beyond the limit, the test kills it.
+// sessions, and every client eventually gets its response. If the broker grows far beyond the limit, the test kills the
+// broker.
 import { existsSync, readFileSync } from 'node:fs'
 import net from 'node:net'
 import { join } from 'node:path'
@@ -166,7 +167,8 @@ test('memory stays within its limit if 1,000 clients fetch 50 MB and do not read
   const frame = fetchOf('big', partitions, 50 * MIB)
   const sockets = await openedMany(broker.port, 1000)
   for (const socket of sockets) socket.write(Buffer.concat([frame, frame]))
-  // These clients do not read their responses yet. Another client does, and must get a response to each request.
+  // These clients do not read their responses yet. Another client reads its responses, and must get a response to each
+  // request.
   const reader = await opened(broker.port)
   for (let round = 0; round < 20; round++) {
     reader.write(frame)
@@ -198,8 +200,8 @@ test('memory stays within its limit if 1,000 connections send half of a 100 MB f
   await eventually(async () => (await figure('moldau_memory_waiting')) === 999)
   // In the meantime, clients with requests of normal size still get their answers.
   for (let i = 0; i < 10; i++) await send(connection, { topic: 'big', partition: 0, records: large(1000_000) })
-  // When one large request is complete, the broker reads the next one. It ignores the requests of the clients that have
-  // disconnected, and answers the others.
+  // When one large request is complete, the broker reads the next request. It ignores the requests of disconnected
+  // clients, and answers those of connected clients.
   for (const each of others) each.socket.destroy()
   await Promise.all(
     [first, second, third].map(async half => {

@@ -1,5 +1,5 @@
-// Large fetches that go from the file to the socket (moldau.sendfile), with a real process and clients that stop
-// reading.
+// Tests large fetches that are sent directly from the file to the socket (moldau.sendfile). Uses a real broker process,
+// and clients that stop reading.
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
@@ -25,7 +25,7 @@ const request = {
   ]
 }
 
-/** Two partitions of 7 MB, which is more than the buffers of a socket take. */
+/** Two partitions of 7 MB, which is more than the buffers of a socket can hold. */
 async function filled(t: Test, sendfile: boolean) {
   const directory = t.testdir()
   const broker = await BrokerProcess.start({
@@ -44,7 +44,7 @@ async function filled(t: Test, sendfile: boolean) {
   return { broker, connection, stored, directory }
 }
 
-/** The number of descriptors of the second partition's segment. */
+/** Counts the broker's open file descriptors for the segment of the second partition. */
 function descriptors({ pid }: BrokerProcess): number {
   return readdirSync(`/proc/${pid}/fd`).filter(fd => {
     try {
@@ -68,7 +68,7 @@ async function deleteTopic(connection: Connection, directory: string): Promise<v
   await until('the topic is deleted', 30_000, () => !existsSync(`${directory}/t-1`) || undefined)
 }
 
-test('a consumer that pauses gets the stored bytes, even if the topic is deleted meanwhile', { skip }, async t => {
+test('a paused consumer gets the stored bytes, even if the topic is deleted during the pause', { skip }, async t => {
   const { broker, connection, stored, directory } = await filled(t, true)
   const socket = await stalledFetch(broker)
   await deleteTopic(connection, directory)
@@ -81,7 +81,7 @@ test('a consumer that pauses gets the stored bytes, even if the topic is deleted
   await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
 })
 
-test('consumers that disconnect during a response leave no descriptor, and harm no other consumer', {
+test('consumers that disconnect during a response leak no file descriptor, and affect no other consumer', {
   skip
 }, async t => {
   const { broker, connection, stored, directory } = await filled(t, true)
@@ -111,7 +111,7 @@ test('a large fetch over loopback switches its socket to the congestion control 
   t.match(sockets.stdout, /\breno\b/)
 })
 
-test('written bytes count as cached, and bytes that were never read or written do not', { skip }, async t => {
+test('cachedBytes counts written bytes, but not bytes that were never read or written', { skip }, async t => {
   const files = new NodeFiles()
   const fd = files.open(`${t.testdir()}/sparse`, 'create')
   files.writev(fd, [Buffer.alloc(100_000, 1)], 0)

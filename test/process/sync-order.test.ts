@@ -84,7 +84,7 @@ function unsynced(answered: readonly Answered[], events: readonly Recorded[]): A
   })
 }
 
-test('with the flush policy group-commit, every acks=all response is sent after the sync of its batch', async t => {
+test('with the flush policy group-commit, every acks=all response is sent after its batch is synced', async t => {
   const { answered, events } = await run(t.testdir(), 'group-commit')
   t.equal(answered.length, ANSWERS)
   t.same(unsynced(answered, events), [])
@@ -92,7 +92,7 @@ test('with the flush policy group-commit, every acks=all response is sent after 
   t.ok(syncs < ANSWERS, `${syncs} syncs: one sync covers several responses`)
 })
 
-test('with the flush policy page-cache, the check detects that responses are sent before the sync', async t => {
+test('with the flush policy page-cache, the sync-order check finds responses sent before the sync', async t => {
   const { answered, events } = await run(t.testdir(), 'page-cache')
   t.equal(answered.length, ANSWERS)
   t.equal(unsynced(answered, events).length, ANSWERS)

@@ -216,7 +216,7 @@ test('a message that does not fit into the remaining output buffer is encoded co
     sink.raw(Buffer.alloc(64 * 1024 - rest - 512))
     sink.finish()
     // `finish` starts a new slab if fewer than 512 bytes are free, so the code above has left 512 extra bytes. Lowering
-    // the limit takes them away, so that the next message can reach the end of the slab.
+    // the limit removes these extra bytes, so that the next message can reach the end of the slab.
     sink.limit -= 512
     const write = (): Buffer => {
       sink.begin()

@@ -66,7 +66,7 @@ test('the pool never reuses memory that is marked as lent', async t => {
   t.ok(bytes.every(byte => byte === 7))
 })
 
-test('a slab that is added twice to the same Holds object is released only once', async t => {
+test('a slab that is added twice to the same set of held memory (Holds) is released only once', async t => {
   const pool = new MemoryPool()
   pool.isPoisonous = true
   const bytes = pool.take(MIB).fill(7)
@@ -82,7 +82,7 @@ test('a slab that is added twice to the same Holds object is released only once'
   t.throws(() => slab.letGo(), 'a slab without a hold cannot be released')
 })
 
-test('when a slab is full, the callback that releases it runs once, and the pool then reuses the slab', async t => {
+test('when a slab is full, its release callback runs once, and the pool then reuses the slab', async t => {
   const pool = new MemoryPool()
   const slow = pool.take(100)
   let left = 0

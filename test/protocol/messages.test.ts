@@ -1,5 +1,6 @@
 // Compares every API at every version with bytes that Kafka 4.4.0 wrote. Both codecs must decode the bytes to the same
-// JSON as Kafka, and encode it to the same bytes. Also checks the registry, the header versions and the error table.
+// JSON as Kafka, and encode that JSON to the same bytes. Also checks the registry, the header versions and the error
+// table.
 
 import { test } from 'tap'
 import { APIS, apiByKey, apisOf, isOffered } from '../../protocol/apis.ts'
@@ -107,8 +108,8 @@ test("encoding an empty object produces a message with Kafka's default values", 
   const wrong: string[] = []
   for (const vector of vectors.filter(each => each.case === 'default')) {
     const of = messageOf(vector)
-    // There is one difference from Kafka: an omitted errorMessage is null here, because clients treat an empty one as
-    // an error. So the draft contains Kafka's value.
+    // There is one difference from Kafka: an omitted errorMessage is null here, because clients treat an empty message
+    // as an error. So the draft contains Kafka's value.
     const draft =
       'errorMessage' in of.fields && 'errorMessage' in vector.json ? { errorMessage: vector.json.errorMessage } : {}
     const hex = encodeBody(codecOf(of, vector.version), draft).toString('hex')
@@ -233,7 +234,7 @@ test('the largest int64 is decoded as INT64_MAX where the schema allows it', asy
   }
 })
 
-test("the error table has Kafka's codes and names, and a message for each", async t => {
+test("the error table has Kafka's error codes and names, and a message for each error", async t => {
   const expected = golden<{ code: number; name: ErrorName; retriable: boolean }>('errors.jsonl')
   t.equal(Object.keys(ErrorCode).length, expected.length)
   for (const { code, name, retriable } of expected) {

@@ -40,7 +40,7 @@ test('a follower fetches from the end of its synced records', async t => {
   t.strictSame(askOf(follower), { leaderEpoch: 5, fetchOffset: 7, lastFetchedEpoch: 3, logStartOffset: 0 })
 })
 
-test('a follower appends and syncs the fetched records before it fetches the next ones', async t => {
+test('a follower appends and syncs the fetched records before it sends its next fetch', async t => {
   const follower = followerOf(7)
   t.strictSame(step(follower, answer(follower, { hasRecords: true, highWatermark: 9 })), [{ kind: 'append' }])
   t.equal(askOf(follower), null, 'no fetch while the log appends')
@@ -52,7 +52,7 @@ test('a follower appends and syncs the fetched records before it fetches the nex
   t.equal(askOf(follower)?.fetchOffset, 8)
 })
 
-test("a follower's high watermark follows the leader's up to its own log end offset, and never moves back", async t => {
+test("a follower adopts the leader's high watermark, capped at its own log end, and never lowers it", async t => {
   const follower = followerOf(7, { highWatermark: 3 })
   t.strictSame(step(follower, answer(follower, { highWatermark: 5 })), [{ kind: 'advance-high-watermark', to: 5 }])
   t.strictSame(step(follower, answer(follower, { highWatermark: 4 })), [])
@@ -60,7 +60,7 @@ test("a follower's high watermark follows the leader's up to its own log end off
   t.equal(followerOf(7, { highWatermark: 12 }).highWatermark, 7)
 })
 
-test("a follower's log start offset follows the leader's up to the high watermark", async t => {
+test("a follower adopts the leader's log start offset, capped at the high watermark", async t => {
   const follower = followerOf(7)
   t.strictSame(step(follower, answer(follower, { highWatermark: 5, logStartOffset: 4 })), [
     { kind: 'advance-high-watermark', to: 5 },
@@ -84,7 +84,7 @@ test('a follower ignores the response to an outdated fetch', async t => {
   t.equal(next.highWatermark, 0)
 })
 
-test('a follower truncates its log to the offset up to which both logs agree, whatever its high watermark', async t => {
+test("a follower truncates its log where it diverges from the leader's, regardless of the high watermark", async t => {
   const cases = [
     {
       what: 'the leader ends the epoch earlier',
@@ -139,7 +139,7 @@ test('a follower truncates its log to the offset up to which both logs agree, wh
   )
 })
 
-test('a follower truncates committed records if an unclean election has removed them from the leader', async t => {
+test('a follower truncates committed records if the leader from an unclean election does not have them', async t => {
   const follower = followerOf(9, { highWatermark: 8 })
   const own = { leaderEpoch: 3, endOffset: 9 }
   step(follower, answer(follower, { divergingEpoch: { epoch: 3, endOffset: 5 }, ownEnd: own }))

@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { hasTooFewTakers, type Input, isUnderMinIsr, step } from '../../replication/leader.ts'
 import { advance, fetched, leaderOf, propose } from './leader-fixture.ts'
 
-test('a follower with a full disk leaves the in-sync set at once, and joins when it accepts records again', async t => {
+test('a follower with a full disk leaves the ISR at once, and rejoins when it can store records again', async t => {
   const leader = leaderOf([1, 2, 3], { min: 2 })
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
   step(leader, fetched(3, 5))
@@ -21,7 +21,7 @@ test('a follower with a full disk leaves the in-sync set at once, and joins when
   t.strictSame(step(leader, fetched(2, 6)), [propose([1, 3, 2], 8)])
 })
 
-test('a follower with a full disk stays in sync if min.insync.replicas needs it, and producers get errors', async t => {
+test('a follower with a full disk stays in the ISR to meet min.insync.replicas, and producers get errors', async t => {
   const leader = leaderOf([1, 2], { min: 2 })
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
   t.strictSame(

@@ -32,7 +32,7 @@ test('min.insync.replicas is capped at the replication factor', async t => {
   t.strictSame(step(leader, { kind: 'synced', syncedEndOffset: 1 }), [advance(1)])
 })
 
-test('a new leader starts with the stored high watermark, but not beyond the end of its log', async t => {
+test('a new leader starts with the stored high watermark, capped at its log end offset', async t => {
   t.equal(leaderOf([1], { highWatermark: 9, end: 4 }).highWatermark, 4)
   t.equal(leaderOf([1], { highWatermark: 2, end: 4 }).highWatermark, 2)
   const leader = leaderOf([1], { highWatermark: 2, end: 4 })
@@ -52,14 +52,14 @@ test('a record is committed once every in-sync follower has fetched from a highe
   t.strictSame(step(leader, fetched(3, 5)), [advance(5)])
 })
 
-test("the high watermark does not pass the leader's own synced end, even if followers have fetched more", async t => {
+test("the high watermark never exceeds the leader's synced offset, even if followers have fetched more", async t => {
   const leader = leaderOf([1, 2])
   step(leader, { kind: 'appended', logEndOffset: 5 })
   t.strictSame(step(leader, fetched(2, 5)), [])
   t.strictSame(step(leader, { kind: 'synced', syncedEndOffset: 5 }), [advance(5)])
 })
 
-test('the high watermark waits for a silent follower until the controller removes it from the in-sync set', async t => {
+test('the high watermark waits for a silent follower until that follower is removed from the ISR', async t => {
   const leader = leaderOf([1, 2, 3])
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
   step(leader, fetched(2, 5, 50))
@@ -83,7 +83,7 @@ test('a follower that is only one fetch behind the leader stays in sync', async 
   t.strictSame(step(leader, { kind: 'ticked', nowMs: 111 }), [propose([1])])
 })
 
-test('a follower that reaches the high watermark joins the in-sync set with its registered broker epoch', async t => {
+test('a follower that reaches the high watermark is added to the ISR under its registered broker epoch', async t => {
   const leader = leaderOf([1, 2], { isr: [1] })
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
   t.strictSame(
@@ -101,7 +101,7 @@ test('a follower that reaches the high watermark joins the in-sync set with its 
   t.equal(leader.highWatermark, 6, 'a fenced follower does not hold the high watermark back')
 })
 
-test("a follower joins the in-sync set only when it has all records before the leader's epoch", async t => {
+test('a follower joins the in-sync set only when it has all records of earlier leader epochs', async t => {
   const leader = leaderOf([1, 2], { isr: [1], end: 8, highWatermark: 3, min: 2 })
   t.strictSame(step(leader, fetched(2, 5)), [])
   t.strictSame(step(leader, fetched(2, 8)), [propose([1, 2])])
@@ -114,7 +114,7 @@ test('below min.insync.replicas the high watermark does not advance', async t =>
   t.strictSame(step(leader, { kind: 'configured', minInsyncReplicas: 1, replicaLagTimeMaxMs: LAG_MS }), [advance(5)])
 })
 
-test('the leader ignores a response to AlterPartition that is older than its metadata', async t => {
+test("the leader ignores an AlterPartition response that is older than the leader's metadata", async t => {
   const leader = leaderOf([1, 2])
   step(leader, { kind: 'isr-decided', isr: [1], partitionEpoch: 9, nowMs: 1 })
   step(leader, { kind: 'isr-decided', isr: [1, 2], partitionEpoch: 8, nowMs: 2 })
@@ -230,7 +230,7 @@ test('the high watermark does not wait for a follower that has restarted and los
   }
 })
 
-test('the high watermark waits for a caught-up follower, but not after the follower has restarted', async t => {
+test('the high watermark waits for a caught-up follower outside the ISR, unless that follower restarts', async t => {
   const eligible = new Map([[2, 20]])
   const returns = [
     { from: 3, brokerEpoch: 20 },

@@ -1,4 +1,4 @@
-// Compares the metadata image with files that Kafka 4.3.1 wrote. An image from Kafka's log must equal the one from
+// Compares the metadata image with files that Kafka 4.3.1 wrote. An image from Kafka's log must equal the image from
 // Kafka's snapshot, and must produce the same records again. Other tests cover what these files do not contain.
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -60,7 +60,7 @@ test("a metadata image loaded from Kafka's snapshot is written back as the same 
   t.equal(image.acls.size, 1)
 })
 
-test("replaying Kafka's metadata log gives the image of its snapshot", async t => {
+test("replaying Kafka's metadata log gives the same image as loading Kafka's snapshot", async t => {
   t.strictSame(said(imageOf(logRecords(89))), said(imageOf(snapshotRecords(snapshotBytes, SNAPSHOT))))
   const whole = imageOf(logRecords())
   t.ok(whole.topicsByName.size > 0)
@@ -131,7 +131,7 @@ test('each change of a partition raises its partition epoch; a new leader also r
   t.equal(image.partition(TOPIC_ID, 0)?.partitionEpoch, 8, 'a change without effect does not raise the epoch')
 })
 
-test('broker records register, fence, unfence and remove a broker in the metadata image', async t => {
+test('metadata records can register, fence, unfence and remove a broker in the metadata image', async t => {
   const image = small()
   const change = (fields: object) => {
     image.apply(recordAt(LEVEL, 'BrokerRegistrationChangeRecord', { brokerId: 1, brokerEpoch: 5, ...fields }))
@@ -152,7 +152,7 @@ test('broker records register, fence, unfence and remove a broker in the metadat
   t.equal(image.brokers.size, 0)
 })
 
-test('controllers are registered and unregistered in the metadata image, and an unknown one is an error', async t => {
+test('the metadata image tracks controller registrations; unregistering an unknown controller fails', async t => {
   const image = small()
   const delta = new MetadataDelta()
   const gone = recordAt(LEVEL, 'UnregisterControllerRecord', { controllerId: 3 })
@@ -164,7 +164,7 @@ test('controllers are registered and unregistered in the metadata image, and an 
   t.throws(() => image.apply(gone), { code: 'ERR_LOG_CORRUPT' })
 })
 
-test('a metadata delta contains all changes except those of topics that were deleted again', async t => {
+test('a metadata delta contains all changes, except changes of topics that were later deleted', async t => {
   const delta = new MetadataDelta()
   const image = small()
   const twoId = 'TZbz6C0bQ0eHkItsrx7mlA'
@@ -193,7 +193,7 @@ test('a deleted topic loses its settings in the metadata image', async t => {
   t.equal(image.configs(2, 'orders').size, 0)
 })
 
-test('records of a metadata transaction take effect at its end, and never if it is aborted (KIP-868)', async t => {
+test('records of a metadata transaction apply only when it ends, and never if it is aborted (KIP-868)', async t => {
   const image = small()
   const begin = recordAt(LEVEL, 'BeginTransactionRecord', { name: 'x' })
   const remove = recordAt(LEVEL, 'RemoveTopicRecord', { topicId: TOPIC_ID })
@@ -278,7 +278,7 @@ test('a cluster with an unknown kraft.version is refused, and the error names th
   t.throws(() => [...metadataBatches(control(5, '0000000200'))], refusal)
 })
 
-test('a cluster with unsupported features is refused, and the error names them', async t => {
+test('a cluster with unsupported features is refused, and the error names these features', async t => {
   const ofKafka = [...snapshotRecords(snapshotBytes, SNAPSHOT)]
   const later = recordAt(LEVEL, 'FeatureLevelRecord', { name: 'group.version', featureLevel: 2 })
   t.throws(() => checkFeatures(imageOf([...ofKafka, later])), {

@@ -36,7 +36,7 @@ test('replicas lose no committed record in any order of crashes, elections and l
   t.ok(commits > 300, `${commits} records were committed`)
 })
 
-test('a follower ignores the response to a fetch from before a truncation, even if its log has regrown', async t => {
+test('a follower ignores the response to a fetch sent before a truncation, even if the log has regrown', async t => {
   const cluster = new Cluster()
   const moves = [
     ...[

@@ -151,8 +151,8 @@ export class Cluster {
     }
   }
 
-  /** Whether a follower may remove all records at and after `from`. It may if each of them differs from the committed
-   *  record at the same offset. */
+  /** Whether a follower may remove all records at and after `from`. This is allowed if each of these records differs
+   *  from the committed record at the same offset. */
   #isForeign(node: Node, from: number): boolean {
     return node.items
       .slice(from, this.committed.length)
@@ -216,8 +216,8 @@ export class Cluster {
     node.inbox = []
     node.brokerEpoch = ++this.#registrations
     this.registered.set(node.id, node.brokerEpoch)
-    // The controller removes a restarted node from the in-sync set, unless it is the only member. The node loses its
-    // leadership in any case.
+    // The controller removes a restarted node from the in-sync set, unless the node is the only member. The node loses
+    // its leadership in any case.
     if (this.isr.length > 1) this.isr = this.isr.filter(id => id !== node.id)
     this.partitionEpoch++
     if (this.leaderId === node.id) this.elect(this.isr[0] as number)

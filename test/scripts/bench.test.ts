@@ -64,7 +64,7 @@ test('the load generator changes the sequence number of a batch without encoding
   t.throws(() => placesOf(frame, of(99), 1), /not in its frame/)
 })
 
-test('each frame of the load generator has its own correlation id, whatever its size', async t => {
+test('the load generator gives each frame its own correlation id, whatever the size of the frame', async t => {
   for (const recordBytes of [10, 10_000]) {
     const batch = batchOf({ recordBytes, recordsPerBatch: 1 })
     const frame = produceFrame('topic', [0], 1, batch)
@@ -261,7 +261,7 @@ test('the profile lists self time by function, and system calls by name', async 
   )
 })
 
-test('the benchmark counts only the turns of the event loop between two requests for /metrics', async t => {
+test('the benchmark counts only the event-loop turns that happen between two requests for /metrics', async t => {
   const text = (counts: readonly number[]) =>
     ['0.001', '0.01', '+Inf']
       .map((bound, index) => `moldau_loop_turn_cpu_seconds_bucket{le="${bound}"} ${counts[index]}`)

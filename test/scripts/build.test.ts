@@ -1,5 +1,5 @@
-// Tests the build script with a small project. It builds only after changes, and replaces a program even while it is in
-// use. npm's `prepare` builds the package only if it is installed as a dependency.
+// Tests the build script with a small project. The script builds only after changes, and can replace a program that is
+// in use. npm's `prepare` builds the package only if it is installed as a dependency.
 import { spawn, spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -45,7 +45,7 @@ function build(root: string, words: readonly string[] = [], env: NodeJS.ProcessE
   return new Promise(resolve => child.on('exit', resolve))
 }
 
-test('two builds at the same time produce one program, which stays usable while it is replaced', async t => {
+test('two concurrent builds produce one program, and the program stays usable during the rebuild', async t => {
   const root = clone(t)
   t.same(await Promise.all([build(root), build(root)]), [0, 0])
   t.equal(said(root), 'one')
@@ -88,7 +88,7 @@ test('the build writes only what has changed, and deletes the output of deleted 
   t.equal(said(root), 'two')
 })
 
-test('the V8 code cache is built for the installed version of Node, and the program works without it', async t => {
+test('the V8 code cache is built for the installed Node version; the program also runs without a cache', async t => {
   const root = clone(t)
   t.equal(await build(root), 0)
   const code = join(root, 'build', 'bin', `whole-${process.version}-${process.arch}.cache`)
@@ -102,7 +102,7 @@ test('the V8 code cache is built for the installed version of Node, and the prog
   t.equal(said(root), 'one')
 })
 
-test('the moldau command builds the program in a clone, and explains how to install a package without a build', t => {
+test('in a git clone the moldau command builds the program; in an unbuilt package it explains the fix', t => {
   const root = clone(t)
   copyFileSync(join(project, 'scripts', 'moldau.cjs'), join(root, 'scripts', 'moldau.cjs'))
   const start = () => run(join(root, 'scripts', 'moldau.cjs'))

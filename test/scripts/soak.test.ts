@@ -18,7 +18,7 @@ function run(seed: number, changes: Partial<SavedRun> = {}, statistics: Partial<
   return JSON.stringify({ seed, build: 'a', settings: SETTINGS, violation: null, statistics: counted, ...changes })
 }
 
-test('the soak summary counts each run once, and only complete runs under load with matching options', t => {
+test('the soak summary counts a run once, and only if it was complete, under load, with matching options', t => {
   const sum = sumOf(
     [
       run(1),
@@ -97,7 +97,7 @@ test('the soak summary checks each requirement, and names those that are not met
 
 const SOAK = fileURLToPath(new URL('../../scripts/soak.js', import.meta.url))
 
-test('a second start of the soak continues with the next seed, and saves the options of each run', t => {
+test('a restarted soak test continues with the next seed, and saves the options of each run', t => {
   const file = join(t.testdir(), 'sum')
   const args = [
     SOAK,
@@ -124,7 +124,7 @@ test('a second start of the soak continues with the next seed, and saves the opt
   t.end()
 })
 
-test('the soak refuses invalid numbers with a one-line error', t => {
+test('the soak test refuses invalid numeric options with a one-line error', t => {
   for (const text of ['all', '0', '-1', '1.5', 'NaN', 'Infinity', ' ', '1e99']) {
     t.throws(() => countFrom('faults', text), { code: 'ERR_CONFIG' })
   }
@@ -158,7 +158,7 @@ told.push(tried(() => fs.writeSync(fd, Buffer.from('-gh-'), 1, 2, 10)), fs.readF
 console.log(JSON.stringify(told))
 `
 
-test('a disk quota in the soak behaves as a full disk: a short write, then errors, until there is space', t => {
+test("the soak test's disk quota acts like a full disk: one short write, then errors until space is free", t => {
   const folder = t.testdir()
   const hook = new URL('../../scripts/quota-hook.js', import.meta.url).href
   const flag = join(folder, 'full')

@@ -83,7 +83,7 @@ test('the availability check treats repeated failures of the same disk as one co
   t.end()
 })
 
-test('the simulated admin adds a replica while another one is down, and later removes the added replica', t => {
+test('the simulated admin adds a replica while another replica is down, and later removes the new replica', t => {
   const brokers = [1, 2, 3]
   const whole = { replicas: [1, 2], isr: [1, 2], live: brokers, brokers }
   t.equal(replicasFor(whole), null)

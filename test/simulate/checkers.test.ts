@@ -1,4 +1,4 @@
-// Each checker gets batches, histories and responses that the test constructs. They contain one error, which the
+// Each checker gets batches, histories and responses that the test constructs. Each input contains one error, which the
 // checker must report. Without the error, it must report nothing.
 import { test } from 'tap'
 import {
@@ -113,7 +113,7 @@ test('the checker reports a high watermark that decreases or is above the log en
   t.end()
 })
 
-test('the checker reports a committed batch that is not synced on enough replicas, or that no client sent', t => {
+test('the checker reports a committed batch that too few replicas have synced, or that no client sent', t => {
   const history = new History()
   const first = row({ base: 0, producerId: 5, sequence: 0 })
   sent(history, first)
@@ -136,7 +136,7 @@ test('the checker reports a committed batch that is not synced on enough replica
   t.end()
 })
 
-test('the checker counts a batch on a removed disk as synced only if it was synced on that disk', t => {
+test('the checker counts a removed disk as holding a batch only if the batch was synced on that disk', t => {
   const history = new History()
   const rows = [0, 1, 2].map(base => row({ base }))
   for (const each of rows) sent(history, each)
@@ -242,7 +242,7 @@ test('the checker reports acknowledged batches that are not committed, and wrong
   t.end()
 })
 
-test('the checker reports a committed offset of a group if it has decreased, or if no client committed it', t => {
+test("the checker reports a group's committed offset that has decreased, or that no client has committed", t => {
   const position = new Position()
   position.tried.add(10)
   t.doesNotThrow(() => checkPosition('g', position, -1, -1))
@@ -252,7 +252,7 @@ test('the checker reports a committed offset of a group if it has decreased, or 
   t.end()
 })
 
-test('the checker reports a member that does not continue at the offset of a seek', t => {
+test('the checker reports a member that does not continue at the target offset of a group seek', t => {
   const position = new Position([10])
   t.doesNotThrow(() => checkContinued('g', position, 10), 'without a seek')
   position.movedTo = 4
@@ -333,7 +333,7 @@ test('the checker reports a producer id that was allocated twice', t => {
   t.end()
 })
 
-test('the checker reports a successful operation that is missing in the final metadata', t => {
+test('the checker reports a successful operation whose effect is missing from the final metadata', t => {
   const operations = new Operations()
   const settings = new Map([['min.insync.replicas', '2']])
   const created = (name: string, errorCode: number | undefined) => {

@@ -34,7 +34,9 @@ export interface StoryOptions {
 
 const TOPIC = 'story'
 const PARTITIONS = 3
-/** The pause between two batches. It is short just before a fault, so that batches are in flight when it begins. */
+/**
+ * The pause between two batches. It is short just before a fault, so that batches are in flight when the fault begins.
+ */
 const PAUSE_MS = { usual: 200, beforeFault: 10 }
 const LIMIT_MS = 60_000
 
@@ -140,7 +142,7 @@ class Story {
     await connection.close()
   }
 
-  /** Sends one batch after another. Each one is repeated until it is acknowledged. */
+  /** Sends one batch after another. Each batch is repeated until it is acknowledged. */
   async #produceTo(partition: number): Promise<void> {
     let connection: Connection | null = null
     let n = 0

@@ -47,7 +47,7 @@ test('a controlled shutdown makes partitions and the controller unavailable for 
   }
 })
 
-test('a node with a failing disk hands over its leaderships before it exits, even as the controller', async t => {
+test('a node with a failing disk hands over its leaderships before it exits, even if it is the controller', async t => {
   for (const isController of [true, false]) {
     const world = new World({ seed: 3, brokers: 3 })
     await world.start()
@@ -89,7 +89,7 @@ test('a topic that is requested while the controller changes is created, or repo
   world.end()
 })
 
-test('silent failures lose no acknowledged record, and writes succeed when the sessions have expired', async t => {
+test('silent node failures lose no acknowledged record, and writes resume once the broker sessions expire', async t => {
   for (let seed = 1; seed <= 3; seed++) {
     const story = await tellOfCluster({ seed, rounds: 3, faults: SILENT })
     t.same(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)

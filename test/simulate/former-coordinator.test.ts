@@ -1,5 +1,5 @@
-// A coordinator is cut off from the other brokers and replaced, but clients still reach it. It must not give a
-// transactional program a response from its old state. Whole brokers run in simulated time.
+// A coordinator is cut off from the other brokers and replaced, but clients can still reach the old coordinator. That
+// coordinator must not give a transactional program a response from its old state. Whole brokers run in simulated time.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { BROKER_PORT } from '../../clients/simulate/layout.ts'
@@ -56,8 +56,8 @@ test('a group coordinator that was replaced while isolated refuses to return sta
     t.equal(answer.kind === 'answered' && answer.response.errorCode, ErrorCode.NOT_COORDINATOR)
   }))
 
-// In the old transaction protocol, EndTxn for a later transaction looks the same as a retry of EndTxn for this one. So
-// the former coordinator must not confirm the request as a retry.
+// In the old transaction protocol, EndTxn for a later transaction looks the same as a retry of EndTxn for this
+// transaction. So the former coordinator must not confirm the request as a retry.
 test('a transaction coordinator that was replaced while isolated does not confirm a commit', t =>
   afterReplacement('transaction', async ({ courier, identity }, formerId) => {
     const answer = await courier.ask(formerId, endTxn, 3, { ...identity, committed: true }, LIMIT_MS)

@@ -23,7 +23,7 @@ class GroupStory {
   }
 }
 
-test('the checker reports a second owner of a partition, unless the first has revoked it or timed out', async t => {
+test("the checker reports a partition's second owner, unless the first owner has released it or timed out", async t => {
   const story = new GroupStory()
   story.ownership.owns(story.assign('first'), [])
   story.assign('second')
@@ -33,7 +33,7 @@ test('the checker reports a second owner of a partition, unless the first has re
   t.throws(() => story.assign('fourth'), /one-owner: group: fourth and third both have topic-0/)
 })
 
-test('the checker reports a member that is fenced before its timeout', async t => {
+test('the checker reports a member that is fenced before its timeout has expired', async t => {
   const story = new GroupStory()
   const owner = story.assign('first')
   t.throws(() => story.ownership.fenced(owner), /member-kept/)
@@ -51,7 +51,7 @@ test("the checker reports an accepted offset commit from a partition's previous 
   t.throws(() => story.commit(first), /one-owner: group: first and second/)
 })
 
-test('the checker treats a seek as freeing all partitions, and reports commits from earlier owners', async t => {
+test('the checker assumes that a group seek frees all partitions, and reports commits of earlier owners', async t => {
   const story = new GroupStory()
   const first = story.assign('first')
   const offset = story.ownership.seeking()
@@ -105,7 +105,7 @@ function after(verdict: Verdict, count = 1): QueueStory {
   return story.acknowledge(story.deliver(count), verdict)
 }
 
-test('the checker reports redelivery of an accepted or rejected record, unless a stale leader sent it', async t => {
+test('the checker reports redelivery of an accepted or rejected record, except by a stale leader', async t => {
   for (const verdict of ['accept', 'reject'] as const) {
     t.doesNotThrow(() => after(verdict).deliver(1, { leaderEpoch: null }))
     t.throws(() => after(verdict).deliver(1, { leaderEpoch: 2 }), /queue-finished/)
@@ -127,7 +127,7 @@ test('the checker reports redelivery before a renewed lock expires, unless the l
   t.doesNotThrow(() => deliverTwice(600, 2))
 })
 
-test('the checker reports deliveries in a retry pause, before the not-before time, or with a wrong count', async t => {
+test('the checker reports a delivery during a retry pause or a delay, or with a wrong delivery count', async t => {
   t.throws(() => after('release').deliver(2), /queue-delay: .* 99 ms before the end of its pause of 100 ms/)
   t.throws(() => after('release', 2).deliver(3), /pause of 150 ms/)
   t.throws(() => new QueueStory().deliver(1, { notBeforeMs: 1 }), /queue-delay/)

@@ -51,7 +51,7 @@ function story(arena: Partial<Arena> = {}): Story {
   return { injector, notes, down, strike, run: ms => world.run(ms) }
 }
 
-test('the fault injector does not count faults without an effect', async t => {
+test('the fault injector does not count faults that had no effect', async t => {
   const results = { sync: false, flip: false }
   const { injector, down, strike, run } = story({ failSync: () => () => results.sync, flipBit: () => results.flip })
   const counts = (kind: FaultKind): number[] => [
@@ -80,7 +80,7 @@ test('the fault injector does not count faults without an effect', async t => {
   t.ok(injector.isQuiet)
 })
 
-test('the end of a fault cancels only that fault, not another one on the same node', async t => {
+test('when one fault ends, other faults on the same node stay active', async t => {
   const { notes, strike, run } = story()
   strike('disk-full', 1, 4000)
   strike('slow-disk', 1, 9000)

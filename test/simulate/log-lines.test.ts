@@ -26,7 +26,7 @@ test('the simulator reports log lines that indicate a bug', t => {
   const bugs = [
     thrownBy(() => assert(false, 'so it is')),
     thrownBy(() => (null as unknown as { x: number }).x),
-    // Node.js throws this error. It has a code that this program uses for its own failures too.
+    // Node.js throws this error. The error has a code that this program uses for its own failures too.
     thrownBy(() => Buffer.alloc(2).readInt32BE(0)),
     thrownBy(() => Buffer.alloc(8).readInt32BE(6))
   ]

@@ -49,7 +49,7 @@ test("the checker's mirror of a log follows truncations and segment rolls", t =>
   t.end()
 })
 
-test('the simulator remembers synced batches across a restart, until they are truncated or the disk is replaced', t => {
+test('the simulator remembers synced batches across restarts, until a truncation or a disk replacement', t => {
   let bytes: Buffer = Buffer.alloc(0)
   const readAt = (_: string, into: Buffer, position: number): number => bytes.copy(into, 0, position)
   const mirror = new Mirror('x', new Rows('x'))

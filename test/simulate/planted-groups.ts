@@ -1,5 +1,5 @@
-// Bugs in consumer and streams groups that are put into the compiled program to test the simulator, like those in
-// planted.ts.
+// Bugs in consumer and streams groups. Like the bugs in planted.ts, they are injected into the compiled program to test
+// the simulator.
 import { one, type Plant } from './planted.ts'
 
 const ASSIGNED = 'broker/groups/assigned'

@@ -1,9 +1,9 @@
-// Bugs in queues that are put into the compiled program to test the simulator, like those in planted.ts.
+// Bugs in queues. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
 const WINDOW = 'broker/shares/window'
-/** The invariants that an early end of a lock violates. `dead-letters` is one of them: if this happens in the last
- *  delivery attempt, the record gets a dead letter although the worker accepts it in time. */
+/** The invariants that are violated if a lock ends early. `dead-letters` is one of them: if the lock ends early in the
+ *  last delivery attempt, the record gets a dead letter although the worker accepts it in time. */
 const LOCK_LOST = ['queue-lock', 'dead-letters'] as const
 const CRASHES = ['kill', 'power-loss-all'] as const
 

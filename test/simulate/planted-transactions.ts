@@ -1,4 +1,4 @@
-// Bugs in transactions that are put into the compiled program to test the simulator, like those in planted.ts.
+// Bugs in transactions. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
 const RESUME = 'for (const [id, transaction] of open)\n            this.#continue(id, transaction);'

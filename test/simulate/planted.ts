@@ -1,5 +1,6 @@
-// Bugs that are put into the compiled program to test the simulator. Each one has a file, a text in it, and its
-// replacement. Some are bugs that a real system had. The others leave out a step that prevents the loss of data.
+// Bugs that are put into the compiled program to test the simulator. Each bug names a file, a text in that file, and a
+// replacement for the text. Some are bugs that a real system had. The others leave out a step that prevents the loss of
+// data.
 import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
 import type { FaultKind } from '../../clients/simulate/faults.ts'
 import type { LayoutOptions } from '../../clients/simulate/layout.ts'

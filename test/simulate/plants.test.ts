@@ -39,7 +39,7 @@ for (const name of QUICK) {
   })
 }
 
-test('the seeds that find the planted bugs find nothing in the unchanged program', async t => {
+test('the seeds that reveal the planted bugs cause no violation in the unchanged program', async t => {
   const { seeds, message } = await search(PLANTS[0] as Plant, BUILD, { ...SEARCH, seeds: furthest })
   t.equal(seeds, null, message)
 })
@@ -68,7 +68,7 @@ test('each set of faults that is tried with a planted bug is also tried without 
   t.end()
 })
 
-test('the code that each planted bug replaces exists', t => {
+test('the code that each planted bug replaces is present in the compiled program', t => {
   t.ok(PLANTS.length >= 20)
   for (const { name, changes } of ALL_PLANTS) {
     for (const change of changes) t.doesNotThrow(() => placeOf(name, change))
@@ -76,7 +76,7 @@ test('the code that each planted bug replaces exists', t => {
   t.end()
 })
 
-test('planting a bug fails if the code that it replaces is missing', t => {
+test('planting a bug fails if the code to be replaced is missing', t => {
   const gone = {
     name: 'x',
     expected: [],

@@ -68,7 +68,7 @@ export function plant({ name, changes }: Plant, into: string, build = BUILD): vo
   }
 }
 
-/** Returns the text of the file to change. Throws unless the text to replace occurs exactly once in it. */
+/** Returns the text of the file to change. Throws unless the text to replace occurs exactly once in the file. */
 export function placeOf(name: string, { file, find }: Plant['changes'][number], build = BUILD): string {
   const text = readFileSync(path.join(build, file), 'utf8')
   const count = text.split(find).length - 1
@@ -101,9 +101,9 @@ export function verdictOf(plant: Plant, { seeds, invariant, message }: Caught): 
   return { holds: false, line: `${line}\n  SEEN AS ANOTHER: ${invariant}, not ${plant.expected.join(' or ')}` }
 }
 
-/** Returns the control runs, which test the unchanged program. There is one for each set of faults with which bugs were
- *  tested. Its number of seeds is the largest number that any of these bugs needed. With the set of all faults, the
- *  number is at least `least`. */
+/** Returns the control runs, which test the unchanged program. There is one control run for each set of faults with
+ *  which bugs were tested. A control run uses as many seeds as the hardest of these bugs needed. With the set of all
+ *  faults, the number is at least `least`. */
 export function controlsOf(caught: readonly (readonly [Plant, number | null])[], least: number): [Plant, number][] {
   const controls = new Map<string, [Plant, number]>()
   for (const [plant, taken] of caught) {

@@ -41,7 +41,7 @@ test('consumer, streams and share groups violate no invariant under faults; the 
   t.ok(statistics.deliveries > 50 && statistics.deadLetters > 0, 'the queue has delivered records')
 })
 
-test('no acknowledged record is lost if a node is down for long, a disk fails, and then all nodes lose power', async t => {
+test('no acknowledged record is lost after a long node outage, a disk failure and a total power failure', async t => {
   // The node is down for longer than connections.max.idle.ms, and longer than the largest segment.ms of a run.
   const downMs = 11 * MINUTE_MS
   const faults: Fault[] = [
@@ -75,7 +75,7 @@ test('the simulator prints a line for each seed, and different seeds give differ
   t.equal(new Set(lines.map(line => line.split(' ').at(-1))).size, 2, 'each line ends with another hash')
 })
 
-test('the faults of a run depend on its seed, and each kind is equally frequent', t => {
+test('the faults of a run depend on the seed, and all kinds of faults are equally frequent', t => {
   const plan = { fromMs: 1000, untilMs: 3_600_000, everyMs: 10_000, nodes: 3, kinds: FAULT_KINDS }
   const faults = drawFaults(new Dice('faults'), plan)
   // The lists are compared as text. If they differ, the test runner needs many seconds to compare them as values.

@@ -1,5 +1,5 @@
-// One of three nodes has a problem, and the others must continue. The disk of this node is full or cannot be read, or
-// the node does not return after a power failure of all nodes. Whole brokers run in simulated time.
+// One of three nodes has a problem, and the other two must continue. The disk of the affected node is full or cannot be
+// read, or the node does not return after a power failure of all nodes. Whole brokers run in simulated time.
 import './short-runs.ts'
 import { test } from 'tap'
 import { type Connection, connect } from '../../clients/connection.ts'
@@ -111,7 +111,7 @@ class Sick {
   }
 }
 
-test('if a disk fills up, produce requests succeed within 2 s, and the node rejoins once it has space', async t => {
+test("if a node's disk fills up, produce requests succeed within 2 s; the node rejoins once it has space", async t => {
   const sick = new Sick(4, { 'min.insync.replicas': 2, 'moldau.disk.reserve.bytes': 10_000_000 })
   const { world } = sick
   await sick.start()
@@ -160,7 +160,7 @@ test('if a leader cannot read an old segment, another replica leads, and the dam
   world.end()
 })
 
-test('if one node stays silent after a power failure, the others become leaders when its session expires', async t => {
+test('after a power failure, other nodes take over from a node that stays silent once its session expires', async t => {
   for (const silent of [1, 2, 3]) {
     const sick = new Sick(10 + silent, { 'min.insync.replicas': 1 })
     const { world } = sick
@@ -180,7 +180,7 @@ test('if one node stays silent after a power failure, the others become leaders 
   }
 })
 
-test('if one node hangs while the others lose power, the others become leaders when its session expires', async t => {
+test("if one node hangs and the other two lose power, they take over once the hung node's session expires", async t => {
   for (const hung of [1, 2, 3]) {
     const sick = new Sick(30 + hung, { 'min.insync.replicas': 1 })
     const { world } = sick
@@ -198,7 +198,7 @@ test('if one node hangs while the others lose power, the others become leaders w
   }
 })
 
-test('after a power failure of five nodes, the only replica that returns leads its partition', async t => {
+test('if five nodes lose power and only one replica of a partition returns, that replica becomes leader', async t => {
   for (const silent of [
     [2, 3],
     [1, 3],
@@ -228,8 +228,8 @@ test('with two of three replicas down, a group coordinator answers reads and ref
   const offsets = (seenBy: SimNode) =>
     seenBy.broker!.services.metadata.image.topicsByName.get('__consumer_offsets')!.partitions[0]!
   const { leader, replicas } = offsets(world.nodes[0]!)
-  // All replicas have the commit when it is acknowledged, but the followers do not know this yet. At this moment, two
-  // brokers are killed.
+  // All replicas have the commit when it is acknowledged, but the followers do not know yet that it is committed. At
+  // this moment, two brokers are killed.
   t.equal(await world.until(sick.commit('readers', 7, leader), LIMIT_MS), 0)
   const heir = replicas.find(id => id !== leader)!
   const gone = replicas.filter(id => id !== heir)

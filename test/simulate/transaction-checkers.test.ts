@@ -65,7 +65,7 @@ test('the transaction checkers report the expected invariant for each incorrect 
   for (const [name, invariant, events] of cases) t.throws(() => play(events), new RegExp(`^${invariant}:`), name)
 })
 
-test('the checker requires the last stable offset to stay at a transaction until its marker is committed', async t => {
+test('the checker reports a last stable offset that passes a transaction before its marker is committed', async t => {
   const stable = new StableOffset('a-0')
   stable.add(row(2))
   stable.add(row(3))

@@ -27,7 +27,7 @@ test('a seed gives the same simulated run in this process and in another', async
   t.equal(text.trim(), first.hash)
 })
 
-test('a single simulated broker loses no acknowledged record, however its process ends', async t => {
+test('a single simulated broker loses no acknowledged record, no matter how its process ends', async t => {
   const seen = new Set<string>()
   for (let seed = 1; seed <= 12; seed++) {
     const { acked, lost, deaths } = await tell(seed)
@@ -38,7 +38,7 @@ test('a single simulated broker loses no acknowledged record, however its proces
   t.same([...seen].sort(), ['crash', 'kill', 'pause', 'power-off', 'stop'])
 })
 
-test('the simulator orders events by time, then by insertion, and drains promises between two events', async t => {
+test('the simulator orders events by time, then by insertion, and settles promises between two events', async t => {
   const agenda = new Agenda()
   const seen: string[] = []
   const say = (what: string) => () => void seen.push(what)
@@ -111,7 +111,7 @@ test('a simulated process does nothing after it exits; after a pause, its timers
   t.equal(seen.length, 4)
 })
 
-/** Two machines. The second one listens on port 1, and keeps what it receives. */
+/** Two machines. The second machine listens on port 1, and keeps what it receives. */
 async function pair(seed: number) {
   const world = new World({ seed })
   const [near, far] = [world.client('near'), world.client('far')]
@@ -281,7 +281,7 @@ test("a slow simulated link delays data, and a peer that does not read fills the
   t.equal(heard[0]?.length, 'data x'.length + (4 << 20))
 })
 
-test('a simulated kill resets connections at once, and a power failure resets them when the host returns', async t => {
+test('a simulated kill resets connections at once; a power failure resets them only when the host is back', async t => {
   const seen = new Set<string>()
   for (let seed = 10; seed < 30; seed++) {
     const { world, near, far } = await pair(seed)

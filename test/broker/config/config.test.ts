@@ -29,7 +29,7 @@ test("the values of a settings file are parsed by Kafka's rules", async t => {
   t.equal(canonicalText(settingOf('topic', 'cleanup.policy') as Setting, ' delete , compact'), 'delete,compact')
 })
 
-test('the error for an invalid value has the key, the value, and what is allowed', async t => {
+test('the error for an invalid setting names the key, the value, and the allowed values', async t => {
   const complaints: [string, RegExp][] = [
     ['num.partitions=abc', /num\.partitions=abc: not a whole number; expected an int of at least 1/],
     ['num.partitions=0', /num\.partitions=0: too small; expected an int of at least 1/],
@@ -105,7 +105,7 @@ test('an unknown setting causes one warning, but variables such as KAFKA_HEAP_OP
   t.equal(nearestKey('completely.different'), null)
 })
 
-test('a setting without effect causes one warning with the reason, unless it has its default value', async t => {
+test('setting an ignored key to a non-default value causes one warning that gives the reason', async t => {
   const { warnings } = loadConfig({
     set: [
       'num.io.threads=4',
@@ -122,7 +122,7 @@ test('a setting without effect causes one warning with the reason, unless it has
   ])
 })
 
-test('the broker refuses to start with an unsupported setting, and the error names it', async t => {
+test('the broker refuses to start with an unsupported setting, and the error names the setting', async t => {
   const refusals: [string, RegExp][] = [
     ['log.dirs=/a,/a/', /is named twice/],
     ['log.dirs=', /a directory is needed/],
@@ -140,7 +140,7 @@ test('the broker refuses to start with an unsupported setting, and the error nam
   t.equal(loadConfig({ set: ['broker.id=3'] }).config.nodeId, 3)
 })
 
-test("without a settings file a broker has development defaults; with a file it has Kafka's defaults", async t => {
+test("a broker uses development defaults without a settings file, and Kafka's defaults with a file", async t => {
   const laptop = loadConfig().config
   t.match(laptop.listeners, [{ name: 'PLAINTEXT', host: 'localhost', port: 9092, controller: false }])
   t.equal(laptop.dataDirectory, './moldau-data')
@@ -283,7 +283,7 @@ test('a controller advertises its configured address, or else its voter address,
   t.throws(() => told('advertised.listeners=C://one:1'), { code: 'ERR_CONFIG', message: /at least one is needed/ })
 })
 
-test('a valid dynamic setting overrides the static value, applies to topics, and calls change callbacks', async t => {
+test('a dynamic setting overrides the static value, applies to topics, and triggers the callbacks', async t => {
   const { config } = loadConfig({ set: ['log.retention.ms=1'] })
   const heard: string[][] = []
   const end = config.onChange(changed => heard.push([...changed].sort()))

@@ -122,7 +122,7 @@ test('delete.retention.ms is the time for which a tombstone is retained', async 
   await cleanedTo(world, 'a', [5, 6])
 })
 
-test('a fetch after the last record that compaction has kept waits, and then gets an empty batch', async t => {
+test('a fetch beyond the last record that survived compaction waits, and then gets an empty batch', async t => {
   const world = await worldOf(t)
   await world.create('a')
   for (const value of ['1', '2', '3']) await world.produce('a', [{ value }])

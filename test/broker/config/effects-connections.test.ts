@@ -61,7 +61,7 @@ test('max.connections limits the number of connections, even after a dynamic cha
   t.same([await isServed(dynamic), await isServed(dynamic)], [true, false])
 })
 
-test('max.connections.per.ip and its overrides limit the connections of an address', async t => {
+test('max.connections.per.ip and its overrides limit the number of connections from one IP address', async t => {
   const one = await worldOf(t, 'max.connections.per.ip=1')
   t.same([await isServed(one), await isServed(one)], [true, false])
   const two = await worldOf(
@@ -92,7 +92,7 @@ test('connections.max.idle.ms: an idle connection is closed, an active one is no
   await t.resolves(busy.send(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }))
 })
 
-test('socket.request.max.bytes: a larger request closes only its own connection', async t => {
+test('a request larger than socket.request.max.bytes closes only its own connection', async t => {
   const world = await worldOf(t, 'socket.request.max.bytes=10000')
   await world.create('t')
   t.match(await world.produce('t', [{ value: 'x'.repeat(9000) }]), { errorCode: 0 })
@@ -151,7 +151,7 @@ test('auto.create.topics.enable, num.partitions, default.replication.factor appl
   t.match(response.topics[1], { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR })
 })
 
-test('delete.topic.enable=false refuses the deletion of topics', async t => {
+test('with delete.topic.enable=false, the broker refuses to delete topics', async t => {
   const deleted = async (...set: string[]) => {
     const world = await worldOf(t, ...set)
     await world.create('t')

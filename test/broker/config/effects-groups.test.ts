@@ -57,7 +57,7 @@ async function committed(world: World): Promise<number | null> {
   return response.errorCode === 0 ? (response.topics[0]?.partitions[0]?.committedOffset ?? null) : null
 }
 
-test('a session timeout outside group.min.session.timeout.ms to group.max.session.timeout.ms is refused', async t => {
+test('a session timeout below group.min.session.timeout.ms or above the maximum is refused', async t => {
   const world = await coordinating(t, AT_ONCE, 'group.min.session.timeout.ms=7000', 'group.max.session.timeout.ms=8000')
   t.equal((await join(world, 6999)).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
   t.equal((await join(world, 8001)).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
@@ -73,8 +73,8 @@ test('group.initial.rebalance.delay.ms: the first rebalance of an empty group wa
       return response
     })
   )
-  // The broker must not answer the JoinGroup requests before the delay has passed. These calls give it enough time to
-  // answer too early, if it has that bug.
+  // The broker must not answer the JoinGroup requests before the delay has passed. These calls give a faulty broker
+  // enough time to answer too early.
   for (let n = 0; n < 20; n++) await committed(world)
   world.clock.advance(2900)
   for (let n = 0; n < 20; n++) await committed(world)
@@ -95,7 +95,7 @@ test('group.max.size: a member cannot join a group that has reached the limit', 
   t.equal((await world.passing(Promise.all(responses), 10)).filter(each => each.errorCode === 0).length, 1)
 })
 
-test('offset.metadata.max.bytes: a commit with longer metadata is refused', async t => {
+test('an offset commit whose metadata is longer than offset.metadata.max.bytes is refused', async t => {
   const world = await coordinating(t, 'offset.metadata.max.bytes=3')
   t.equal(await commit(world, 1, 'abc'), 0)
   t.equal(await commit(world, 1, 'abcd'), ErrorCode.OFFSET_METADATA_TOO_LARGE)
@@ -129,7 +129,7 @@ test('offsets.commit.timeout.ms: an offset commit fails if it is not durable in 
   release()
 })
 
-test('waiting group members and offset commits get an error at once when the disk fails', async t => {
+test('when the disk fails, pending JoinGroup requests and offset commits get an error at once', async t => {
   const world = await coordinating(t)
   const release = world.holdSyncs()
   const joining = join(world)

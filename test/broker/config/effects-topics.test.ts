@@ -69,7 +69,7 @@ test('segment.index.bytes and index.interval.bytes: a new segment begins when th
   t.equal(world.logFiles('c').length, 1)
 })
 
-test('preallocate: the space of a segment is reserved when it is created, and trimmed when it is full', async t => {
+test('preallocate: a new segment file gets its full size, and is trimmed when the segment is full', async t => {
   const world = await worldOf(t, 'log.preallocate=true', 'log.segment.bytes=1048576')
   await world.create('a')
   await world.create('b', { preallocate: 'false' })
@@ -81,7 +81,7 @@ test('preallocate: the space of a segment is reserved when it is created, and tr
   t.same(sizes('b'), [false, false])
 })
 
-test('max.message.bytes and message.max.bytes: a larger batch is refused', async t => {
+test('a batch larger than max.message.bytes or message.max.bytes is refused', async t => {
   const world = await worldOf(t, 'message.max.bytes=1000')
   await world.create('a')
   await world.create('b', { 'max.message.bytes': '3000' })

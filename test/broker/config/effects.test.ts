@@ -1,6 +1,6 @@
 // For every setting that users of Kafka rely on, either a test observes its effect, or the table of settings says why
-// it has none. This test fails if a setting is in neither list below, or if the listed test file does not mention the
-// setting.
+// the setting has no effect. This test fails if a setting is in neither list below, or if the listed test file does not
+// mention the setting.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { settingOf } from '../../../broker/config/table.ts'

@@ -32,7 +32,7 @@ test('a settings file is read in every common encoding', async t => {
   t.same(warnings, [], 'comments cause no warning')
 })
 
-test('content that is not a settings file is refused with the reason', async t => {
+test('a file that is not a settings file is refused, and the error says why', async t => {
   const refused: [Buffer, RegExp][] = [
     [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /UTF-32/],
     [Buffer.concat([utf16('\ufeffnode.id=1'), Buffer.from([0x0a])]), /last character is incomplete/],
@@ -134,7 +134,7 @@ test('CLUSTER_ID sets the id of a new cluster, and is ignored if the directory a
   )
 })
 
-test('placeholders for host names are recognised, and no real host name is mistaken for one', async t => {
+test('placeholders for host names are recognised, and no real host name is taken for a placeholder', async t => {
   const open = [
     '\x24{HOST_IP}',
     '$(hostname)',

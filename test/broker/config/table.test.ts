@@ -62,7 +62,7 @@ function takes(setting: Setting, text: string): boolean {
   }
 }
 
-/** Tries values at Kafka's limits and just outside of them. Returns those that are wrongly accepted or refused. */
+/** Tries values at and just outside Kafka's limits. Returns the values that are wrongly accepted or refused. */
 function edgesWrong(setting: Setting, limits: string): string[] {
   const wrong: string[] = []
   const expect = (text: string, good: boolean) => {
@@ -139,7 +139,7 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
   const all = Object.entries(SCOPES).flatMap(([scope, settings]) => Object.keys(settings).map(key => `${scope}|${key}`))
   t.same(
     all.filter(id => !theirs.has(id) && !id.includes('|moldau.')),
-    // Kafka's authorizer reads these two itself.
+    // Kafka's authorizer reads these two settings itself.
     ['broker|super.users', 'broker|allow.everyone.if.no.acl.found'],
     'every setting that Kafka does not have begins with moldau.'
   )
@@ -156,7 +156,7 @@ test('every setting has documentation and a default that can be parsed', async t
   t.same(wrong, [])
 })
 
-test("an unset topic setting takes the broker's value, converted to its unit, or else the default", async t => {
+test("an unset topic setting inherits the broker's value in the topic's unit, or else the default", async t => {
   const topic = (overrides: Record<string, string>, ...set: string[]) =>
     loadConfig({ set }).config.logConfig(new Map(Object.entries(overrides)))
   t.equal(topic({}).retentionMs, 604800000)

@@ -41,7 +41,7 @@ test('the settings files of three Kafka nodes work for three moldau nodes', asyn
   t.equal(loadConfig().config.get('broker.session.timeout.ms'), 6000)
 })
 
-test('controller.quorum.voters is parsed, and refused if this node does not listen at its listed address', async t => {
+test('controller.quorum.voters is parsed, and must list this node at an address where it listens', async t => {
   const load = (voters: string, ...more: string[]) => {
     const controller = [
       'listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093',

@@ -97,7 +97,7 @@ test('a controller whose sync failed makes no further changes, and its pending r
 /** Creates and deletes topics, with power failures at random moments. */
 async function lives(seed: number): Promise<void> {
   const node = new Node({ seed })
-  /** For each topic, whether it must exist. A topic has no entry if this is unknown. */
+  /** For each topic, whether it must exist. A topic has no entry if it is unknown whether the topic exists. */
   const known = new Map<string, boolean>()
   /** For each topic, the last leader epoch of its partition. */
   const led = new Map<string, number>()
@@ -231,7 +231,7 @@ test("a restarted controller fences dead brokers first, and then its own node's 
   second.crash()
 })
 
-test('after a node restarts, its stale broker registration is fenced unless its connection is still open', async t => {
+test('after a node restart, a stale broker registration is fenced unless its connection is still open', async t => {
   const life = await new Node().start()
   const caller = connection()
   await signOfLife(life, { brokerId: 2, brokerEpoch: await otherBroker(t, life, 2) }, caller)
@@ -265,7 +265,7 @@ test('a broker that has restarted but cannot register is fenced when its old ses
   await life.stop()
 })
 
-test('a controlled shutdown waits until all other brokers know of it, even across a controller failover', async t => {
+test('a controlled shutdown waits until all other brokers have seen it, even if the controller changes', async t => {
   for (const takesOver of [false, true]) {
     const node = new Node()
     let life = await node.start()

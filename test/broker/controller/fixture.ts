@@ -1,5 +1,5 @@
-// The controller of one node on a disk in memory. It can be restarted. `Node` contains what survives a crash, and
-// `Life` contains what does not.
+// The controller of one node on a disk in memory. The controller can be restarted. `Node` contains what survives a
+// crash, and `Life` contains what does not.
 import { Duplex } from 'node:stream'
 import type { Test } from 'tap'
 import { type BrokerConfig, loadConfig } from '../../../broker/config/config.ts'

@@ -1,5 +1,5 @@
-// Three brokers in this process. If only the active controller can answer a request, every broker still returns the
-// same answer. A new topic can be used on all brokers. Malformed Envelope requests are refused as in Kafka.
+// Three brokers in this process. Every broker returns the same response to a request that only the active controller
+// can answer. A new topic can be used on all brokers. Malformed Envelope requests are refused as in Kafka.
 import { type Test, test } from 'tap'
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { type RunningCluster, startCluster } from '../../../clients/index.ts'
@@ -61,7 +61,7 @@ test('each broker forwards requests to the controller', async t => {
   const { brokers, controllerId, controller, follower } = await three(t)
   t.ok(controllerId > 0)
 
-  await t.test('all brokers know a created, extended or deleted topic before the response is sent', async t => {
+  await t.test("all brokers know of a topic's creation, expansion or deletion before the response is sent", async t => {
     for (const [nodeId, broker] of brokers) {
       const name = `made-by-${nodeId}`
       const topics = [{ name, numPartitions: 3, replicationFactor: 3 }]
@@ -109,7 +109,7 @@ test('each broker forwards requests to the controller', async t => {
     t.equal(new Set(all.map(each => each.topics[0]?.topicId)).size, 1)
   })
 
-  await t.test('a broker changes its own settings itself, and forwards topic settings to the controller', async t => {
+  await t.test('a broker handles changes of its own settings, and forwards changes of topic settings', async t => {
     for (const [nodeId, broker] of brokers) {
       const change = (name: string, value: string) => [{ name, configOperation: 0, value }]
       const resources = [

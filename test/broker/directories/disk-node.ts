@@ -1,4 +1,5 @@
-// A complete broker with several log directories on an in-memory disk. The test can cut its power and damage its disk.
+// A complete broker with several log directories on an in-memory disk. The test can cut the broker's power and damage
+// the disk.
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
@@ -160,7 +161,7 @@ export class DiskNode {
   }
 }
 
-/** A single broker with the topic `one` in /a and the topic `two` in /b. Each has the record `old`. */
+/** A single broker with the topic `one` in /a and the topic `two` in /b. Each topic has the record `old`. */
 export async function nodeWithTopics(t: Test, ...settings: string[]): Promise<DiskNode> {
   const node = await new DiskNode(t, ...settings).start()
   for (const topic of ['one', 'two']) {

@@ -27,7 +27,7 @@ test('new replicas go to the directory with the fewest replicas, but not to a co
   await t.rejects(node.create('six'), /cordoned/)
 })
 
-test('a failed log directory takes only its own partitions offline, at runtime or startup, until repaired', async t => {
+test('when a log directory fails at runtime or startup, only its partitions are offline until repair', async t => {
   const node = await nodeWithTopics(t)
   node.breakDisk('/b')
   t.equal(await node.write('two', 'refused'), STORAGE)
@@ -63,7 +63,7 @@ test('the broker stops if its last log directory or its metadata directory fails
   }
 })
 
-test('losing the only replica takes a partition offline until the disk is back or an unclean election', async t => {
+test('a partition that loses its only replica is offline until disk repair or an unclean election', async t => {
   for (const without of ['log.dirs=/a,/empty', 'log.dirs=/a']) {
     const node = await nodeWithTopics(t)
     await node.stop()
@@ -119,7 +119,7 @@ async function pair(t: Test, ...settings: string[]): Promise<[DiskNode, DiskNode
   return [first, second]
 }
 
-test('if a log directory fails, other brokers take over its partitions, and a new disk refetches them', async t => {
+test('other brokers lead the partitions of a failed log directory, which are refetched onto a new disk', async t => {
   const [first, second] = await pair(t)
   second.breakDisk('/b')
   await second.write('two', 'refused')
@@ -133,7 +133,7 @@ test('if a log directory fails, other brokers take over its partitions, and a ne
   t.same(await second.read('two'), ['old', 'new'])
 })
 
-test('a full log directory refuses appends and loses its leaderships; other directories are unaffected', async t => {
+test('a full log directory refuses appends and its partitions get new leaders; other directories work', async t => {
   const [first, second] = await pair(t)
   second.files.diskUsage = async path => ({ totalBytes: 2 ** 30, freeBytes: path === '/b' ? 0 : 2 ** 30 })
   await second.services.catalog.members[1]?.diskSpace.check()

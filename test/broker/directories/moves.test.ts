@@ -72,7 +72,7 @@ async function assertHas(node: DiskNode, acked: readonly string[], step: number)
   assert.deepEqual((await node.read('one')).slice(0, acked.length), acked, `step ${step}`)
 }
 
-test('a power loss during a move loses no record; if a disk is lost too, the replica is intact or offline', async t => {
+test('a replica move survives a power loss; if a disk is lost too, the replica is intact or offline', async t => {
   for (let step = 0; ; step++) {
     const run = await interrupted(t, step, node => node.cutPower(step % 2 === 0 ? 'drop' : 'mixed', step))
     if (run === null) return t.ok(step > 20, `${step} steps`)
@@ -105,7 +105,7 @@ for (const directory of ['/a', '/b']) {
   })
 }
 
-test('a throttled move can be listed and cancelled, survives a restart, and ends if its topic is deleted', async t => {
+test('a throttled replica move can be listed and cancelled, survives restarts, and ends on topic deletion', async t => {
   const node = await nodeWithTopics(t)
   await node.set(RATE, '0')
   t.same([await node.move('one', '/x'), await node.move('one', '/m')], ['LOG_DIR_NOT_FOUND', 'LOG_DIR_NOT_FOUND'])
@@ -138,7 +138,7 @@ async function copied(node: DiskNode, topic: string): Promise<() => Promise<void
   }
 }
 
-test('during a move, truncation and deletion of old records also apply to the new copy of the replica', async t => {
+test('during a replica move, truncation and the deletion of old records also apply to the new copy', async t => {
   const node = await nodeWithTopics(t)
   for (let index = 1; index < 40; index++) await node.write('one', 'first')
   const partition = node.services.partitions.locate('one', null, 0).partition!
@@ -172,7 +172,7 @@ test('compaction pauses while a replica moves, and continues in the new director
   t.equal((await node.read('keyed')).at(-1), '39')
 })
 
-test('a coordinator keeps working when its partition moves, and resigns when its directory fails', async t => {
+test('a coordinator keeps working when its log changes directory, and resigns when the directory fails', async t => {
   const node = await nodeWithTopics(t, 'offsets.topic.num.partitions=1')
   await node.send(findCoordinator, { coordinatorKeys: ['group'] })
   const { topicId } = node.services.metadata.image.topicsByName.get('one')!

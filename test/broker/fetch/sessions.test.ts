@@ -101,7 +101,7 @@ test('a fetch session reports a diverging epoch even if nothing else has changed
   t.same(second.finish([result(5), diverging]).include, [false, true])
 })
 
-test('a fetch session refuses wrong epochs, unknown ids and a switch between topic names and ids', async t => {
+test('a fetch is refused for a wrong session epoch or id, or a switch between topic names and ids', async t => {
   const cache = sessions()
   const { sessionId } = opened(cache, ask(0, 0, [target(0)])).finish([result(0)])
   t.same(cache.open(ask(sessionId, 7), 0), { errorCode: ErrorCode.INVALID_FETCH_SESSION_EPOCH })
@@ -113,7 +113,7 @@ test('a fetch session refuses wrong epochs, unknown ids and a switch between top
   t.equal(cache.size, 0, 'the final epoch closes the session')
 })
 
-test('if the session cache is full, a follower can evict any consumer session, a consumer only idle ones', async t => {
+test('in a full session cache, followers can evict any consumer session, and consumers only idle sessions', async t => {
   const cache = sessions(2)
   const open = (nowMs: number, more: Partial<SessionRequest> = {}) =>
     opened(cache, ask(0, 0, [target(0)], more), nowMs).finish([result(0)]).sessionId

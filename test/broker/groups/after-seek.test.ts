@@ -61,7 +61,7 @@ for (const role of ['leader', 'follower'] as const) {
   })
 }
 
-test('a seek does not complete pending fetches if all members have rejoined, or if it was rolled back', async t => {
+test('a group seek does not end pending fetches if all members have rejoined or the seek was reverted', async t => {
   const returned = scene()
   for (const record of returned.seek) returned.state.apply(record, 4)
   returned.state.apply(generation('g', 'range', [member]), 5)
@@ -74,7 +74,7 @@ test('a seek does not complete pending fetches if all members have rejoined, or 
   }
 })
 
-test('ordinary rebalances do not complete pending fetches, and closing cancels the timer of a seek', async t => {
+test('ordinary rebalances do not end pending fetches, and a shutdown cancels the timer of a group seek', async t => {
   const { state, clock, ended, afterSeek, seek } = scene()
   state.apply(offset('g', 't', 0), 1)
   state.apply(generation('g', 'range', [member]), 2)
@@ -88,7 +88,7 @@ test('ordinary rebalances do not complete pending fetches, and closing cancels t
   t.same(ended, [])
 })
 
-test("a seek completes an idle member's pending fetch within a heartbeat interval, but not other fetches", async t => {
+test("within a heartbeat interval, a group seek ends an idle member's pending fetch, but no other fetch", async t => {
   const world = await worldOf(t, 'group.initial.rebalance.delay.ms=0', 'offsets.topic.num.partitions=1')
   const topics = ['moved', 'other']
   for (const topic of topics) await world.create(topic)

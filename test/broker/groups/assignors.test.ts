@@ -135,7 +135,7 @@ test("sticky assignor: each task runs once, loads are even, and a task's copies 
   t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
 })
 
-test('sticky assignor: a task goes to the member with its standby copy, or with the newest state on disk', async t => {
+test('sticky assignor: a task goes to the member that has its standby task or its newest state on disk', async t => {
   const task = [{ subtopologyId: '0', partitions: [0] }]
   t.same(sticky([0, 1, 2], [1], 0, new Map([['m2', { ...NO_TASKS, standbyTasks: task }]])).get('m2')?.activeTasks, task)
   const members = [5, 9, 7].map(offset => ({

@@ -11,7 +11,7 @@ async function pair(settings = {}, ofSecond = {}) {
   return { scene, a, b }
 }
 
-test('a partition gets a new owner only after the previous owner has reported its revocation', async t => {
+test('a partition gets a new owner only after the previous owner has confirmed the revocation', async t => {
   const { scene, a, b } = await pair()
   t.same([a.partitions, b.partitions, scene.listed], [[0, 1, 2, 3], [], 'consumer Reconciling'])
   await a.beat()
@@ -51,7 +51,7 @@ test('a heartbeat with the previous member epoch is accepted only if it lists no
   t.same([await a.beat(), a.epoch], [0, 3])
 })
 
-test('a member is removed if its session expires, or if it does not revoke within the rebalance timeout', async t => {
+test('a member is removed if its session expires, or if it is too slow to give up revoked partitions', async t => {
   const { scene, a, b } = await pair({ 'group.consumer.session.timeout.ms': 50_000 })
   const all = a.owned
   await a.beat()
@@ -77,7 +77,7 @@ test('the assignment interval delays the next assignment, and a full group refus
   t.equal((await scene.joined('c')).last.errorCode, E.GROUP_MAX_SIZE_REACHED)
 })
 
-test('a static member that restarts gets its partitions again without a new epoch', async t => {
+test('a static member that restarts gets its partitions back without a new epoch', async t => {
   const { scene, a, b } = await pair({ 'group.consumer.max.size': 2 }, { instanceId: 'i' })
   await scene.converge(a, b)
   const successor = new Consumer(scene, 'c', { instanceId: 'i' })
@@ -141,7 +141,7 @@ test('a commit with an older epoch is accepted only for partitions that the memb
   t.equal((await scene.coordinator.fetchOffsets(fetch)).errorCode, E.STALE_MEMBER_EPOCH)
 })
 
-test('a seek fences earlier commits even after a coordinator crash; members get their partitions back', async t => {
+test('a group seek fences older commits even after a coordinator crash; members regain their partitions', async t => {
   const { scene, a, b } = await pair()
   await scene.converge(a, b)
   t.equal(await scene.seek(77), 0)
@@ -154,7 +154,7 @@ test('a seek fences earlier commits even after a coordinator crash; members get 
   t.same([a.partitions, await scene.offsets(), scene.listed], [[0, 1], [77], 'consumer Stable'])
 })
 
-test('committed offsets expire only if no member subscribes, and the empty group is then deleted too', async t => {
+test('committed offsets expire only if no member subscribes to their topic; an empty group expires too', async t => {
   const scene = await Scene.open()
   scene.settings.offsetsRetentionMs = 1
   const a = await scene.joined('a')
@@ -229,7 +229,7 @@ test('a group of 1,000 members and 10,000 partitions converges, and moves few pa
   )
 })
 
-test('target assignments and tombstones of members with very long ids are written in batches below 1 MB', async t => {
+test('if member ids are very long, target assignments and tombstones are split into batches below 1 MB', async t => {
   const scene = await Scene.open({ 'group.consumer.assignment.interval.ms': 1000 })
   const members = Array.from({ length: 40 }, (_, i) => new Consumer(scene, `${i}`.padEnd(30_000, 'x')))
   await beatTogether(scene, members)

@@ -166,7 +166,7 @@ class History {
     }
   }
 
-  /** No client sends anything any more, and time passes. */
+  /** Lets time pass while the clients send nothing. */
   async silence(): Promise<void> {
     const [log] = this.world.logs
     if (!log) return

@@ -1,5 +1,5 @@
 // Functions for the tests of how a coordinator loads its log. They make record batches as in a real log, and start a
-// coordinator with them.
+// coordinator on these batches.
 import { encodeRecord, type GroupRecord } from '../../../broker/groups/records.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'

@@ -27,7 +27,7 @@ function marker(producerId: number, commits: boolean): Buffer {
   })
 }
 
-test('offsets committed in a transaction take effect when its commit marker is in the log', async t => {
+test('offsets committed in a transaction take effect when the commit marker is in the log', async t => {
   const world = await worldOn([
     batchOf([offset('g', 't', 0, 1)]),
     batchOf([offset('g', 't', 0, 10), offset('g', 't', 1, 11)], 5),
@@ -104,7 +104,7 @@ test('a share group refuses requests of the classic group protocol, and does not
   t.match(world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { groups: [{ groupType: 'share' }] })
 })
 
-test('group requests fail until the coordinator has loaded its log and the end of that log is committed', async t => {
+test("group requests fail until the coordinator's log is loaded and fully committed", async t => {
   const world = new World()
   const [log] = world.logs
   if (!log) return

@@ -24,7 +24,7 @@ test('a classic member keeps its partitions and can commit while its group becom
   t.equal(await new ClassicConsumer(scene).join('other'), E.INCONSISTENT_GROUP_PROTOCOL)
 })
 
-test('a consumer group converts back to classic and rebalances, even if its coordinator restarts first', async t => {
+test('a consumer group is converted back to classic and rebalances, even after a coordinator restart', async t => {
   const { scene, old, modern } = await mixed()
   await scene.converge(old, modern)
   await modern.beat({ memberEpoch: -1 })
@@ -98,7 +98,7 @@ test('an empty group can change its type under every migration policy, and keeps
   t.same([scene.listed, await scene.offsets()], ['consumer Stable', [1]])
 })
 
-test('a consumer group is not converted to classic if it would not fit into the record of a classic group', async t => {
+test('a consumer group is not converted to classic if it is too large for a classic group record', async t => {
   const { scene, old, modern } = await mixed()
   scene.surroundings.configure({ 'message.max.bytes': 100, 'group.consumer.assignment.interval.ms': 0 })
   await modern.beat({ memberEpoch: -1 })

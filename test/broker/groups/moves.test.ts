@@ -1,6 +1,6 @@
 // Tests the failover of the group coordinator. Followers apply committed records. An elected coordinator responds as
 // soon as the end of its log is committed. A coordinator that loses its leadership answers every waiting request, and
-// reverts what was not committed. The first tests are about single cases. The last one makes random changes. It checks
+// reverts what was not committed. The first tests are about single cases. The last test makes random changes. It checks
 // that every later coordinator returns all acknowledged offsets, and none that was reverted.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
@@ -308,7 +308,7 @@ async function simulate(moves: readonly Move[]): Promise<void> {
   on.elect(0)
   await on.clock.settle()
   const acked = new Map<string, number>()
-  /** For each partition, all offsets that clients have tried to commit. The newest one is the last. */
+  /** For each partition, all offsets that clients have tried to commit. The newest offset comes last. */
   const tried = new Map<string, number[]>()
   let next = 1
   const show = async () => {
@@ -367,7 +367,7 @@ function bytesOf(value: number): Buffer {
   return bytes
 }
 
-test('in random runs every coordinator returns all acknowledged offsets, and none that was reverted', async t => {
+test('in random runs, every coordinator returns all acknowledged offsets and no reverted offset', async t => {
   const move = fc.record({ what: fc.nat(11), who: fc.nat(2), key: fc.nat(3) })
   await fc.assert(
     fc.asyncProperty(fc.array(move, { minLength: 10, maxLength: 60, size: 'max' }), moves => simulate(moves)),

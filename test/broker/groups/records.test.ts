@@ -87,7 +87,7 @@ test('unknown records in __consumer_offsets are ignored', async t => {
   for (const [key, value] of unknown) t.equal(decodeRecord(Buffer.from(key), value && Buffer.from(value)), null)
 })
 
-test('records of consumer, share and streams groups keep their bytes', async t => {
+test('records of consumer, share and streams groups are decoded and encoded back to the same bytes', async t => {
   for (const value of [Buffer.from([0, 0, 255, 128]), null]) {
     const key = Buffer.from([0, 17, 0, 2, 0xc3, 0xa9])
     const record = decodeRecord(key, value)

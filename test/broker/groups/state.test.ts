@@ -1,5 +1,5 @@
-// The state of the groups can be reverted to any committed offset. Its committed part can also be read without
-// reverting the rest.
+// The state of the groups can be reverted to any committed offset. The committed state can also be read without
+// reverting the uncommitted changes.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
@@ -37,7 +37,7 @@ test("the groups' state can be reverted to any log offset that is not below the 
   t.equal(seen(), 't:0=2')
 })
 
-test('reading only committed offsets gives the same result as reverting the uncommitted ones', t => {
+test('reading only committed offsets gives the same result as first reverting all uncommitted changes', t => {
   const show = (offsets: OffsetsByTopic | undefined): string[] =>
     [...(offsets ?? [])]
       .flatMap(([topic, partitions]) => [...partitions].map(([index, { offset: at }]) => `${topic}:${index}=${at}`))

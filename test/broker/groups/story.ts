@@ -1,6 +1,6 @@
 // Runs a story, a text file with commands. Each line without indentation is a command, and the indented lines below it
 // are the expected result. Actors are clients. Member ids are shown as name#n, in the order in which they were
-// assigned. UPDATE=1 writes the actual results into the file. Review them before you commit.
+// assigned. UPDATE=1 writes the actual results into the file. Review the results before you commit.
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { JoinResponse, SyncResponse } from '../../../broker/groups/classic/step-context.ts'
 import type { CommitRequest } from '../../../broker/groups/offsets.ts'
@@ -47,7 +47,7 @@ class Teller {
   #isStarted = false
   #linesSeen = 0
 
-  /** Runs the commands in a line. Those separated by `; ` arrive in the same turn of the event loop. */
+  /** Runs the commands in a line. Commands separated by `; ` arrive in the same turn of the event loop. */
   async run(line: string): Promise<string[]> {
     for (const one of line.split('; ')) {
       const [command = '', ...words] = one.split(' ')

@@ -143,7 +143,7 @@ test('tasks are assigned after the initial delay and the creation of the interna
   t.same([a.statuses, a.has('activeTasks'), scene.listed], [[], [0, 1, 2, 3], 'streams Stable'])
 })
 
-test('an active task moves only after its revocation, and the number of standby tasks is configurable', async t => {
+test('an active task moves only after it was revoked, and the number of standby tasks is configurable', async t => {
   const { scene, a, b } = await open({ 'group.streams.num.standby.replicas': 1 })
   await scene.converge(a)
   const { epoch } = a
@@ -197,7 +197,7 @@ test('heartbeat responses contain the endpoints only after a change, and once af
   }
 })
 
-test('heartbeat responses report a stale topology, missing client tags and a shutdown request as statuses', async t => {
+test('heartbeat statuses report a stale topology, missing client tags and a shutdown request', async t => {
   const { scene, a, b } = await open({ 'group.streams.rack.aware.assignment.tags': 'zone' })
   const fields = { topology: { ...COUNTING, epoch: 1 }, clientTags: [{ key: 'zone', value: 'x' }] }
   await a.beat(fields)
@@ -213,7 +213,7 @@ test('heartbeat responses report a stale topology, missing client tags and a shu
   t.same(next.statuses, [])
 })
 
-test('a restarted static member, and a member that rejoins after a seek, get their previous tasks back', async t => {
+test('a member gets its previous tasks back after a static restart, and after a group seek', async t => {
   const { scene, a, b } = await open()
   await a.beat({ instanceId: 'i' })
   await scene.converge(b, a, b)

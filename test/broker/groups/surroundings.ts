@@ -21,7 +21,7 @@ export class TestSurroundings implements Surroundings {
     this.broker = loadConfig({ set: Object.entries(settings).map(([key, value]) => `${key}=${value}`) }).config
   }
 
-  /** Creates a topic, or changes the number of its partitions. With 0 partitions, deletes it. */
+  /** Creates a topic, or changes the number of its partitions. With 0 partitions, deletes the topic. */
   setTopic(name: string, length: number): Uuid {
     const { topics } = this
     const bytes = Buffer.alloc(16)

@@ -93,7 +93,7 @@ export class SimulatedClock {
   }
 }
 
-/** The records of one partition of __consumer_offsets, which survive a restart. */
+/** The records of one partition of __consumer_offsets. The records survive a restart. */
 export class MemoryLog {
   batches: Buffer[] = []
   highWatermark: Offset = 0
@@ -200,8 +200,8 @@ export class MemorySnapshots {
   }
 }
 
-/** structuredClone turns each Buffer into a Uint8Array. They are turned into Buffers again, because msgpackr returns
- *  Buffers. */
+/** structuredClone turns each Buffer into a Uint8Array. This function converts the arrays back to Buffers, because
+ *  msgpackr returns Buffers. */
 function rebuffered(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value)
   if (Array.isArray(value)) return value.map(rebuffered)

@@ -238,7 +238,7 @@ test('ElectLeaders returns a result for each partition', async t => {
   )
 })
 
-test('InitProducerId always returns a new id, and refuses a transactional id of another coordinator', async t => {
+test("InitProducerId always returns a new producer id, and refuses another coordinator's transactional id", async t => {
   const world = await worldOf(t)
   const client = await world.client()
   const seen = new Set<number>()
@@ -256,7 +256,7 @@ test('InitProducerId always returns a new id, and refuses a transactional id of 
   t.equal(half.errorCode, ErrorCode.INVALID_REQUEST)
 })
 
-test('after UnregisterBroker a running broker registers again and leads in a new epoch', async t => {
+test('after UnregisterBroker, a running broker registers again and leads in a new epoch', async t => {
   const world = await worldOf(t)
   const client = await world.client()
   t.match(await client.send(unregisterBroker, 0, { brokerId: 9 }), {

@@ -17,7 +17,7 @@ const DELETE = 1
 const APPEND = 2
 const SUBTRACT = 3
 
-test("DescribeConfigs returns the topic's value, the broker's synonyms and the default of a topic setting", async t => {
+test('for a topic setting, DescribeConfigs returns the value, the broker-level synonyms and the default', async t => {
   const { describe, change } = worldOf('log.retention.hours=24', 'message.max.bytes=2000000')
   const before = await describe(TOPIC, 'orders')
   t.equal(before.errorCode, 0)
@@ -231,7 +231,7 @@ test('DescribeConfigs lists all broker settings, hides passwords, and marks read
   t.match((await describe(BROKER, '1')).byName.get('leader.replication.throttled.rate'), { value: '1000' })
 })
 
-test('a broker stores an unknown setting, logs it once, and hides its value', async t => {
+test('a broker stores an unknown setting, logs its name once, and hides its value', async t => {
   const { describe, change, lines } = worldOf()
   for (const [name, key, value] of [
     ['1', 'cleanup.policy', 'delete'],
@@ -273,7 +273,7 @@ test('a broker stores an unknown setting, logs it once, and hides its value', as
   t.match(await change(TOPIC, 'orders', [['my.plugin.token', SET, 'x']]), { errorCode: ErrorCode.INVALID_CONFIG })
 })
 
-test('requests for the settings of missing topics or with invalid names are refused', async t => {
+test('config requests are refused if the topic is missing or the resource name is invalid', async t => {
   const { describe } = worldOf()
   t.match(await describe(TOPIC, 'missing'), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, configs: [] })
   t.match(await describe(TOPIC, 'a b'), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION })

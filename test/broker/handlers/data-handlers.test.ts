@@ -121,7 +121,7 @@ test('ListOffsets waits until records with acks=1 are synced before it returns t
   await Promise.all(ends)
 })
 
-test('during a long sync ListOffsets returns no latest offset, and DeleteRecords fails without an effect', async t => {
+test('during a long sync, ListOffsets returns no latest offset, and DeleteRecords fails with no effect', async t => {
   const world = await worldOf(t, 'request.timeout.ms=400')
   await world.create('t')
   const client = await world.connect()
@@ -141,7 +141,7 @@ test('during a long sync ListOffsets returns no latest offset, and DeleteRecords
   t.equal(await world.offset('t', -2), 0)
 })
 
-test('DeleteRecords is durable before its response, with one write for many partitions', async t => {
+test('DeleteRecords stores the new start offsets of many partitions in one write before it responds', async t => {
   const world = await worldOf(t)
   const client = await world.client()
   await world.create('t', {}, 50)

@@ -35,7 +35,7 @@ interface Asked {
   readonly maxBytes?: number
 }
 
-/** Sends a fetch. Returns whether it waited until its time limit, and how many bytes it got. The clock does not advance
+/** Sends a fetch. Returns whether it waited until its timeout, and how many bytes it got. The clock does not advance
  *  while the broker reads. */
 async function ask(world: World, { minBytes, limits, from = 0, maxBytes = 50 * MIB }: Asked) {
   const partitions = limits.map((partitionMaxBytes, partition) => ({
@@ -85,7 +85,7 @@ for (const [where, ...settings] of [['memory'], ['the disk', NO_CACHE]] as [stri
   })
 }
 
-test('a fetch does not wait if min.bytes are available, even if they take more than one read of the log', async t => {
+test('a fetch does not wait if min.bytes are available, even if one read of the log returns fewer bytes', async t => {
   const world = await filled(t, Array(20).fill(900 * KIB), NO_CACHE)
   const answer = await ask(world, { minBytes: 12 * MIB, limits: [32 * MIB] })
   t.notOk(answer.hasWaited)

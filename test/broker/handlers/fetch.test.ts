@@ -60,7 +60,7 @@ const summary = ({ responses }: Response) =>
     partitions.map(each => [each.partitionIndex, errorName(each.errorCode), offsetsIn(each.records)])
   )
 
-test('a fetch returns only whole batches, and always the first one, even if it is above the size limits', async t => {
+test('a fetch returns only whole batches, and returns the first batch even if it exceeds the size limits', async t => {
   const world = await worldOf(t)
   await world.create('t', {}, 3)
   const client = await world.client()
@@ -162,7 +162,7 @@ test('Fetch works at every version, with topic names up to 12 and topic ids from
   }
 })
 
-test('a fetch session returns only changed partitions, starting with those that have waited longest', async t => {
+test('a fetch session returns only changed partitions, and the longest-waiting partitions come first', async t => {
   const world = await worldOf(t)
   const { topicId } = await world.create('t', {}, 3)
   const client = await world.client()
@@ -325,7 +325,7 @@ test('fetches woken by the same append each get the records that they requested'
   }
 })
 
-test('a waiting fetch completes on enough bytes, on its timeout, on an error, or on client disconnect', async t => {
+test('a waiting fetch ends when enough bytes arrive, on a timeout or error, or if the client disconnects', async t => {
   const world = await worldOf(t)
   await world.create('t', {}, 2)
   const [client, producer] = [await world.connect(), await world.connect()]

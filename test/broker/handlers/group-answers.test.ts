@@ -160,7 +160,7 @@ test("the broker's responses to group requests equal the recorded responses of A
     'group.initial.rebalance.delay.ms=0',
     'group.min.session.timeout.ms=1000',
     'group.max.size=4',
-    // The simulated clock may advance faster than the disk works. With the default time limit, commits could fail.
+    // The simulated clock may advance faster than the disk works. With the default timeout, commits could fail.
     'offsets.commit.timeout.ms=100000000',
     'offsets.topic.num.partitions=3'
   )

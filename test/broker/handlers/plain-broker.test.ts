@@ -103,8 +103,8 @@ test('a client that expects another broker or cluster at this address gets REBOO
   t.equal(await ask(null, 1), ErrorCode.INVALID_REQUEST)
 })
 
-/** Returns services whose metadata was written by Kafka. It contains two credentials of one user, and quotas for three
- *  entities. */
+/** Returns services whose metadata was written by Kafka. The metadata contains two credentials of one user, and quotas
+ *  for three entities. */
 function movedIn(): Services {
   const image = new MetadataImage()
   const secret = { salt: Buffer.from('a'), storedKey: Buffer.from('b'), serverKey: Buffer.from('c') }
@@ -128,7 +128,7 @@ function movedIn(): Services {
 }
 const context = { apiVersion: 1, listener: 'broker' } as RequestContext
 
-test('DescribeClientQuotas returns the quotas in the metadata that match the filter', async t => {
+test('DescribeClientQuotas returns the stored quotas that match the filter', async t => {
   const world = await worldOf(t)
   const client = await world.client()
   for (const version of [0, 1])
@@ -165,7 +165,7 @@ test('DescribeClientQuotas returns the quotas in the metadata that match the fil
   t.equal(await find([['team', 2, null]]), ErrorCode.UNSUPPORTED_VERSION)
 })
 
-test('DescribeUserScramCredentials returns the credentials in the metadata without secrets', async t => {
+test('DescribeUserScramCredentials lists the stored credentials, but does not return their secrets', async t => {
   const world = await worldOf(t)
   t.match(await (await world.client()).send(describeUserScramCredentials, 0, { users: null }), {
     errorCode: 0,

@@ -54,7 +54,7 @@ async function isPending(work: Promise<unknown>): Promise<boolean> {
   return !isSettled
 }
 
-test('the Produce response is sent after the sync for acks=-1, after the write for acks=1, never for 0', async t => {
+test('Produce responds after the sync with acks=-1, after the write with acks=1, and never with acks=0', async t => {
   const world = await worldOf(t)
   await world.create('t')
   const [first, second] = [await world.connect(), await world.connect()]
@@ -124,7 +124,7 @@ test('Produce works at every version, with topic names up to 12 and topic ids fr
   }
 })
 
-test('a produce request with a refused partition still appends records to the other partitions', async t => {
+test('if one partition of a produce request is refused, the other partitions still get their records', async t => {
   const world = await worldOf(t)
   await world.create('t', { 'max.message.bytes': '1000' }, 3)
   const client = await world.client()
@@ -198,7 +198,7 @@ test('produce requests with acks=0 are appended in order without a response; an 
   t.match(world.lines.at(-1), { level: 'warn', msg: 'connection-ended', reason: /acks=0 failed/ })
 })
 
-test('a batch that an idempotent producer repeats gets its original offset, once the batch is committed', async t => {
+test('a retried idempotent batch is answered with its original offset once the original is committed', async t => {
   const world = await worldOf(t)
   await world.create('t')
   const client = await world.client()
@@ -229,8 +229,8 @@ interface Corrupt {
   readonly produce: string
 }
 
-/** Kafka finds these faults because it decodes the records. This broker decodes them only if the settings of the topic
- *  require it. */
+/** Kafka finds these faults because it decodes the records. This broker decodes the records only if the settings of the
+ *  topic require it. */
 const NOT_LOOKED_INTO = /^(count-|record-|bytes-after-records|(gzip|snappy|lz4|zstd)-)/
 
 test("damaged batches are refused with Apache Kafka's errors and do not change the log", async t => {

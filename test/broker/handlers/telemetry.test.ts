@@ -9,7 +9,7 @@ import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 
-test('clients get an empty telemetry subscription, and pushes that match it are accepted', async t => {
+test('clients get an empty telemetry subscription, and PushTelemetry for that subscription is accepted', async t => {
   const { config } = loadConfig({ set: ['telemetry.max.bytes=10'] })
   const services = { config, random: systemRandom } as unknown as Services
   const context = { apiVersion: 0 } as RequestContext

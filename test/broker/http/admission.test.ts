@@ -4,7 +4,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { admitsAnonymous } from '../../../broker/http/access.ts'
 import { BODY_BYTES, BodyBudget } from '../../../clients/console/body-budget.ts'
 
-test('an HTTP client needs no login only if it could also use a Kafka listener without authentication', async t => {
+test('HTTP access without a login is allowed only if the client could also use an open Kafka listener', async t => {
   const localAndRemote = (listeners: string, between: string): boolean[] => {
     const { config } = loadConfig({ set: [`listeners=${listeners}`, `inter.broker.listener.name=${between}`] })
     const open = config.listeners.filter(each => each.protocol === 'PLAINTEXT')

@@ -17,7 +17,7 @@ import { worldOf } from '../broker-fixture.ts'
 async function serve(t: Test, ...more: string[]) {
   const { authority, renew, settings } = await securedSettings(t)
   const { broker, clock } = await worldOf(t, ...settings, ...more)
-  // The broker refuses a new certificate that is not valid at the time of its clock.
+  // The broker refuses a new certificate that is not valid according to the broker's clock.
   clock.ms = Date.now()
   const { services, memory, listeners } = broker
   const { config, security, logger } = services
@@ -43,7 +43,7 @@ async function serve(t: Test, ...more: string[]) {
   return { get, certified, renew, outside, lookout, port, ca: authority.certificate }
 }
 
-test('with an SSL listener, a trusted client certificate authenticates, and health probes need no login', async t => {
+test('with an SSL listener, HTTPS accepts a trusted client certificate, and health probes need no login', async t => {
   const { get, certified, renew, outside, lookout, port, ca } = await serve(t, 'moldau.http.tls.listener=broker')
   t.match(await get(await certified('CN=broker')), { status: 200, text: 'store="key",subject="CN=broker"}' })
   t.match(await get(await certified('CN=other')), { status: 403, text: 'User:CN=other needs Describe' })

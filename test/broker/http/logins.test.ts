@@ -111,7 +111,7 @@ test('password checks run one at a time, and pending checks are limited per addr
   t.equal(state.checks, 3)
 })
 
-test('a token and the HTTP session created with it are refused once the token has expired', async t => {
+test('when a token expires, both the token and the HTTP session created from it are refused', async t => {
   const { clock, logins, afterDelay } = fixture()
   const sessions = new Sessions(clock)
   const id = sessions.begin((await logins.check({ token: 't' }, 'a')) as Login)
@@ -135,7 +135,7 @@ test('HTTP sessions expire, and their number is limited per user and in total', 
   t.equal(alive(many), 0)
 })
 
-test('/metrics is filtered to the groups and topics the caller may see, for any characters in a group id', async t => {
+test('/metrics shows only the groups and topics that the caller may see, even with unusual group ids', async t => {
   const groups = fc.string({ unit: fc.constantFrom('"', '\\', '\n', '\r', 'n', ',topic=', '}', 'ü') })
   await fc.assert(
     fc.asyncProperty(groups, async group => {

@@ -114,7 +114,7 @@ test('metrics show the lag of each consumer group in records and in seconds', as
   t.equal(of('moldau_group_lag_seconds', 'current'), 0)
 })
 
-test('each scrape shows the current values and partitions, although unchanged lines are reused', async t => {
+test('each scrape shows the current values and partitions, although unchanged lines come from a cache', async t => {
   const world = await worldOf(t)
   const { services, memory } = world.broker
   const metrics = new Metrics({ turns: new LoopTurns(), memory, connections: 1, replicas: services })

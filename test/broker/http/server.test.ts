@@ -27,7 +27,7 @@ const memory = new MemoryBudget({
 const measured = { turns, memory, connections: 7, replicas: null }
 const metricsText = async (of: Measured) => (await new Metrics(of).read()).join('')
 
-test('/livez returns 200 while the process runs, /readyz only when the broker is ready', async t => {
+test('/livez returns 200 while the process runs, and /readyz returns 200 only when the broker is ready', async t => {
   const broker: { readiness: Readiness } = { readiness: 'starting' }
   const { logger } = logged()
   const server = (await openHttp({ listener: '127.0.0.1:0', nextFree: false, broker, measured, logger })) as HttpServer
@@ -134,7 +134,7 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
   t.same(await figures(), [5, 3, 1, 1, 5, 1, 0, 0])
 })
 
-test('if the HTTP port is in use, the broker takes the next free port, unless the port was configured', async t => {
+test('if the HTTP port is in use, the broker takes the next free port, unless a port is set explicitly', async t => {
   const broker = { readiness: 'ready' as const }
   const { logger, lines } = logged()
   const first = (await openHttp({ listener: '127.0.0.1:0', nextFree: false, broker, measured, logger })) as HttpServer

@@ -9,7 +9,7 @@ import { CatalogClock, settings } from '../../storage/catalog/fixture.ts'
 
 type Policy = 'group-commit' | 'page-cache'
 
-/** Several runs of a broker on the same directory. Each run ends with a clean stop or a power failure. It may end
+/** Several runs of a broker on the same directory. Each run ends with a clean stop or a power failure. A run may end
  *  before the broker has registered. */
 class Lives {
   files = new MemoryFiles()
@@ -52,7 +52,7 @@ class Lives {
   }
 }
 
-test('the stored broker epoch survives a crash with the flush policy group-commit, but not page-cache', async t => {
+test('the stored broker epoch survives a crash with the flush policy group-commit, not with page-cache', async t => {
   const lives = new Lives()
   t.equal(await lives.begin('group-commit', 10), -1, 'a new directory has no earlier epoch')
   lives.crash()
@@ -71,7 +71,7 @@ test('the stored broker epoch survives a crash with the flush policy group-commi
   t.equal(await lives.begin('group-commit', 60), 50)
 })
 
-test('the stored broker epoch survives a run that stopped before it registered', async t => {
+test('the stored broker epoch is kept if the broker starts and then stops before it has registered', async t => {
   const lives = new Lives()
   await lives.begin('group-commit', 10)
   lives.crash()
@@ -84,7 +84,7 @@ test('the stored broker epoch survives a run that stopped before it registered',
   t.equal(await lives.begin('group-commit', 30), 20)
 })
 
-test('a failed sync is reported at the next registration, even if the broker restarts again before that', async t => {
+test('a failed sync is reported at the next registration, even after several restarts in between', async t => {
   const lives = new Lives()
   await lives.begin('group-commit', 10)
   const mark = `/data/moldau-suspect-${lives.catalog.directoryId}.json`
@@ -93,7 +93,7 @@ test('a failed sync is reported at the next registration, even if the broker res
   lives.crash()
   await lives.begin('group-commit')
   t.ok(lives.catalog.hadSuspects)
-  // After a failed sync, a file marks the affected logs. The broker removes it when it has copied all of these logs to
+  // After a failed sync, a file marks the affected logs. The broker removes the mark after copying all of these logs to
   // new files.
   await lives.files.unlink(mark)
   await lives.files.syncDirectory('/data')

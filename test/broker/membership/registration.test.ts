@@ -1,6 +1,6 @@
 // The registration and the heartbeats of a broker. The test simulates the controller. The broker recovers from every
-// error. As its previous broker epoch, it reports only one that an earlier process has stored. It sends heartbeats even
-// if responses are late, and it can always stop.
+// error. As its previous broker epoch, it reports only an epoch that an earlier process has stored. It sends heartbeats
+// even if responses are late, and it can always stop.
 import { test } from 'tap'
 import { Registration } from '../../../broker/membership/registration.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
@@ -27,7 +27,7 @@ class Story {
    *  the broker asks to shut down. */
   readonly asked: string[] = []
   readonly stored: number[] = []
-  /** The controller's next responses to registrations. If there are none, it responds with NONE. */
+  /** The controller's next responses to registrations. If the list is empty, the controller responds with NONE. */
   registrations: (number | 'silence')[] = []
   beats: (Beat | 'silence' | Promise<Beat>)[] = []
   epoch = 10
@@ -135,7 +135,7 @@ test('a starting broker exits if its registration is refused permanently, and re
   t.equal(story.registration.brokerEpoch, 11)
 })
 
-test('a broker whose registration is unknown, fenced or refused registers again', async t => {
+test('a broker registers again if the controller does not know it, has fenced it, or has refused it', async t => {
   for (const lost of [BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH]) {
     const story = new Story()
     await story.start()

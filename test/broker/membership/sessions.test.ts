@@ -87,7 +87,7 @@ test('a broker is considered gone when its connection ends and its address refus
   t.strictSame(watch.fenced, ['2 gone'], 'the broker is fenced once')
 })
 
-test('several registrations on one connection cause one check of the address when the connection ends', async t => {
+test('when a connection with several registrations ends, the controller checks the address only once', async t => {
   const watch = new Watch()
   const line = connection()
   let listeners = 0
@@ -176,7 +176,7 @@ test('the controller does not check the address of a broker that has completed a
   t.equal(watch.looks, 0)
 })
 
-test('a new controller checks the address of every broker once, and gives each a full session timeout', async t => {
+test("a new controller checks every broker's address once, and gives each broker a full session timeout", async t => {
   const gone = new Watch([2, 3])
   gone.found = 'refused'
   await turns(2)
@@ -216,7 +216,7 @@ test("pauses of the controller's process do not count towards the session timeou
   t.strictSame(polled.fenced, [])
 })
 
-test('a late timer counts as a pause of the process, and every timer that is due sees that pause', t => {
+test('a late timer counts as a pause of the process, and the pause applies to all timers that are due', t => {
   const clock = new TestClock(0)
   const stalls = new Stalls(clock)
   t.equal(stalls.totalMs, 0)
@@ -267,7 +267,7 @@ test('a new registration replaces an earlier one only if the earlier broker proc
   }
 })
 
-test('a stopped broker stays in the in-sync set while all other members are silent, until they are fenced', async t => {
+test('a stopped broker stays in the ISR while all other ISR members are silent but not yet fenced', async t => {
   const watch = new Watch()
   watch.isr = [1, 2, 3]
   watch.found = 'silent'

@@ -46,7 +46,7 @@ class Peer implements Holder {
   }
 }
 
-test('large requests get memory in order, and a very large request does not block normal ones', async t => {
+test('large requests get memory in order, and a very large request does not block normal-sized requests', async t => {
   const { memory, used } = budget()
   const giant = new Peer(memory, 96)
   t.ok(giant.hasRoom, 'a request of the maximum size gets memory')

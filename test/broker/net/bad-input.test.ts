@@ -148,7 +148,7 @@ test('a connection with an incomplete frame is closed by the idle timeout withou
   slow.destroy()
 })
 
-test('hundreds of closed connections with incomplete requests leave no memory or connection in use', async t => {
+test('hundreds of connections that close in the middle of a request leak no memory and no connections', async t => {
   const world = await worldOf(t, 'max.connections=310')
   const other = await world.connect()
   for (let round = 0; round < 3; round++) {

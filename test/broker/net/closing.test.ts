@@ -29,7 +29,7 @@ test('a stopping broker answers the requests that it has accepted', async t => {
   await end
 })
 
-test('a stopping broker does not wait for a client that has already closed its side', async t => {
+test('a stopping broker does not wait for a client that has already closed its end of the connection', async t => {
   let finish = (): void => {}
   let isAtWork = false
   const work: OnFrame = request => {
@@ -38,7 +38,7 @@ test('a stopping broker does not wait for a client that has already closed its s
       finish = () => resolve([request])
     })
   }
-  // The broker's timers never fire, so no time limit can end the wait.
+  // The broker's timers never fire, so no timeout can end the wait.
   const { listeners, port } = await serve(work, {}, { ...systemClock, after: () => ({ cancel() {} }) })
   const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true })
   const answer = readUntil(socket, 4)
@@ -78,14 +78,15 @@ function heldClock(): { clock: Clock; pass(ms: number): void } {
   return { clock: { ...systemClock, after }, pass }
 }
 
-test('a stopping broker disconnects idle clients that stay connected, and clients with an incomplete request', async t => {
+test('a stopping broker disconnects idle clients, and clients that have sent only part of a request', async t => {
   const { listeners, port } = await serve(request => [request], {}, heldClock().clock)
   const peers = await Promise.all(Array.from({ length: 20 }, () => unreading(port)))
   peers[0]?.write(frame('half of it').subarray(0, 7))
   await listeners.close()
   t.equal(listeners.connections.size, 0)
   for (const each of peers) {
-    // After the broker has closed the connection, the first write of the client still succeeds. Only a later one fails.
+    // After the broker has closed the connection, the first write of the client still succeeds. Only a later write
+    // fails.
     while (!each.destroyed) {
       each.write(frame('to a broker that has gone'))
       await new Promise(setImmediate)
@@ -93,7 +94,7 @@ test('a stopping broker disconnects idle clients that stay connected, and client
   }
 })
 
-test('a stopping broker finishes its responses to reading clients, and waits only briefly for the rest', async t => {
+test('a stopping broker completes responses that clients read, and waits only briefly for other clients', async t => {
   const answer = Buffer.alloc(30_000_000, 'x')
   const { clock, pass } = heldClock()
   const { listeners, port } = await serve(() => [answer], {}, clock)

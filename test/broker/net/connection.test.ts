@@ -7,7 +7,7 @@ import { systemClock } from '../../../broker/runtime/clock.ts'
 import { Holds } from '../../../protocol/memory-pool.ts'
 import { closed, frame, open, readUntil, serve } from './connection-fixture.ts'
 
-test('responses leave a connection in the order of its requests', async t => {
+test('the responses on a connection are sent in the order of the requests', async t => {
   const release = new Map<string, () => void>()
   const { listeners, port } = await serve(request => {
     const text = String(request)
@@ -77,7 +77,7 @@ test('a connection with an invalid frame is closed after the responses to earlie
   await listeners.close()
 })
 
-test('connections above a limit, in total or for one address, are refused', async t => {
+test('a connection is refused if it exceeds the total connection limit or the limit for its address', async t => {
   for (const limits of [{ connections: 1 }, { sockets: 1 }, { perIp: 1 }]) {
     const { listeners, port } = await serve(request => [request], limits)
     const first = await open(port)
@@ -160,7 +160,7 @@ test('hundreds of requests sent at once are handled over several event-loop turn
   await listeners.close()
 })
 
-test('the memory of requests is released when their connection ends, even if their handling has not begun', async t => {
+test('when a connection ends, the memory of its requests is released, even for requests not yet started', async t => {
   for (const hasRoom of [true, false]) {
     let [taken, begun] = [0, 0]
     let finish = (): void => {}
@@ -193,7 +193,7 @@ test('the memory of requests is released when their connection ends, even if the
   }
 })
 
-test('an unread response counts only against its own memory limit: consumer, follower or controller', async t => {
+test('an unread response uses only the memory budget of its reader: consumer, follower or controller', async t => {
   const readers = ['consumer', 'follower', 'controller'] as const
   const answer = Buffer.alloc(3_000_000)
   const begun: string[] = []

@@ -1,5 +1,5 @@
-// Tests how a stream of bytes is divided into frames. The result does not depend on how the bytes arrive. If the size
-// of a frame is above the limit, it is refused before any memory is allocated for it.
+// Tests how a stream of bytes is divided into frames. The result does not depend on how the bytes arrive. A frame that
+// exceeds the size limit is refused before any memory is allocated for it.
 import fc from 'fast-check'
 import { test } from 'tap'
 import { FrameReader } from '../../../broker/net/frames.ts'
@@ -18,7 +18,7 @@ function drain(reader: FrameReader): Buffer[] {
   return frames
 }
 
-test('frames are the same however the received bytes are divided', async t => {
+test('the same frames are decoded no matter how the received bytes are split into chunks', async t => {
   const bodies = fc.array(fc.uint8Array({ maxLength: 300, size: 'max' }), { maxLength: 20, size: 'max' })
   const cuts = fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 40, size: 'max' })
   fc.assert(
@@ -63,7 +63,7 @@ test('an invalid frame size ends the stream, and the error names the likely prot
   t.equal(refusal(sized(100)), 'taken', 'a frame of the maximum size is accepted')
 })
 
-test('a frame that arrives byte by byte allocates its memory once', async t => {
+test('memory is allocated only once for a frame that arrives byte by byte', async t => {
   const reader = new FrameReader({ maxBytes: 1_000_000 })
   const stream = framed(Buffer.alloc(200_000, 'x'))
   for (let at = 0; at < stream.length - 1; at++) {
@@ -77,7 +77,7 @@ test('a frame that arrives byte by byte allocates its memory once', async t => {
   t.ok(reader.next()?.equals(stream.subarray(4)))
 })
 
-test('when a slab of the memory pool is full, a partly received frame moves out of it and stays intact', async t => {
+test('when a slab of the memory pool is full, a partly received frame is moved out of the slab intact', async t => {
   const slabBytes = 64 * 1024
   memoryPool.renew(slabBytes)
   memoryPool.isPoisonous = true

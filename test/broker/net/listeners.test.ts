@@ -1,6 +1,6 @@
-// Tests which addresses a client gets. It gets the address of the listener to which it has connected. If a single
-// broker has no configured host name, the client gets the address that it has used itself. A controller listener serves
-// only requests for controllers, and its ApiVersions response lists only these.
+// Tests which addresses a client gets. A client gets the address of the listener to which it has connected. If a single
+// broker has no configured host name, the client gets the address to which it has connected. A controller listener
+// serves only requests for controllers, and its ApiVersions response lists only those requests.
 import { test } from 'tap'
 import { endpointOf } from '../../../broker/handlers/endpoints.ts'
 import type { Services } from '../../../broker/handlers/services.ts'
@@ -58,7 +58,7 @@ test('all nodes of a cluster return the same addresses, even if only one broker 
   t.end()
 })
 
-test('a broker in a container advertises localhost to its host, and its own address to other containers', t => {
+test('a broker in a container advertises localhost to the host, and its own address to other containers', t => {
   const endPoints = [{ name: 'PLAINTEXT', host: 'a1b2c3', port: 9092 }]
   const image = { brokers: new Map([[1, { brokerId: 1, fenced: false, rack: null, endPoints }]]) }
   const told = (clientHost: string, published: number) => {

@@ -6,7 +6,7 @@ import { SENT_BYTES, TurnWork } from '../../../broker/net/turn-work.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { Holds } from '../../../protocol/memory-pool.ts'
 
-test('sending a response without pooled memory does not release the memory of the next queued response', async t => {
+test("sending a response that holds no pooled memory does not release the next response's memory", async t => {
   const writes: (() => void)[] = []
   const stream = { cork() {}, uncork() {}, write: (_: Buffer, done: () => void) => writes.push(done) }
   const turnWork = new TurnWork(systemClock, SENT_BYTES)

@@ -1,6 +1,6 @@
 // Tests how large responses are sent. They are written in order and in pieces. A connection writes one piece at a time,
-// and all connections together write a limited amount in one turn of the event loop. However the connection ends, the
-// memory of a response is released only when the operating system does not need it any more.
+// and all connections together write a limited amount in one turn of the event loop. No matter how the connection ends,
+// the memory of a response is released only when the operating system no longer needs that memory.
 import { test } from 'tap'
 import type { ByteStream } from '../../../broker/net/network.ts'
 import { Outlet } from '../../../broker/net/outlet.ts'
@@ -100,7 +100,7 @@ test('small responses of one event-loop turn are joined into one write, and thei
   t.ok(outlet.isEmpty)
 })
 
-test('a response in pooled memory is copied before that memory is released', async t => {
+test('a response is copied out of pooled memory before that memory is released', async t => {
   const { peer, outlet } = opened(loop().turnWork)
   const { bytes, holds } = held(new MemoryPool(), 600 * 1024)
   const given: Buffer[] = []
@@ -140,7 +140,7 @@ test('a large response is written in pieces, before later responses', async t =>
   t.same(peer.received, numbered(3 * MIB + 108, 0))
 })
 
-test('all connections together write a limited number of bytes in one event-loop turn, and all make progress', async t => {
+test('the bytes written per event-loop turn are limited in total, and every connection makes progress', async t => {
   const { turnWork, turn } = loop()
   const all = Array.from({ length: 20 }, () => opened(turnWork))
   for (const { outlet } of all) {
@@ -201,7 +201,7 @@ test('closing a connection releases the memory of responses that were deferred t
   while (turn()) t.same(peer.sizes, [])
 })
 
-test('pacing is disabled once for a connection from the same machine, and never for a remote one', async t => {
+test('TCP pacing is disabled once per local connection, and never for a connection from another machine', async t => {
   const expectedCalls = { '127.0.0.2': 1, '::ffff:127.0.0.1': 1, '192.0.2.1': 1, '192.0.2.2': 0, '2001:db8::1': 0 }
   for (const [remoteAddress, expected] of Object.entries(expectedCalls)) {
     const { peer, outlet } = opened(loop().turnWork)

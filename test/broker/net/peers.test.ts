@@ -99,7 +99,7 @@ test('requests to another node are pipelined over one connection, which opens wh
   await server.stop()
 })
 
-test('requests fail if the other node closes the connection, and the next request opens a new one', async t => {
+test('requests fail if the other node closes the connection, and the next request reconnects', async t => {
   const server = await peer((generation, socket) => (generation === 1000 ? socket.end() : socket.resetAndDestroy()))
   const { link, ends, ask } = linkTo(t, () => server.address)
   const [answered, ...failed] = await Promise.allSettled([ask(7), ask(1000), ask(8)])
@@ -117,7 +117,7 @@ test('requests fail if the other node closes the connection, and the next reques
   await server.stop()
 })
 
-test("requests fail while the other node's address is unknown or refuses connections, and work afterwards", async t => {
+test('requests to a node fail while its address is unknown or refuses connections, and succeed later', async t => {
   const server = await peer()
   let address: Address | null = null
   const { ends, ask } = linkTo(t, () => address)
@@ -134,7 +134,7 @@ test("requests fail while the other node's address is unknown or refuses connect
   await again.stop()
 })
 
-test('if a request times out, its connection is closed, and the other requests in flight on it fail', async t => {
+test('if a request times out, its connection is closed, and all other requests on the connection fail', async t => {
   const server = await peer(() => {})
   const { clock, fire } = handClock()
   const { link, ends, ask } = linkTo(t, () => server.address, clock)

@@ -42,7 +42,7 @@ function noting(order: string[], name: string, answer: Promise<unknown>): Promis
   return answer.then(() => order.push(name))
 }
 
-test('a fetch that waits does not block a produce request on its connection, and gets the new record', async t => {
+test('a waiting fetch does not block a produce request on the same connection, and gets the new record', async t => {
   const world = await worldOf(t)
   await world.create('t')
   const client = await world.connect()
@@ -56,7 +56,7 @@ test('a fetch that waits does not block a produce request on its connection, and
   t.same(order, ['fetch', 'produce', 'offsets', 'metadata'])
 })
 
-test('a pending JoinGroup delays the responses to later requests on its connection, but not their effects', async t => {
+test('requests behind a pending JoinGroup take effect at once, but their responses wait for the join', async t => {
   const world = await worldOf(t, 'group.initial.rebalance.delay.ms=3000', 'offsets.topic.num.partitions=1')
   await world.create('t')
   await world.metadata(['__consumer_offsets'])
@@ -95,7 +95,9 @@ test('many requests on one connection take effect in order', async t => {
   }
 })
 
-/** Sends requests as fast as possible, until the broker stops reading. Returns how many of them it has read. */
+/**
+ * Sends requests as fast as possible, until the broker stops reading. Returns how many requests the broker has read.
+ */
 async function taken(world: World, client: Connection, count: number, bytes: number) {
   const answers = Array.from({ length: count }, () => client.send(produce, 9, append(bytes)))
   let before = -1
@@ -108,7 +110,7 @@ async function taken(world: World, client: Connection, count: number, bytes: num
   return { answers, requests: endOf(world) }
 }
 
-test('a connection has a limited number of requests and bytes in progress, and other connections are served', async t => {
+test('the requests and bytes in progress are limited per connection, so other connections are served', async t => {
   const world = await worldOf(t)
   await world.create('t', { 'max.message.bytes': '4000000' })
   const [client, other] = [await world.connect(), await world.connect()]

@@ -143,7 +143,7 @@ test("a client checks the authority and the host name of the broker's certificat
   await t.resolves(connectWith(world, anyHost))
 })
 
-test("ssl.cipher.suites takes Java's names, and excludes a TLS version that has no suite in the list", async t => {
+test("ssl.cipher.suites takes Java's suite names; a TLS version without a listed suite is disabled", async t => {
   const suites =
     'TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256,TLS_RSA_WITH_AES_256_GCM_SHA384'
   const world = await secureWorld(t, 'SSL', { ...SERVER, 'ssl.cipher.suites': suites })
@@ -153,7 +153,7 @@ test("ssl.cipher.suites takes Java's names, and excludes a TLS version that has 
   await t.rejects(tlsSocket(world, { minVersion: 'TLSv1.3' }))
 })
 
-test('TLS on a plaintext port, or the reverse, is logged once a minute with the setting to change', async t => {
+test('TLS on a plaintext port, or plaintext on a TLS port, is logged once a minute with a suggested fix', async t => {
   const world = await secureWorld(t, 'SSL', SERVER)
   const tryBoth = async (): Promise<void> => {
     await t.rejects(userOf(world.connect('SECURE')))
@@ -171,7 +171,7 @@ test('TLS on a plaintext port, or the reverse, is logged once a minute with the 
   t.equal(linesOf(world, 'wrong-security-protocol').length, 4)
 })
 
-test('the certificate is reloaded after a file change or AlterConfigs, and an unusable one is refused', async t => {
+test('the certificate is reloaded after a file change or AlterConfigs; a bad certificate is refused', async t => {
   const directory = t.testdir()
   const save = (name: string, { key, certificate }: Issued): string => {
     writeFileSync(`${directory}/${name}`, key + certificate)
@@ -292,7 +292,7 @@ test('during 1,000 silent, slow and aborted handshakes, other clients are served
   t.equal(linesOf(world, 'authentication-failed').length, 1)
 })
 
-test('at the limit of pending handshakes, the address with the most handshakes loses its oldest one', async t => {
+test('at the limit of pending handshakes, the oldest handshake of the busiest address is dropped', async t => {
   const handshakes = new Handshakes(new CatalogClock())
   const aborted: string[] = []
   handshakes.begin('quiet', () => aborted.push('quiet'))

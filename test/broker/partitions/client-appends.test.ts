@@ -1,5 +1,5 @@
-// If a batch takes long to decompress, another thread validates it, and the event loop continues. The order within a
-// partition is kept.
+// If a batch takes long to decompress, another thread validates the batch, and the event loop continues. The order
+// within a partition is kept.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -24,7 +24,7 @@ const to = (topic: string, records: Buffer, acks = -1) => ({
   topicData: [{ name: topic, partitionData: [{ index: 0, records }] }]
 })
 
-test('batches of one producer are appended in order whatever their size, and other partitions do not wait', async t => {
+test("a producer's large and small batches are appended in order, and do not delay other partitions", async t => {
   const world = await worldOf(t)
   for (const topic of ['a', 'b']) await world.create(topic)
   const client = await world.connect()
@@ -51,7 +51,7 @@ test('batches of one producer are appended in order whatever their size, and oth
   t.equal(record?.value?.length, 5 * MIB, 'the large record is stored unchanged')
 })
 
-test('a large batch is refused with the same error as a small one', async t => {
+test('a large invalid batch is refused with the same error as a small invalid batch', async t => {
   const world = await worldOf(t)
   await world.create('a', { 'max.decompressed.message.bytes': String(4 * MIB) })
   t.equal((await world.produceBatch('a', batchOf(world, 5 * MIB))).errorCode, ErrorCode.INVALID_RECORD)

@@ -2,7 +2,9 @@
 import type { Files } from '../../../storage/files/files.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 
-/** While `path` is set, every sync of a file or directory whose path contains it waits until `release` is called. */
+/**
+ * While `path` is set, syncs of files and directories whose path contains that string wait until `release` is called.
+ */
 export class HeldSyncs {
   path: string | null = null
   #waiting: (() => void)[] = []

@@ -1,4 +1,4 @@
-// A connection between two brokers of replication-fixture.ts. Tests can cut it.
+// A connection between two brokers of replication-fixture.ts. Tests can cut the connection.
 import { setImmediate as turn } from 'node:timers/promises'
 import type { ReplicaLink } from '../../../broker/partitions/leader-link.ts'
 import { MoldauError } from '../../../protocol/failure.ts'

@@ -38,7 +38,7 @@ async function offsetAt(node: Node, version: number, replicaId: number, timestam
   return errorCode === 0 ? offset : errorName(errorCode)
 }
 
-test('a consumer can read from any replica with the debugging replica id, otherwise only from the leader', async t => {
+test('a consumer reads only from the leader, unless its fetch has the debugging replica id', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await one.produce('x')
@@ -72,7 +72,7 @@ test('a consumer can read from any replica with the debugging replica id, otherw
   await waiting
 })
 
-test('ListOffsets with the debugging replica id and DescribeProducers use the local replica', async t => {
+test('DescribeProducers uses the local replica, and so does ListOffsets with the debugging replica id', async t => {
   const cluster = await clusterOf(t)
   const [one, two] = cluster.nodes as [Node, Node]
   await one.produce('x')

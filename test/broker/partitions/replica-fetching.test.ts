@@ -29,7 +29,7 @@ test('a slow sync of one log delays only its own partition', async t => {
   await cluster.until(() => one.partition(0).highWatermark === 1)
 })
 
-test('a follower short of disk space fetches no client records, and catches up when it has free space', async t => {
+test('a follower that is low on disk space fetches no client records, and catches up once it has space', async t => {
   const cluster = await clusterOf(t, { set: ['replica.lag.time.max.ms=5000'] })
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await cluster.create('__consumer_offsets', [[1, 2, 3]])
@@ -85,7 +85,7 @@ test('many partitions share one replica fetch, which lists only partitions with 
   t.ok(fetches.every(each => (each.topics[0]?.partitions ?? []).every(one => one.partition === 7)))
 })
 
-test('num.replica.fetchers is the number of connections to a leader, each with its share of the partitions', async t => {
+test('a follower divides its partitions among num.replica.fetchers connections to each leader', async t => {
   const cluster = await clusterOf(t, { partitions: 5, set: ['num.replica.fetchers=2'] })
   const [one, two] = cluster.nodes as [Node, Node]
   await Promise.all([0, 1, 2, 3, 4].map(index => one.produce('x', { index })))
@@ -181,7 +181,7 @@ test("a follower that was down longer than the retention time continues at the l
   t.equal(three.partition().log.state.durableEndOffset, 6)
 })
 
-test('a damaged log is renamed and kept, and its records are fetched from another replica if there is one', async t => {
+test('a damaged log is renamed and kept, and its records are refetched if another replica exists', async t => {
   const cluster = await clusterOf(t)
   const [one, , three] = cluster.nodes as [Node, Node, Node]
   await one.produce('1')

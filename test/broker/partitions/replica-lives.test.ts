@@ -62,7 +62,7 @@ test('a new leader accepts records while the files of deleted partitions still e
   t.equal(names.filter(name => name.endsWith('-stray')).length, 0)
 })
 
-test('a restarted broker does not lead in leader epochs of an earlier run', async t => {
+test('a restarted broker does not act as leader in a leader epoch from before the restart', async t => {
   const cluster = await clusterOf(t)
   const [one, two] = cluster.nodes as [Node, Node]
   await one.produce('1')
@@ -84,7 +84,7 @@ test('a restarted broker does not lead in leader epochs of an earlier run', asyn
   t.match(await two.produce('2'), { errorCode: 0, baseOffset: 1 })
 })
 
-test('a restarted broker that loads a metadata snapshot does not lead in epochs of its earlier run', async t => {
+test('a broker that restarts from a metadata snapshot does not lead in an epoch from before the restart', async t => {
   const cluster = await clusterOf(t)
   const [one] = cluster.nodes as [Node]
   await one.produce('1')
@@ -122,7 +122,7 @@ test('topic settings that change while a log is being opened apply to that log',
   for (const node of cluster.nodes) t.equal(node.partition().log.config.minInsyncReplicas, 3)
 })
 
-test('a failed log directory takes all its logs offline, whichever broker leads them', async t => {
+test('when a log directory fails, all its logs go offline, for leader and follower replicas alike', async t => {
   const cluster = await clusterOf(t)
   await cluster.create('b', [[1, 2, 3]])
   const one = cluster.nodes[0] as Node

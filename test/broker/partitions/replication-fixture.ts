@@ -254,8 +254,8 @@ export class Cluster {
   readonly requests: SentRequest[] = []
   /** Changes the responses to followers. By default, returns them unchanged. A test can replace this function. */
   onWire: <A extends Api>(api: A, response: ResponseOf<A>) => ResponseOf<A> = (_api, response) => response
-  /** Called before each request to the controller. A test can replace this function by one that throws. The controller
-   *  then does not get the request. */
+  /** Called before each request to the controller. A test can replace this function with a function that throws. The
+   *  controller then does not get the request. */
   onAlter: () => void = () => {}
 
   constructor(ids: readonly number[], set: readonly string[] = []) {
@@ -324,7 +324,7 @@ export class Cluster {
     return this.on.image.topicsByName.get(topic)?.partitions[index] ?? assert.fail('no partition')
   }
 
-  /** Starts the broker again and registers it. The registration removes it from all in-sync sets. */
+  /** Starts the broker again and registers it. The registration removes the broker from all in-sync sets. */
   async restart(id: number): Promise<void> {
     const node = this.node(id)
     await node.open()

@@ -114,7 +114,7 @@ test('the high watermark does not advance before the leader has synced its own l
   t.match(await waiting, { errorCode: 0 })
 })
 
-test("records that a dead leader had not synced are replaced by the new leader's, at the same offsets", async t => {
+test("the new leader's records replace those that the dead leader had not synced, at the same offsets", async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await one.produce('kept')
@@ -197,7 +197,7 @@ test('a pending produce request is still acknowledged if the same broker stays l
   t.match(response, { errorCode: 0, baseOffset: 0 })
 })
 
-test('a slow follower leaves and rejoins the in-sync set; below min.insync.replicas produce is refused', async t => {
+test('a slow follower leaves and rejoins the ISR; produce requests fail below min.insync.replicas', async t => {
   const cluster = await clusterOf(t, { min: 2, set: ['replica.lag.time.max.ms=1000'] })
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await one.produce('x')

@@ -125,7 +125,7 @@ test('a throttle rate does not apply to replicas that are not listed as throttle
   await cluster.until(() => cluster.registered().isr.length === 2)
 })
 
-test('during a reassignment, nothing is committed that an eligible leader replica would lack', async t => {
+test('during a reassignment, no record is committed that an eligible leader replica would be missing', async t => {
   const cluster = await filled(t)
   THROTTLES.follower?.(cluster, '0')
   configure(cluster, '3', 'follower.replication.throttled.rate', '1000000')

@@ -63,7 +63,7 @@ async function grown(t: Test, added: number[], set: string[] = []): Promise<Quor
   return world
 }
 
-test('the voter set survives snapshots and power loss; a node that missed all changes finds the leader', async t => {
+test('the voter set survives snapshots and power loss, and a node with an outdated set finds the leader', async t => {
   const world = await grown(t, [], SMALL)
   world.node(4).kill()
   for (const id of [2, 3]) await add(world, id)
@@ -95,7 +95,7 @@ test('truncating the metadata log reverts a change of the voter set', async t =>
   t.ok(await agreeOn(world, [1, 2, 3]))
 })
 
-test('with auto-join, nodes become voters, also after a disk loss, but a removed voter does not rejoin', async t => {
+test('with auto-join, new nodes and nodes with a new disk become voters, but removed voters do not', async t => {
   const world = await grown(t, [], ['controller.quorum.auto.join.enable=true'])
   t.ok(await agreeOn(world, [1, 2, 3, 4]))
   await remove(world, 4)
@@ -116,7 +116,7 @@ test('a voter that has a new directory id cannot vote under its old directory id
   t.notOk(await world.waitFor(() => world.leader !== null, 5000))
 })
 
-test('a voter that has lost its metadata log but not its directory id votes again when it has caught up', async t => {
+test('a voter that lost its metadata log but kept its directory id votes again after catching up', async t => {
   const world = await grown(t, [2, 3])
   const node = world.node(3)
   await loseMetadataLog(node)
@@ -142,7 +142,7 @@ test('a leader or follower that restarts with new addresses updates its endpoint
   }
 })
 
-test('adding an unusable voter is refused with the reason, and the voter set stays the same', async t => {
+test('a request to add an unusable voter is refused with a reason, and the voter set stays the same', async t => {
   const world = await grown(t, [])
   const refusals: [object, number, RegExp][] = [
     [{ clusterId: 'other' }, ErrorCode.INCONSISTENT_CLUSTER_ID, /this is cluster/],
@@ -183,7 +183,7 @@ test('a broker-only node with the id of a static voter fetches no metadata, and 
   t.match([...(logOf(node).quorumFacts.searched?.values() ?? [])], [/a voter with this node's id/])
 })
 
-test('the founding voter does not lead alone after losing its metadata log, not even while catching up', async t => {
+test("a cluster's first voter does not lead alone after losing its metadata log, even while catching up", async t => {
   const world = await grown(t, [2, 3], ['controller.quorum.fetch.max.bytes=1'])
   const node = world.node(1)
   await loseMetadataLog(node)
@@ -213,7 +213,7 @@ test('a voter that restarts without the controller role does not count as live f
   t.match(await remove(world, 2), { errorMessage: /do not respond: 3/ })
 })
 
-test('a voter keeps its stored address if the new one is just the default host name, or is unreachable', async t => {
+test('a voter keeps its stored address if its new address is unreachable or just the default host name', async t => {
   const world = await grown(t, [2, 3])
   const node = world.node(3)
   for (const address of [`:${PORT}`, 'node-3:1']) {

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { formed, leaderOf, PORT, type QuorumNode, QuorumWorld } from './quorum-world.ts'
 
-test('a node with the directory of another cluster exits with a one-line error, and the others continue', async t => {
+test("a node with another cluster's directory exits with a one-line error, and the other nodes continue", async t => {
   const world = await formed({ seed: 13 })
   const foreign = world.followers[1] as QuorumNode
   foreign.wipe()
@@ -17,7 +17,7 @@ test('a node with the directory of another cluster exits with a one-line error, 
   world.end()
 })
 
-test('a voter with the directory of another cluster takes part again after its directory was replaced', async t => {
+test("a voter that had another cluster's directory rejoins the quorum once the directory is replaced", async t => {
   const world = await formed({ seed: 14 })
   const one = leaderOf(world)
   const others = world.followers as [QuorumNode, QuorumNode]
@@ -41,7 +41,7 @@ test('a voter with the directory of another cluster takes part again after its d
   world.end()
 })
 
-test('a node with a different list of voters does not affect the quorum, and is logged once', async t => {
+test('a node with a different voter list does not affect the quorum, and the mismatch is logged once', async t => {
   const two = `controller.quorum.voters=1@node-1:${PORT},2@node-2:${PORT}`
   const world = new QuorumWorld({ seed: 31, setOf: id => (id === 3 ? [] : [two]) })
   const [one, other, stranger] = world.nodes as [QuorumNode, QuorumNode, QuorumNode]

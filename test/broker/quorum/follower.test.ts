@@ -1,5 +1,5 @@
-// After a node has voted for a new leader, it accepts no more records from the earlier one, because its vote depends on
-// the end of its log. If a follower cannot use the leader's responses, it pauses before the next fetch.
+// After a node has voted for a new leader, it accepts no more records from the previous leader, because its vote
+// depends on the end of its log. If a follower cannot use the leader's responses, it pauses before the next fetch.
 import { test } from 'tap'
 import { QuorumFollower } from '../../../broker/quorum/follower.ts'
 import type { Job } from '../../../broker/quorum/runner.ts'
@@ -81,7 +81,7 @@ function follower(atJob: AtJob, { answers = 1, isDamaged = false, snapshot = nul
   return { follower: new QuorumFollower(parts), taken, inputs, clock, lines, asked: () => asked, installed }
 }
 
-test('a follower accepts metadata records from its leader until it votes for another node', async t => {
+test('a follower accepts metadata records from its leader only until it has voted for another node', async t => {
   const cases: [string, Parameters<typeof follower>[0], number][] = [
     ['follows on', () => {}, 1],
     [

@@ -1,5 +1,5 @@
-// One node has lost files, or some of its files are damaged. This must delay only that node, and must not stop another
-// one. The node must not vote for a candidate that it would have refused with its complete log.
+// One node has lost files, or some of its files are damaged. This must delay only that node, and must not stop any
+// other node. The node must not vote for a candidate that it would have refused with its complete log.
 
 import { test } from 'tap'
 import type { MetadataSnapshots } from '../../../broker/quorum/metadata-snapshots.ts'
@@ -48,7 +48,7 @@ test('a node that has lost its quorum-state file or its records does not vote be
   }
 })
 
-test('a node that has fetched only part of its lost records does not vote, not even after a restart', async t => {
+test('a node that has refetched only some of its lost records does not vote, even after a restart', async t => {
   const world = await formed({ seed: 3, set: SMALL.filter(each => each.includes('fetch')) })
   for (let i = 0; i < 30; i++) leaderOf(world).append(`topic-${i}`)
   t.ok(await world.waitFor(() => world.isInStep()))
@@ -68,7 +68,7 @@ test('a node that has fetched only part of its lost records does not vote, not e
   world.end()
 })
 
-test('a leader writes a new metadata snapshot if the one that a follower needs is damaged', async t => {
+test('a leader writes a new metadata snapshot if the snapshot that a follower needs is damaged', async t => {
   for (const count of [1, 2]) {
     const world = await formed({ seed: 50 + count, set: SMALL })
     const away = world.followers[0] as QuorumNode

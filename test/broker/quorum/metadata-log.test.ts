@@ -32,14 +32,14 @@ test('a node refuses the metadata directory of another quorum', async t => {
   }
 })
 
-/** Returns the names of the snapshots, except the first one, which every formatted directory has. */
+/** Returns the names of the snapshots, except the initial snapshot, which every formatted directory has. */
 const snapshotsOf = (names: string[]) =>
   names
     .map(parseSnapshotName)
     .filter(id => id !== null)
     .filter(({ endOffset }) => endOffset > 0)
 
-test('metadata records are deleted from the log once a snapshot has them; a damaged snapshot is skipped', async t => {
+test('metadata records covered by a snapshot are deleted from the log; a damaged snapshot is skipped', async t => {
   const node = new Node({
     set: ['metadata.log.max.record.bytes.between.snapshots=2000', 'internal.metadata.log.segment.bytes=3000']
   })

@@ -1,4 +1,4 @@
-// Before a new cluster has started, voters tell each other its cluster id. When a voter stops reporting an id, the
+// Before a new cluster has started, voters tell each other the cluster id. When a voter stops reporting an id, the
 // other voters drop that id.
 import { test } from 'tap'
 import { NamedCluster } from '../../../broker/quorum/named-cluster.ts'
@@ -11,7 +11,7 @@ function listener(own: Uuid | null = null) {
   return { cluster: new NamedCluster({ own: () => own, voters: [1, 2, 3], logger }), lines }
 }
 
-test('a node without a cluster id adopts one from another voter, and drops it if that voter withdraws it', t => {
+test("a node without a cluster id adopts another voter's id, and drops the id if that voter withdraws it", t => {
   const { cluster, lines } = listener()
   t.same([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], [null, null, false])
   cluster.hear(1, 'a')
@@ -36,7 +36,7 @@ test('a node without a cluster id adopts one from another voter, and drops it if
   t.end()
 })
 
-test("two voters adopt the third voter's new cluster id, although they still report the old one", t => {
+test("two voters that still report the old cluster id to each other adopt the third voter's new id", t => {
   const [two, three] = [listener().cluster, listener().cluster]
   // Voter 1 now belongs to cluster b and not to cluster a. The other two voters still report cluster a to each other.
   two.hear(3, 'a')
@@ -50,7 +50,7 @@ test("two voters adopt the third voter's new cluster id, although they still rep
   t.end()
 })
 
-test('a node with a configured cluster id ignores the ids of other voters', t => {
+test('a node with a configured cluster id ignores the cluster ids that other voters report', t => {
   const { cluster, lines } = listener('own')
   cluster.hear(1, 'a')
   t.same([cluster.clusterId, cluster.forNewCluster, lines], ['own', 'own', []])

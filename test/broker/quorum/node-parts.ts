@@ -23,8 +23,8 @@ export const HANDLERS = [
   onUpdateRaftVoter
 ]
 
-/** The services of the request handlers that exist before the metadata log is open. The other services for the quorum
- *  are added later. */
+/** Returns the services that request handlers can use before the metadata log is open. The other services for the
+ *  quorum are added later. */
 export function servicesOf(parts: Pick<Services, 'config' | 'logger' | 'clock'>) {
   return { ...parts, measures: new Measures(), quotas: { hasClientQuotas: false } } as {
     -readonly [K in keyof Services]: Services[K]

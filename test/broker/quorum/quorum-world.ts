@@ -1,6 +1,6 @@
 // The metadata logs of several nodes on a simulated network and simulated disks. Listeners and file formats are the
-// real ones. Time is simulated too, and a seed determines the run. Each node has a minimal controller. It starts a new
-// cluster, and remembers when the node has become the leader and when it has stopped leading.
+// real ones. Time is simulated too, and a seed determines the run. Each node has a minimal controller. This controller
+// starts a new cluster, and remembers when the node has become the leader and when it has stopped leading.
 import { advertisedControllers } from '../../../broker/config/broker-settings.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { bootstrapCheckpoint, hasLived, metadataLogConfig } from '../../../broker/controller/open.ts'

@@ -152,7 +152,7 @@ test('a quorum leader that shuts down is replaced at once, and the whole cluster
   world.end()
 })
 
-/** Creates topics one after another. Waits until each one is committed, and sometimes longer, so that snapshots are
+/** Creates topics one after another. Waits until each topic is committed, and sometimes longer, so that snapshots are
  *  written. */
 async function fill(world: QuorumWorld, prefix: string, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
@@ -206,7 +206,7 @@ function told(before: MetadataImage, after: MetadataImage) {
   return { created: [...delta.createdTopics], deleted: [...delta.deletedTopics.values()].map(({ name }) => name) }
 }
 
-test('a node that loses power while it installs a snapshot can install it again', async t => {
+test('a node that loses power while installing a snapshot can install the snapshot again', async t => {
   let during = 0
   for (let seed = 1; seed <= 8; seed++) {
     const world = await formed({ seed, set: SMALL })
@@ -248,7 +248,7 @@ test('a snapshot always covers the records deleted from the metadata log, even a
   }
 })
 
-test('a node with an empty disk follows, and neither votes nor leads until it has all records', async t => {
+test('a node with an empty disk is a follower, and neither votes nor leads until it has all records', async t => {
   const world = await formed({ seed: 11, set: ['controller.quorum.fetch.max.bytes=300'] })
   const leader = leaderOf(world)
   await fill(world, 'topic', 10)
@@ -296,8 +296,8 @@ test("a node stops and keeps its records if the leader's committed records diffe
     node.wipe()
     await node.format(clusterId)
   }
-  // Restarts the other two nodes, until their epoch is higher than that of the isolated node. Their log is then the
-  // valid one.
+  // Restarts the other two nodes, until their epoch is higher than that of the isolated node. Their log then takes
+  // precedence.
   while (others.every(node => node.epoch <= keeper.epoch)) {
     for (const node of others) node.kill()
     await world.until(Promise.all(others.map(node => node.start())))

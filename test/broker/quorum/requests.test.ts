@@ -128,7 +128,7 @@ async function formed(o: ConstructorParameters<typeof QuorumWorld>[0] = {}) {
   return { world, leader, follower: world.followers[0] as QuorumNode, tool: new Tool(world) }
 }
 
-test("a metadata Fetch from a wrong cluster, topic, epoch or node gets Kafka's error", async t => {
+test('a metadata Fetch with a wrong cluster id, topic, epoch or node gets the same error as in Kafka', async t => {
   const { world, leader, follower, tool } = await formed({ seed: 21 })
   const { epoch } = leader
   const current = { leaderId: leader.id, leaderEpoch: epoch }
@@ -148,7 +148,7 @@ test("a metadata Fetch from a wrong cluster, topic, epoch or node gets Kafka's e
   world.end()
 })
 
-test('a metadata Fetch returns records or a diverging epoch, or waits if it is at the end of the log', async t => {
+test('a metadata Fetch returns records or a diverging epoch, or waits at the end of the log', async t => {
   const { world, leader, tool } = await formed({ seed: 22 })
   const end = leader.append('orders')
   await world.waitFor(() => world.isInStep())
@@ -285,7 +285,7 @@ test("invalid Vote, BeginQuorumEpoch and EndQuorumEpoch requests get Kafka's err
   t.match(await tool.vote(follower, { epoch, lastOffsetEpoch: epoch }), { error: 'INVALID_REQUEST', ...known })
   t.match(await tool.vote(follower, { epoch: epoch + 1, voterId: 9 }), { error: 'INVALID_VOTER_KEY', ...known })
   // In this request, the candidate's epoch and the epoch of its last record are both 0. A vote request with equal
-  // epochs gets INVALID_REQUEST, but a pre-vote request may have them. So the test sends a pre-vote request.
+  // epochs gets INVALID_REQUEST, but a pre-vote request may have equal epochs. So the test sends a pre-vote request.
   t.match(await tool.vote(follower, { epoch: epoch - 1, preVote: true }), { error: 'FENCED_LEADER_EPOCH', ...known })
   const pre = { epoch, lastOffset: 1000, lastOffsetEpoch: epoch, preVote: true }
   t.match(

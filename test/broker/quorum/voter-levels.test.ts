@@ -26,7 +26,7 @@ test('the common metadata version is the highest one that this node and all othe
   t.equal(levels.common, 30)
 })
 
-test('each voter is asked for its supported versions until it responds, and then not again', async t => {
+test('a voter is asked for its supported versions repeatedly, but only until its first response', async t => {
   const levels = new VoterLevels()
   const silent = linkTo(null)
   await levels.ask(2, silent)

@@ -29,7 +29,7 @@ const INVALID = {
   'a connection rate above 31 bits': [entryOf({ ip: null }, { connection_creation_rate: 2 ** 31 })]
 }
 
-test('AlterClientQuotas stores valid changes, and nothing of an invalid entry', async t => {
+test('AlterClientQuotas stores valid entries, and stores no part of an invalid entry', async t => {
   const world = await worldOf(t)
   const admin = await world.client()
   const stored = async () => (await admin.send(describeClientQuotas, 1, {})).entries

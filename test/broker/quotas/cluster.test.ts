@@ -1,4 +1,4 @@
-// Quotas on three brokers whose clock the test advances: forwarded requests, and the exemption of brokers.
+// Quotas on three brokers with a manual clock: forwarded requests, and the exemption of brokers.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -61,7 +61,7 @@ test('quotas apply to the clients of all brokers, and not to the brokers themsel
   await passing(clock, admin.send(createTopics, 7, { topics, timeoutMs: 60_000 }))
   await passing(clock, setQuotas(admin, { user: null }, { consumer_byte_rate: 1, controller_mutation_rate: 0.001 }))
 
-  await t.test('controller_mutation_rate is cluster-wide, and each broker mutes only its own client', async t => {
+  await t.test('controller_mutation_rate is cluster-wide, and each broker mutes its own client connection', async t => {
     await passing(clock, admin.send(createTopics, 7, creating(1, 'first')))
     for (const id of NODE_IDS) {
       const response = await passing(clock, (await open(id)).send(createTopics, 7, creating(1, 'second')))
@@ -74,7 +74,7 @@ test('quotas apply to the clients of all brokers, and not to the brokers themsel
     )
   })
 
-  await t.test('a broker creates an internal topic although its principal has exceeded the quota', async t => {
+  await t.test("a broker creates an internal topic even if the broker's principal is over its quota", async t => {
     const follower = services.find(each => !each.controller.isActive)
     await passing(clock, (await open(follower?.nodeId ?? 0)).send(findCoordinator, 2, { key: 'group' }))
     t.ok(services.some(each => each.metadata.image.topicsByName.has('__consumer_offsets')))

@@ -64,7 +64,7 @@ test('the quota of an IP address applies to every notation of that address, and 
   t.equal(limits.hasClientQuotas, false)
 })
 
-test('a sampled rate allows a burst of ten seconds of quota, and drops usage after eleven seconds', async t => {
+test("the rate meter allows a burst of ten seconds' quota, and forgets usage after eleven seconds", async t => {
   const rate = new SampledRate(WINDOW)
   rate.add(1000, 0)
   t.equal(rate.throttleMs(100, 0), 0)
@@ -124,7 +124,7 @@ test('a token bucket allows at most its burst size plus its refill rate, and rec
   fc.assert(property)
 })
 
-test('with very many client ids, the rate meters of inactive clients are evicted and active ones are kept', async t => {
+test('with very many client ids, only the rate meters of inactive clients are evicted', async t => {
   const meters = new Meters(() => ({}))
   const long = 'x'.repeat(30_000)
   const inactive = meters.of('inactive')
@@ -152,7 +152,7 @@ function ratesOf(limits: { address?: number; broker?: number }) {
   return { clock, rates, admit }
 }
 
-test("above the broker's connection rate, a limited number of connections wait and are accepted in order", async t => {
+test("connections above the broker's connection rate wait in a bounded queue, and are accepted in order", async t => {
   const { clock, rates, admit } = ratesOf({ broker: 1 })
   t.strictSame(admit(10), Array(10).fill(true))
   const waiting = admit(WAITING_MAX)

@@ -1,4 +1,4 @@
-// Quotas on one broker whose clock the test advances: throttle times in responses, and muted connections.
+// Quotas on one broker with a manual clock: throttle times in responses, and muted connections.
 import { type Test, test } from 'tap'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
@@ -106,7 +106,7 @@ test('a throttled connection is unmuted when its quota is raised or removed, or 
   t.equal(quotas.mutedConnections, 0)
 })
 
-test('a fetch is capped at the remaining quota; over the quota it returns nothing but keeps its session', async t => {
+test('a fetch is capped at the remaining quota; a throttled fetch is empty but keeps its session', async t => {
   const { world, admin, greedy } = await limited(t, { consumer_byte_rate: 1000 })
   for (let count = 0; count < 5; count++) await admin.send(produce, 9, producing(4000))
   const batchBytes = bytesIn(await admin.send(fetch, 12, fetching(4)))
@@ -157,7 +157,7 @@ test('request_percentage counts processing time but not waiting, and throttles f
   t.equal(quotas.throttled.get('request_percentage')?.count, 4)
 })
 
-test('over controller_mutation_rate, new request versions are refused, and old ones are only throttled', async t => {
+test('above controller_mutation_rate, new request versions are refused and old versions only throttled', async t => {
   const { world, greedy, open } = await limited(t, { controller_mutation_rate: 1 })
   await greedy.send(createTopics, 6, { ...creating(100, 'checked'), validateOnly: true })
   t.match(await greedy.send(createTopics, 6, creating(12, 'events', 'a')), {
@@ -202,7 +202,7 @@ test('a connection above connection_creation_rate is closed after a delay', asyn
   await t.rejects(refused)
 })
 
-test('max.connection.creation.rate delays connections; the inter-broker listener obeys only its own rate', async t => {
+test('max.connection.creation.rate delays connections; the inter-broker listener has a separate limit', async t => {
   const world = await worldOf(
     t,
     'listeners=PLAINTEXT://127.0.0.1:0,CLIENTS://127.0.0.1:0',

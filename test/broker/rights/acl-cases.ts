@@ -1,4 +1,4 @@
-// ACLs and filters with their expected results. The comparison with Apache Kafka uses them too.
+// ACLs and filters with their expected results. The comparison with Apache Kafka uses these cases too.
 import {
   type Acl,
   type AclFilter,

@@ -35,7 +35,7 @@ test('DescribeAcls and DeleteAcls filters match the same ACLs, and all brokers s
   }
 })
 
-test('an invalid ACL or filter does not fail the rest of its request, and a duplicate ACL is stored once', async t => {
+test('an invalid ACL or filter does not fail other entries of the request; duplicates are stored once', async t => {
   const { admin } = await securedCluster(t)
   const valid = aclOf('READ TOPIC')
   t.same(await addAcls(admin, [valid, ...INVALID_ACLS, valid]), [

@@ -1,4 +1,5 @@
-// Every API in every version and on both kinds of listeners: without rights, with its rights, and with one right missing.
+// Tests every API in every version and on both kinds of listeners. The caller has no rights, all required rights, or
+// all but one of the required rights.
 import { test } from 'tap'
 import { handler } from '../../../broker/handlers/handler.ts'
 import { HANDLERS } from '../../../broker/handlers/index.ts'
@@ -105,7 +106,7 @@ for (const brokers of [1, 3]) {
       t.equal(stateOf(nodes), before)
     })
 
-    await t.test('each request is served with its listed rights, and denied if any of them is missing', async t => {
+    await t.test('each request is allowed with the listed rights, and denied if any one right is missing', async t => {
       for (const sample of samples.filter(each => brokers === 1 || each.api.listeners.includes('controller'))) {
         const { api, needs, alternative } = sample
         const everything = needs.map(need => aclOf(need.replace(/^\w+/, 'ALL') as Need, NAME))

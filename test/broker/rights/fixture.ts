@@ -5,7 +5,9 @@ import type { Connection } from '../../../clients/connection.ts'
 import { startCluster } from '../../../clients/index.ts'
 import { logIn, SECURED } from './users.ts'
 
-/** With several brokers, `admin` and `alice` are connected to one that has to forward requests to the controller. */
+/**
+ * With several brokers, `admin` and `alice` are connected to a broker that has to forward requests to the controller.
+ */
 export async function securedCluster(t: Test, brokers = 1) {
   const cluster = await startCluster({ brokers, settings: SECURED })
   const opened: Connection[] = []

@@ -21,7 +21,7 @@ import { type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { NODE, type Sample, sample } from './sample.ts'
 
 /** The group `name` is a classic group, so none of these requests can change it. Some topic rights are checked only if
- *  the group or the session exists; group-topics.test.ts tests those. */
+ *  the group or the session exists; group-topics.test.ts tests those rights. */
 export function ofAssignedGroups(name: string, topicId: Uuid): Sample[] {
   const member = { groupId: name, memberId: 'stranger', memberEpoch: 1, shareSessionEpoch: 1 }
   const subscriber = {

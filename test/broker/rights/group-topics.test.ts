@@ -48,7 +48,7 @@ test('consumer, share and streams groups need rights on their topics', async t =
     t.equal(await ofAdmin.offsets(), 'visible 0+1 hidden 0+1')
   })
 
-  await t.test('a user cannot describe a group that uses a topic which the user may not describe', async t => {
+  await t.test('describing a group needs the Describe right on every topic that the group uses', async t => {
     await ofAdmin.join('a', ['hidden'])
     await admin.send(consumerGroupHeartbeat, 1, { ...JOINING, groupId: 'c', subscribedTopicNames: ['hidden'] })
     const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['hidden'] }] }

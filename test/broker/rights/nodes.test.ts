@@ -123,7 +123,7 @@ test('authorization between nodes that are not super users', async t => {
     )
   })
 
-  await t.test('after a full restart, nodes log the missing right, and start once they are super users', async t => {
+  await t.test('after a full restart, nodes log the missing right, and start once made super users', async t => {
     await Promise.all(nodes.map(each => each.kill()))
     lines.length = 0
     const starting = Promise.allSettled(nodes.map(each => each.start()))

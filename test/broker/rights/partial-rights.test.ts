@@ -110,7 +110,7 @@ test('lists, cursors and counts in responses omit resources that the user may no
   }
 })
 
-test('a request with an allowed topic name and the id of another topic gives no access to the other one', async t => {
+test('a request cannot reach a forbidden topic by combining its id with the name of an allowed topic', async t => {
   const { alice, ids, ends } = await withOpen(t, 'ALL TOPIC')
   const topics = [{ name: 'open', topicId: ids.hidden }]
   t.same(errorsIn(await alice.send(metadata, 12, { topics })), ['UNKNOWN_TOPIC_ID'])
@@ -129,7 +129,7 @@ test('the authorized operations in a response include the implied operations', a
   t.equal(groups[0]?.authorizedOperations, bitOf('READ') | bitOf('DESCRIBE'))
 })
 
-test('WriteTxnMarkers writes a limited number of markers, and returns a retriable error for the rest', async t => {
+test('WriteTxnMarkers writes a limited number of markers; further markers get a retriable error', async t => {
   const { admin, ends } = await withOpen(t)
   const markerFor = (count: number) => ({
     producerId: 7,
@@ -168,7 +168,7 @@ test('authorization of requests that a broker forwards to the controller', async
     )
   })
 
-  await t.test('only authorized resources get their settings changed, and results are in request order', async t => {
+  await t.test('settings change only for authorized resources, and the results are in request order', async t => {
     await setAcls(admin, [
       aclOf('ALTER_CONFIGS TOPIC', 'open', { host: '127.0.0.0/8' }),
       aclOf('ALTER_CONFIGS TOPIC', 'hidden', { host: '10.0.0.0/8' })

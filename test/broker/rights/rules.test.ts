@@ -108,7 +108,7 @@ function agrees(authorizer: Authorizer, acls: readonly Acl[], isOpen: boolean): 
   )
 }
 
-test('the authorizer agrees with a simple model after each ACL change, from records or from a snapshot', async () => {
+test('the authorizer agrees with a simple model, whether ACL changes arrive as records or as a snapshot', async () => {
   fc.assert(
     fc.property(fc.boolean(), fc.array(anyChange, { maxLength: 6 }), (isOpen, changes) => {
       const { authorizer, cache } = authorizerOf(isOpen)
@@ -132,7 +132,7 @@ test('the authorizer agrees with a simple model after each ACL change, from reco
   )
 })
 
-test("the authorizer's verdict names the ACL that decided it", async t => {
+test('an authorization result names the deciding ACL', async t => {
   const acls = [aclOf('ALL TOPIC'), aclOf('WRITE TOPIC', 'a', DENY)]
   const policy = policyOf(acls, '', false)
   t.same(judge(policy, ALICE, 'READ', 'TOPIC', 'a'), { isAllowed: true, reason: 'allowed-by-acl', acl: acls[0] })

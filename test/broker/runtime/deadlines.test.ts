@@ -16,7 +16,7 @@ function numbers(seed: number): (below: number) => number {
   }
 }
 
-test('each of a thousand deadlines expires once and on time, with one timer', async t => {
+test('a thousand deadlines share one timer, and each deadline expires once and on time', async t => {
   for (const seed of [1, 2, 3]) {
     const below = numbers(seed)
     const clock = new SimulatedClock()
@@ -31,7 +31,7 @@ test('each of a thousand deadlines expires once and on time, with one timer', as
         if (!waiting.delete(name)) wrong = `${name} expired twice, or after it was cancelled`
         if (nowMs < dueMs || nowMs > dueMs + LATEST_MS) wrong = `due at ${dueMs}, expired at ${nowMs}`
         expired++
-        // Adds another deadline from the callback of this one, as a waiting fetch does.
+        // Adds another deadline from this deadline's callback, as a waiting fetch does.
         if (name % 7 === 0) add(name + 100_000 + below(1_000_000) * 7 + 1, below(50))
       })
       waiting.set(name, { dueMs, cancel: () => deadlines.cancel(deadline) })

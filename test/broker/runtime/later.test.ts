@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { isLater, Later } from '../../../broker/runtime/later.ts'
 
-test('the promise-like class Later calls its single callback when it settles, and can be awaited', async t => {
+test('the promise-like class Later calls its one callback when the result arrives, and can be awaited', async t => {
   const told: unknown[] = []
   const tell = (what: unknown): void => void told.push(what)
   const before = new Later<number>()
@@ -25,7 +25,7 @@ test('the promise-like class Later calls its single callback when it settles, an
   t.ok(isLater(awaited) && isLater(Promise.resolve(1)) && !isLater(1))
 })
 
-test('a Later is transformed by map, and an error in the transformation rejects the result', async t => {
+test('Later.map transforms the result, and an error in the mapping function becomes a rejection', async t => {
   const ok = new Later<number>()
   const doubled = ok.map(
     value => value * 2,

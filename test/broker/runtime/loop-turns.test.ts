@@ -39,7 +39,7 @@ function handMade() {
   }
 }
 
-test("the longest event-loop turn counts this thread's processor time, not time in which it waits", async t => {
+test("the metric for the longest event-loop turn counts the thread's CPU time, but not its waiting time", async t => {
   const { turns, turn, long, isHooked } = handMade()
   turns.start()
   turn({ idleMs: 5000, cpuMs: 1 })
@@ -72,7 +72,7 @@ test("the operating system's CPU statistics are read only after some millisecond
   t.ok(reads() < 40, `${reads()} reads in 1,000 turns`)
 })
 
-test('measuring the turns of an idle event loop does not wake it', async t => {
+test('the measurement of event-loop turns does not wake an idle event loop', async t => {
   let turns = 0
   const hook = systemLoop.everyTurn(() => turns++)
   const [idleMs, cpuMs] = [systemLoop.idleMs(), systemLoop.cpuMs()]

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { test } from 'tap'
 import { onEndSignals } from '../../../broker/runtime/signals.ts'
 
-test('a signal that directly follows the first one is ignored, and a later one is reported', t => {
+test('a second signal right after the first is ignored, but a later signal is reported', t => {
   let seconds = 0
   const source = Object.assign(new EventEmitter(), { uptime: () => seconds })
   const codes: number[] = []

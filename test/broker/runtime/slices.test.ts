@@ -4,7 +4,7 @@ import { test } from 'tap'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { inSlices } from '../../../broker/runtime/slices.ts'
 
-test('a list is processed in order, in slices limited by number and time', async t => {
+test('a list is processed in order, in slices whose item count and duration are limited', async t => {
   let nowMs = 0
   const due: (() => void)[] = []
   const clock: Clock = {

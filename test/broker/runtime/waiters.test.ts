@@ -1,5 +1,5 @@
-// Fetches that wait for new records. A single one is woken at once, and many are woken in rounds. All fetches that are
-// woken in one turn of the event loop are examined together.
+// Fetches that wait for new records. A single fetch is woken at once, but many fetches are woken in rounds. All fetches
+// that are woken in one turn of the event loop are examined together.
 import { test } from 'tap'
 import { WokenFetches } from '../../../broker/fetch/woken.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
@@ -42,7 +42,7 @@ function handClock() {
   }
 }
 
-/** A waiter that counts how often it is woken. It removes itself the first time. */
+/** A waiter that counts how often it is woken. It removes itself when it is first woken. */
 class Reader implements Waiting {
   wakes = 0
   looks = 0
@@ -86,7 +86,7 @@ test('if only a few consumers are waiting, every append wakes all of them', asyn
   t.equal(timers(), 0)
 })
 
-test('many waiting consumers are woken at once by a rare append, but at intervals by frequent appends', async t => {
+test('many waiting consumers are woken at once if appends are rare, and at intervals if they are frequent', async t => {
   const { clock, timers, advance } = handClock()
   const consumers = new PacedWaiters(clock)
   const crowd = Array.from({ length: 20 }, () => new Reader(consumers))

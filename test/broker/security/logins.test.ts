@@ -50,7 +50,7 @@ async function firstStep(client: Connection, mechanism: string, text: string) {
   return (await Promise.all([handshake, client.send(saslAuthenticate, 2, { authBytes: Buffer.from(text) })]))[1]
 }
 
-test('each SASL mechanism accepts the right password; a wrong one and an unknown user get the same error', async t => {
+test('each SASL mechanism accepts the right password, and treats a wrong password like an unknown user', async t => {
   const world = await saslWorld(t)
   const { security } = world.broker.services
   for (const mechanism of MECHANISMS) {
@@ -66,7 +66,7 @@ test('each SASL mechanism accepts the right password; a wrong one and an unknown
   t.equal(await security.userOfPassword('mallory', ''), null)
 })
 
-test('SCRAM gives an unknown user a constant salt that looks like a real one', async t => {
+test("SCRAM gives an unknown user a constant salt that looks like a real user's salt", async t => {
   const world = await saslWorld(t)
   const saltOf = async (name: string) => {
     const { authBytes } = await firstStep(await world.connect('SECURE'), 'SCRAM-SHA-512', `n,,n=${name},r=abc`)
@@ -101,7 +101,7 @@ test('the response to a failed login is delayed, and requests sent after the log
   t.equal(world.broker.services.metadata.image.topicsByName.size, 0)
 })
 
-test('a request of any API that is not part of the login closes an unauthenticated connection', async t => {
+test('before authentication, any request that is not part of the login closes the connection', async t => {
   const world = await saslWorld(t)
   for (const { api } of HANDLERS.filter(each => !/^(ApiVersions|Sasl)/.test(each.api.name))) {
     for (const hasBegun of [false, true]) {
@@ -115,7 +115,7 @@ test('a request of any API that is not part of the login closes an unauthenticat
   t.match(kerberos, { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: MECHANISMS })
 })
 
-test('endless, oversized and stalled logins get their connection closed, while other clients are served', async t => {
+test('the broker closes connections with endless, oversized or stalled logins, and serves other clients', async t => {
   const world = await saslWorld(t)
   const endless = await world.connect('SECURE')
   await t.rejects(Promise.all(Array.from({ length: 10 }, () => endless.send(apiVersions, 0, {}))))
@@ -240,7 +240,7 @@ test("a delegation token authenticates a client as the token's owner until the t
   await until(async () => (await shownTo(alice)) === 0, 'the removal of the expired token')
 })
 
-test('only a principal with ClusterAction can act as another user, and re-authentication keeps that user', async t => {
+test('acting as another user needs ClusterAction, and stays in effect after re-authentication', async t => {
   const world = await saslWorld(t, {
     'authorizer.class.name': STANDARD_AUTHORIZER,
     'super.users': 'User:alice',

@@ -87,7 +87,7 @@ test('signing keys are refetched at a limited rate, and cached keys are used whi
   t.equal(await logIn(), 'alice')
 })
 
-test('a broker starts while the identity provider is down, and disconnects clients until it has the keys', async t => {
+test('a broker starts while the identity provider is down, and refuses logins until signing keys arrive', async t => {
   const { provider, world } = await withProvider(t, {}, true)
   await t.rejects(userWith(world, provider.sign({ sub: 'alice' })), { code: 'ERR_DISCONNECTED' })
   provider.state.isDown = false
@@ -95,7 +95,7 @@ test('a broker starts while the identity provider is down, and disconnects clien
   t.equal(await userWith(world, provider.sign({ sub: 'alice' })), 'alice')
 })
 
-test('a client shares one token between its connections, and logs in with a new one before it expires', async t => {
+test("a client's connections share one token, and log in with a new token before the old token expires", async t => {
   const { provider, world } = await withProvider(t)
   const network = await networkOf({ ...CLIENT, ...provider.settings }, world.clock)
   const clients = await Promise.all([1, 2].map(() => world.connect('SECURE', network)))
@@ -107,7 +107,7 @@ test('a client shares one token between its connections, and logs in with a new 
   await t.rejects(connectWith(world, wrong), { code: 'ERR_AUTHENTICATION', message: /HTTP status 401/ })
 })
 
-test('signing keys can be read from a file, and the user name from a configured claim', async t => {
+test('signing keys can come from a file, and the user name can come from a configured claim', async t => {
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() })
   const key = 'sasl.oauthbearer.jwks.endpoint.url'
   const file = `${t.testdir()}/keys.json`

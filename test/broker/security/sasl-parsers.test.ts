@@ -52,7 +52,7 @@ const serverOfAnyUser = (): SaslServer =>
   scramServer(MECHANISM, async name => ({ credential, identity: { principal: name } }))
 const clientOf = (name: string): SaslClient => scramClient(MECHANISM, { name, password: 'pencil', isToken: false })
 
-test("SCRAM keys equal those of Kafka's code", async t => {
+test('SCRAM keys equal the keys that Kafka computes', async t => {
   type Row = Record<'password' | 'salt' | 'storedKey' | 'serverKey', string> & {
     scram?: ScramMechanism
     iterations: number
@@ -77,7 +77,7 @@ test('any user name passes through a SCRAM login unchanged', async t => {
   )
 })
 
-test('SCRAM refuses a replayed login, and a broker that does not know the password', async t => {
+test('a SCRAM login fails if it is replayed, or if the broker does not know the password', async t => {
   const recorded: string[] = []
   await logIn(clientOf('alice'), serverOfAnyUser(), text => recorded[recorded.push(text) - 1]!)
   const server = serverOfAnyUser()
@@ -148,7 +148,7 @@ test('any JAAS options can be formatted and parsed back', async t => {
   t.doesNotThrow(() => fc.assert(property, { numRuns: 1000 }))
 })
 
-test('a damaged JAAS entry or list of first users causes a settings error that omits the password', async t => {
+test('the error for a malformed JAAS entry or list of initial users does not contain the password', async t => {
   const parsers: [string, (text: string) => unknown][] = [
     ['a.B required username="u" password="hunter2";', text => parseJaasModules(text, 'source')],
     ['KafkaServer { a.B required password=hunter2; };', text => parseJaasFile(text, 'source')],

@@ -109,7 +109,7 @@ test('format --add-scram creates the first users, and moldau.first.users does no
     standalone: true,
     addScram: ['SCRAM-SHA-256=[name="a",password="1,];2"]']
   })
-  await t.test('the broker accepts the --add-scram password, and warns that it ignores moldau.first.users', async t => {
+  await t.test('the --add-scram password works, and the broker warns that it ignores moldau.first.users', async t => {
     const world = await secureWorld(t, 'SASL_PLAINTEXT', {
       ...SCRAM,
       'log.dirs': directory,

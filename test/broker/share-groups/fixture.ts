@@ -83,7 +83,7 @@ export class RawShareGroup {
   }
 }
 
-/** Starts a broker with the topic `jobs`, which has two partitions. `key` is the first one. */
+/** Starts a broker with the topic `jobs`, which has two partitions. `key` identifies the first partition. */
 export async function shareGroupOn(t: Test, ...set: string[]) {
   const world = await worldOf(
     t,

@@ -22,7 +22,7 @@ function failOnce(persister: Persister, method: 'initialize' | 'delete'): void {
   Object.assign(persister, { [method]: failing })
 }
 
-test('members join a share group, share its partitions, and are subject to its size limit and timeouts', async t => {
+test("members of a share group divide the partitions, and the group's size limit and timeouts apply", async t => {
   const { world, group } = await shareGroupOn(
     t,
     'group.share.max.size=3',
@@ -56,7 +56,7 @@ test('members join a share group, share its partitions, and are subject to its s
   t.equal(await group.beat('a'), 'UNKNOWN_MEMBER_ID')
 })
 
-test('an assignment is sent again if its response was lost, and invalid heartbeats are refused', async t => {
+test('a share assignment is resent if the heartbeat response was lost; invalid heartbeats are refused', async t => {
   const { group } = await shareGroupOn(t)
   t.equal(await group.beat('a', { memberEpoch: 1 }), 'GROUP_ID_NOT_FOUND')
   for (const memberId of ['', 'm'.repeat(37)]) t.equal(await group.join(memberId), 'INVALID_REQUEST')
@@ -156,7 +156,7 @@ test('after a failed offset reset, each partition continues at either its old or
   t.equal(await group.offsets(), 'jobs 4+0 2+0')
 })
 
-test('a share group survives a failed deletion, whose cleanup is finished by the next join or deletion', async t => {
+test('a share group survives a failed deletion, and the next join or deletion finishes the cleanup', async t => {
   const { group, persister, key } = await shareGroupOn(t)
   const failDeletion = async (): Promise<void> => {
     await group.alter('jobs', 1, 2)

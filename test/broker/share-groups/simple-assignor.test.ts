@@ -49,7 +49,7 @@ test('all partitions get the same number of members, and all members about the s
   }
 })
 
-test('when a member joins or leaves, only the partitions that it gains or loses are reassigned', async t => {
+test('when a member joins or leaves, only the partitions that this member gains or loses are reassigned', async t => {
   const first = assign({ x: 'a', y: 'a' }, { a: 6 })
   const second = assign({ x: 'a', y: 'a', z: 'a' }, { a: 6 }, first)
   const third = assign({ y: 'a', z: 'a' }, { a: 6 }, second)

@@ -42,7 +42,7 @@ test('FindCoordinator creates __share_group_state from the settings, with at mos
   })
 })
 
-test("the share coordinator's settings control snapshot records, pruning and the write timeout", async t => {
+test("the share coordinator's settings determine snapshot frequency, log pruning and the write timeout", async t => {
   const world = await worldOf(
     t,
     'share.coordinator.state.topic.num.partitions=1',
@@ -66,13 +66,15 @@ test("the share coordinator's settings control snapshot records, pruning and the
   release()
 })
 
-test('record delays, members and lag of a share group survive a failover of the share coordinator', async t => {
+test("a share group's members, lag and delivery delays survive a failover of the share coordinator", async t => {
   const { cluster, nodes, admin, onEachBroker } = await securedCluster(t, 3)
   const topics = [{ name: 'jobs', numPartitions: 3, replicationFactor: 3 }]
   const key = { ...KEY, topicId: (await admin.send(createTopics, 7, { topics, timeoutMs: 30_000 })).topics[0]!.topicId }
   await admin.send(findCoordinator, 3, { key: 'g' })
   const groups = (await onEachBroker('admin')).map(client => new RawShareGroup(client))
-  /** Asks all brokers until one gives the expected response. Only the group coordinator can give it. */
+  /**
+   * Asks all brokers until one of them gives the expected response. Only the group coordinator can give that response.
+   */
   const untilOne = (ask: (group: RawShareGroup) => Promise<string>, expected: string) =>
     eventually(
       () => Promise.all(groups.map(ask)),

@@ -102,7 +102,7 @@ test('the share coordinator appends no record for an invalid operation', async t
   t.equal(world.log.appends, 1)
 })
 
-test('the largest allowed share state fits into one record batch, and a write that exceeds it is refused', async t => {
+test('the largest allowed share state fits into one record batch, and a larger state is refused', async t => {
   const world = await StateWorld.start()
   const stateBatches = Array.from({ length: BATCHES_MAX }, (_, i) => batch(i, i, AVAILABLE, 1, i + 1))
   t.equal(await world.write({ stateBatches }), 'NONE')

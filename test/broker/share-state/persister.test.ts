@@ -47,7 +47,7 @@ test('the persister does not retry an operation that was fenced or whose topic w
   t.same(attempts, ['read 0'])
 })
 
-test('without a coordinator, operations fail after the time limit with one log line', async t => {
+test('without a share coordinator, operations fail after the timeout, and one line is logged', async t => {
   const { clock, lines, persister } = persisterWith()
   const results = Promise.all([persister.delete(KEY), persister.delete(KEY)])
   await clock.advance(RETRY_LIMIT_MS + 1_000)

@@ -23,7 +23,7 @@ function creating(name: string, brokerIds: number[]) {
   return { timeoutMs: 30_000, topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs }] }
 }
 
-test('ACL changes apply to an open share session; a new leader resumes retry pauses and dead letters', async t => {
+test('share sessions obey ACL changes, and a new leader resumes retry pauses and dead-letter writes', async t => {
   const { cluster, nodes, onEachBroker } = await securedCluster(t, 3)
   const admins = await onEachBroker('admin')
   const [admin, second, alice] = [admins[0]!, admins[1]!, (await onEachBroker('alice'))[0]!]

@@ -51,7 +51,7 @@ test('records that are rejected or reach the delivery limit are copied to a new 
   )
 })
 
-test('while the dead-letter topic is not writable, the record stays pending and later ones are delivered', async t => {
+test('a record stays pending while its dead letter cannot be written, and later records are delivered', async t => {
   const { world, worker, view, add, set, shares } = await queueOf(
     t,
     {
@@ -93,7 +93,7 @@ test('while the dead-letter topic is not writable, the record stays pending and 
   t.equal(world.lines.filter(each => each.msg === 'dead-letters-not-written').length, 1)
 })
 
-test('an oversized dead letter waits, without blocking others, until it fits or dead letters are disabled', async t => {
+test('an oversized dead letter blocks no others, and waits until it fits or dead letters are disabled', async t => {
   const { world, worker, view, set } = await queueOf(t, COPYING)
   await world.create('dlq.jobs', { [ENABLE]: 'true', 'max.message.bytes': '1000' })
   const a = await worker('a')

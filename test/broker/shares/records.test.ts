@@ -56,7 +56,7 @@ test('after an offset reset or a group deletion, the leader discards its in-memo
   t.same([...shares.partitions.all()], [])
 })
 
-test('without the share coordinator, acknowledgements fail but can be retried; new sessions get no error', async t => {
+test('while the share coordinator is down, acknowledgements fail retriably and new sessions get no error', async t => {
   const { worker, add, persister, view } = await queueOf(t)
   const [a, b] = [await worker('a'), await worker('b')]
   await add(2)
@@ -106,7 +106,7 @@ test('transaction markers are never delivered; read_committed also hides open an
   t.equal(await (await worker('b')).take(), '0-0#1 2-2#1')
 })
 
-test('offsets removed by compaction, and empty batches, count as finished without being delivered', async t => {
+test('empty batches and offsets removed by compaction count as finished without being delivered', async t => {
   const { window, rules, time } = new Model(0)
   const records = [{ timestamp: 0, key: null, value: null }]
   const batches = [

@@ -50,7 +50,7 @@ test('records can be acquired, acknowledged and renewed, and are redelivered whe
   t.equal(await b.take(LONG), '3-4#2')
 })
 
-test('share requests are refused if malformed, if their session epoch is wrong, or at the session limit', async t => {
+test('a share request is refused if it is malformed, has a wrong epoch, or exceeds the session limit', async t => {
   const { world, worker, shares } = await queueOf(t, {}, 'group.share.max.share.sessions=1', 'group.share.max.size=1')
   const [a, b] = [await worker('a'), await worker('b')]
   const unknown = [{ partitions: Array.from({ length: 1001 }, (_, partitionIndex) => ({ partitionIndex })) }]
@@ -75,7 +75,7 @@ test('share requests are refused if malformed, if their session epoch is wrong, 
   t.equal(await refused, 'SHARE_SESSION_LIMIT_REACHED')
 })
 
-test('closing a session or its current connection releases its locks; closing a replaced one does not', async t => {
+test('locks are released when a share session or its current connection closes, not an older connection', async t => {
   const { worker, add } = await queueOf(t)
   const [a, again, b, c] = [await worker('a'), await worker('a'), await worker('b'), await worker('c')]
   await add(3)
@@ -105,7 +105,7 @@ test('waiting members get records in arrival order, and partitions are served ro
   t.equal(await next({ forgottenTopicsData: [{ topicId: key.topicId, partitions: [1] }] }), 0)
 })
 
-test('a pending ShareFetch completes on enough bytes, its timeout, the next request, or topic deletion', async t => {
+test("a pending ShareFetch ends on enough data, a timeout, the member's next request, or topic deletion", async t => {
   const { world, worker, add, untilWaiting, admin, shares } = await queueOf(t)
   const a = await worker('a')
   const after = async (request: object, event: () => unknown): Promise<string> => {

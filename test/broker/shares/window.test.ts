@@ -31,7 +31,7 @@ test('when the in-flight window is full, only released records are delivered unt
   t.equal(model.take(500, { isStrict: true }), '100-198#1')
 })
 
-test('a member can acknowledge a range only if it holds the locks of all its offsets', async t => {
+test('a member can acknowledge a range only if it holds the lock of every offset in the range', async t => {
   const model = new Model(100)
   t.equal(model.acknowledge(0, 0, ACCEPT), 'INVALID_RECORD_STATE')
   model.take(10)
@@ -68,7 +68,7 @@ test('malformed acknowledgements are recognised', async t => {
   t.equal(formFault([batch(0, 1, 1, 2), batch(2, 9, RENEW)], true), null)
 })
 
-test('a failed state write restores acknowledged locks, but not expired locks or those of closed sessions', async t => {
+test('a failed state write reverts acknowledgements, but not lock expiry or the closing of a session', async t => {
   const model = new Model(10)
   model.take(10)
   model.acknowledge(0, 4, ACCEPT)
@@ -93,7 +93,7 @@ test('a renewal extends only the locks of the renewed records', async t => {
   t.equal(model.acknowledge(3, 4, RENEW), 'INVALID_RECORD_STATE')
 })
 
-test('failing records are redelivered in ever smaller batches, singly at the last attempt, then archived', async t => {
+test('failing records are redelivered in ever smaller batches, finally one by one, and then archived', async t => {
   const model = new Model(40, { deliveryLimit: 7 }, 40)
   const deliveries = Array.from({ length: 8 }, () => {
     const ranges = model.acquire(40)
@@ -132,7 +132,7 @@ test('100,000 delayed records are tracked in 100 offset ranges, and do not block
   t.equal(model.take(10), '0-9#1', 'switching the setting off ends the delays')
 })
 
-test('the finished records after a delayed record are stored as a single state batch', async t => {
+test('all finished records that follow a delayed record are stored as a single state batch', async t => {
   const model = new Model(5000, { obeysNotBefore: true })
   model.notBefore.set(0, HOUR)
   for (let round = 0; round < 500; round++) model.settle(model.acquire(1), round % 2 === 0 ? ACCEPT : REJECT)
@@ -142,7 +142,7 @@ test('the finished records after a delayed record are stored as a single state b
   )
 })
 
-test('scattered delayed records stay within the limit on offset ranges, and all are eventually delivered', async t => {
+test('with scattered delayed records, the offset ranges stay bounded and every record is delivered', async t => {
   const model = new Model(30_000, { obeysNotBefore: true })
   for (let offset = 0; offset < 29_999; offset++) model.notBefore.set(offset, HOUR * (1 + (offset % 2)))
   for (let hour = 0; hour <= 2; hour++) {

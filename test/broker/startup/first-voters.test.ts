@@ -11,7 +11,7 @@ const BROKER = [...JOINING, 'process.roles=broker', 'listeners=PLAINTEXT://a:2']
 const votersFor = (flags: Partial<FirstVoterFlags>, set = JOINING) =>
   firstVotersOf({ standalone: false, ...flags }, loadConfig({ set }).config, systemRandom)
 
-test('format writes the initial voters only on an initial controller that has a controller listener', async t => {
+test('moldau format writes the initial voters only for an initial controller with a controller listener', async t => {
   t.match(votersFor({ standalone: true }), [{ nodeId: 1, endpoints: [{ name: 'C', host: 'a', port: 1 }] }])
   t.match(votersFor({ initialControllers: `1@a:1:${ONE}, 2@[::1]:2:${TWO}` }), [
     { nodeId: 1, directoryId: ONE },
@@ -22,7 +22,7 @@ test('format writes the initial voters only on an initial controller that has a 
   t.equal(votersFor({ standalone: true }, []), null)
 })
 
-test('format refuses flags that contradict each other or the settings', async t => {
+test('moldau format refuses flags that contradict each other or the settings', async t => {
   const refusals: [Partial<FirstVoterFlags>, RegExp, string[]?][] = [
     [{}, /needs --standalone/],
     [{ standalone: true, initialControllers: false }, /only one of/],

@@ -36,7 +36,7 @@ function contentOf(home: string): unknown[] {
   })
 }
 
-test('formatted directories pass the data check, start without warnings, and get only files Kafka accepts', async t => {
+test('formatted directories start without problems or warnings, and get only files that Kafka accepts', async t => {
   const { home, config, warnings, start } = await formatted(t)
   t.match((await checkData(config, new NodeFiles())).summary, 'can start as node 1 of cluster cluster')
   await (await start()).stop()

@@ -72,7 +72,7 @@ test('a starting broker reports the node or the quorum that it waits for', async
   for (const [stage, quorum, words] of cases) t.equal(waitingFor(stage, quorum), words)
 })
 
-test('a broker whose start waits logs the reason after three seconds, and then every thirty seconds', async t => {
+test('a broker that is waiting to start logs the reason after three seconds, then every thirty seconds', async t => {
   const clock = new CatalogClock()
   const lines: Record<string, unknown>[] = []
   const logger = createLogger({ level: 'warn', to: { write: line => lines.push(JSON.parse(line)) } })

@@ -1,5 +1,5 @@
-// A transactional write waits until the coordinator has verified it. Tests what happens if a marker, a newer producer
-// epoch or a leader change arrives first.
+// A transactional write waits until the coordinator has verified the write. Tests what happens if a marker, a newer
+// producer epoch or a leader change arrives first.
 import { test } from 'tap'
 import type { Partition } from '../../../broker/partitions/partition.ts'
 import { MarkerConnections } from '../../../broker/transaction-writes/marker-connections.ts'
@@ -64,7 +64,7 @@ test('a write that awaits verification is refused if a newer producer epoch or l
   )
 })
 
-test('markers are refused on an old connection once the transaction coordinator uses a newer one', async t => {
+test('markers on an old connection are refused once the transaction coordinator has reconnected', async t => {
   const connections = new MarkerConnections(brokerId => brokerId <= 3)
   const note = (clientId: string, connectionId: number) => connections.note({ clientId, connectionId })
   const requests = [note('broker-2-markers-1', 7), note('broker-2-markers-1', 9), note('broker-2-markers-1', 7)]

@@ -96,7 +96,7 @@ test('in transaction version 2, EndTxn bumps the epoch, and a request with the p
   }
 })
 
-test('InitProducerId bumps the epoch only once if retried, and first aborts an ongoing transaction', async t => {
+test('InitProducerId first aborts an ongoing transaction, and a retry does not bump the epoch again', async t => {
   t.match(nextOf(init(undefined, 3)), { producerId: 99, producerEpoch: 0 })
   const bumped = nextOf(init(inState('CompleteAbort'), 5))
   t.same([init(bumped, 5), init(bumped, 6), init(bumped, 4), init(bumped, 6, 8)].map(told), [
@@ -127,7 +127,7 @@ test('a producer whose epoch is exhausted gets a new producer id, even if it ret
   t.match(nextOf(init(fenced)), fresh)
 })
 
-test('adding a partition again writes no record, and only the first partition starts the timeout', async t => {
+test('re-adding a partition to a transaction writes no record; only the first addition starts the timeout', async t => {
   const add = (current: Transaction, partitions: number[]) =>
     nextOf(decideAdd(current, { ...current, topics: [{ name: 'orders', partitions }] }, FACTS))
   const ongoing = inState('Ongoing')
@@ -137,7 +137,7 @@ test('adding a partition again writes no record, and only the first partition st
   t.match(add(inState('CompleteCommit'), [1]), { state: 'Ongoing', startMs: 5000 })
 })
 
-test('records have version 0 at transaction.version 0, and unreadable records are skipped', async t => {
+test('transaction.version 0 writes state records in version 0, and unreadable records are skipped', async t => {
   const record = { id: 'a', value: inState('PrepareCommit', { nextProducerId: 9, clientVersion: 2 }) }
   const [old, current] = [encodeRecord(record, 0), encodeRecord(record, 2)]
   t.same([old.value?.readInt16BE(0), current.value?.readInt16BE(0)], [0, 1])

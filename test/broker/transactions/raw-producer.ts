@@ -1,4 +1,4 @@
-// A transactional producer for tests that sends single requests and returns the names of their error codes.
+// A transactional producer for tests. It sends single requests and returns the names of their error codes.
 import type { Connection } from '../../../clients/connection.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'

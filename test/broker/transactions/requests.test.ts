@@ -113,7 +113,7 @@ test('a later offset commit or a deletion of the group overrides a pending trans
   t.same(await Promise.all(['plain', 'deleted', 'both'].map(group => first.offsetOf(group, 'a', true))), [2, -1, 3])
 })
 
-test('a transaction is committed although one of its topics was deleted', async t => {
+test('a transaction can be committed even after one of its topics was deleted', async t => {
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 2)
   for (const topic of ['a', 'b']) await producer.write(topic, 'x')
@@ -140,7 +140,7 @@ test('no transaction marker is appended before the coordinator has synced its co
   t.equal(endOf('a'), 2)
 })
 
-test('an open transaction continues after a restart, and an aborted one stays hidden', async t => {
+test('after a restart, an open transaction continues, and the records of an aborted one stay hidden', async t => {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
   let broker = await startBroker({ dataDirectory, topics: ['a:1'] })
   t.teardown(() => broker.stop().then(() => rmSync(dataDirectory, { recursive: true })))

@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
 import { eventually, RawProducer } from './raw-producer.ts'
 
-test('the settings of __transaction_state are reduced to what the cluster can provide', async t => {
+test('the replication factor and minimum ISR of __transaction_state are lowered to fit the cluster', async t => {
   const world = await worldWithTopics(
     t,
     'transaction.state.log.num.partitions=3',
@@ -55,7 +55,7 @@ test('a transaction is aborted after its timeout, and an unused transactional id
   t.equal(await producer.add('a'), 'INVALID_PRODUCER_ID_MAPPING')
 })
 
-test('with partition verification off, Produce of transaction version 2 still adds its partitions', async t => {
+test('in transaction version 2, Produce adds partitions to the transaction even if verification is off', async t => {
   const world = await worldWithTopics(t, 'transaction.partition.verification.enable=false')
   const [old, current] = [await producerOn(world, 'old', 0), await producerOn(world, 'current', 2)]
   t.same([await old.produce('a', 'x'), await old.state()], ['NONE', 'Empty'])
@@ -81,7 +81,7 @@ test('a write that waits too long for the previous transaction gets a retriable 
   await finished
 })
 
-test('at the memory limit, new transactional ids are refused with few log lines, and existing ids work', async t => {
+test('at the memory limit, existing transactional ids work, and new ids are refused with little logging', async t => {
   const world = await worldWithTopics(t, 'moldau.transactions.memory.bytes=73200')
   const longest = await producerOn(world, 'x'.repeat(32_767), 2)
   const begin = (id: string) => new RawProducer(longest.client, id, 2).init()
@@ -97,7 +97,7 @@ test('at the memory limit, new transactional ids are refused with few log lines,
   t.match(lines().at(-1), { transactionalId: 'shop-0', linesOmitted: 20 })
 })
 
-test('a transaction cannot grow beyond its limit of partitions, but can still be committed', async t => {
+test('a transaction that has reached the partition limit cannot grow, but can still be committed', async t => {
   const world = await worldWithTopics(t, 'moldau.transaction.max.partitions=1')
   const producer = await producerOn(world, 'billing', 2)
   t.same([await producer.write('a', 'x'), await producer.write('b', 'x')], ['NONE', 'POLICY_VIOLATION'])

@@ -70,7 +70,7 @@ test('a plan for growing from three to five brokers copies only the replicas tha
   t.equal(after.copies, 36)
 })
 
-test('a plan spreads each topic, even among many empty partitions, and can raise the replication factor', async t => {
+test('a plan spreads each topic despite many empty partitions, and can raise the replication factor', async t => {
   const partitions = [...topicOf('internal', [50, 1, 1]), ...topicOf('a', [6, 1, 1], () => ({ bytes: MB }))]
   for (const [replicationFactor, copies] of [
     [1, 37],
@@ -181,7 +181,7 @@ test('a replacement broker gets the replicas and the leaderships of the dead bro
   t.throws(() => planned(layout, { kind: 'replace', old: 1, replacement: 0 }), /broker 0 is not running/)
 })
 
-test('a plan fills no disk, and lowers the replication factor only on request', async t => {
+test('a balance plan never fills up a disk, and lowers the replication factor only on request', async t => {
   const partitions = topicOf('a', [12, 2, 2], () => ({ bytes: 100 * MB }))
   const layout = { brokers: brokersOf(3, () => ({ freeBytes: 250 * MB })), partitions }
   t.equal(planned(layout).copies, 2)
@@ -190,7 +190,7 @@ test('a plan fills no disk, and lowers the replication factor only on request', 
   t.ok(after.partitions.every(each => `${each.replicas}` === '1'))
 })
 
-test('moves run concurrently on a broker only if they are small and their incoming traffic fits the rate', async t => {
+test('a broker gets several replica moves at once only if they are small and stay within the rate limit', async t => {
   const together = (more: Partial<PartitionFacts>) => {
     const moves = topicOf('a', [80, 1, 1], () => more).map(each => moveOf(each, [1]))
     return nextMoves(moves, [], 8 * MB).length
@@ -198,7 +198,7 @@ test('moves run concurrently on a broker only if they are small and their incomi
   t.same([{}, { bytes: 10 * MB }, { bytes: 9000 * MB }, { bytesIn: MB }].map(together), [50, 2, 1, 4])
 })
 
-test('the planner treats brokers on the same file system as sharing its free space', async t => {
+test('the planner takes into account that brokers on the same file system share their free space', async t => {
   const drain = (freeBytes: number, partitions: PartitionFacts[]) => {
     const brokers = brokersOf(4, id => (id < 2 ? {} : { freeBytes, sharesSpaceWith: [id === 2 ? 3 : 2] }))
     return planned({ brokers, partitions }, { kind: 'drain', nodes: [0, 1] })

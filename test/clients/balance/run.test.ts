@@ -53,7 +53,7 @@ async function partitions() {
   return (await topicsOf(remote, null)).flatMap(each => each.partitions)
 }
 
-test('the measured load is the client traffic during the measurement', async t => {
+test('the load that a balance run measures equals the client traffic in the measurement period', async t => {
   await create('a', [1, 1, 1])
   for (const index of [0, 1, 2]) await write(index)
   const after = (_: number, done: () => void) => {
@@ -64,7 +64,7 @@ test('the measured load is the client traffic during the measurement', async t =
   t.same([loads.get('a:0')?.load, loads.get('a:1')], [0, { bytesIn: 1070, load: 1070 + 16_384 }])
 })
 
-test('a balance leaves no reassignment or setting behind after a dry run, an interrupt or a stop', async t => {
+test('cluster balance leaves no reassignment or setting behind after a dry run, an interrupt or a stop', async t => {
   t.match(await run(cluster, ['cluster', 'balance', '--dry-run', '--measure', '0s']), { code: 0, out: /2 moves/ })
   const interrupt = new AbortController()
   for (const end of [() => stopRun(remote), () => interrupt.abort()]) {
@@ -77,7 +77,7 @@ test('a balance leaves no reassignment or setting behind after a dry run, an int
   t.equal(await stopRun(remote), null)
 })
 
-test("a second balance run takes over the first one's moves, and keeps the operator's throttle settings", async t => {
+test("a second balance run takes over the first run's moves, and keeps the operator's throttle settings", async t => {
   const { ended } = await blocked()
   await t.rejects(start({ goal: { kind: 'balance', replicationFactor: 4 } }), /needs 4 replicas/)
   const second = await blocked()
@@ -140,7 +140,7 @@ test('a balance run raises the replication factor, and elects the planned leader
   t.equal(new Set((await partitions()).map(each => each.leader)).size, 3)
 })
 
-test('if a move cannot finish because too few replicas are in sync, its progress names the stopped broker', async t => {
+test('if too few in-sync replicas block a move, the progress report names the stopped broker', async t => {
   const assignments = [{ partitionIndex: 0, brokerIds: [1, 3] }]
   const configs = [{ name: 'min.insync.replicas', value: '2' }]
   const topics = [{ name: 'pair', numPartitions: -1, replicationFactor: -1, assignments, configs }]
@@ -156,7 +156,7 @@ test('if a move cannot finish because too few replicas are in sync, its progress
   t.equal(await stopRun(remote), 1)
 })
 
-test('a dead node can be removed only after the partitions whose only replica it had are deleted', async t => {
+test('a dead node cannot be removed while it has the only replica of a partition', async t => {
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: [3] }])
   await t.rejects(start(), /another tool is moving foreign:0/)
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: null }])

@@ -14,7 +14,7 @@ const QUESTION = {
 const ALLOW: NamedAcl = { ...QUESTION, permission: 'ALLOW', patternType: 'LITERAL', host: '*' }
 const NONE: AccessRules = { acls: [], superUsers: '', allowsIfNoAcl: false }
 
-test('--producer expands either to all operations that kafka-acls grants, or only to Write', async t => {
+test('--producer grants either the same operations as in kafka-acls, or only the essential Write right', async t => {
   const flags = { producer: true, topic: ['orders'], transactionalId: ['tx'] }
   const texts = (extent: 'all' | 'essential') =>
     rightsOf(flags, extent).map(each => `${each.operation} ${each.resourceName}`)
@@ -42,7 +42,7 @@ test('moldau acl check names the deciding ACL, and lists what it could not take 
   t.match(hidden, { isAllowed: false, caveats: [/super.users/, /allow.everyone/] })
 })
 
-test('CREATE on the cluster allows the creation of every topic, and nothing else', async t => {
+test('CREATE on the cluster allows the creation of any topic, and no other operation', async t => {
   const acl: NamedAcl = { ...ALLOW, operation: 'CREATE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }
   t.match(answerFrom({ ...NONE, acls: [acl] }, { ...QUESTION, operation: 'CREATE' }), { isAllowed: true, acl })
   t.equal(answerFrom({ ...NONE, acls: [acl] }, QUESTION).isAllowed, false)

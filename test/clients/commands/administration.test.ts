@@ -94,7 +94,7 @@ test('moldau cluster shows the cluster, and moldau doctor names the broker that 
   t.notMatch(healthy.out, /problem/)
   await cluster.kill(2)
   let state = JSON.parse((await moldau('cluster', '-o', 'json')).out)
-  // The command reads brokers and partitions with separate requests, so either one may show the change first.
+  // The command reads brokers and partitions with separate requests, so either response may show the change first.
   while (state.outOfSync === 0 || state.brokers[1].state !== 'fenced') {
     state = JSON.parse((await moldau('cluster', '-o', 'json')).out)
   }

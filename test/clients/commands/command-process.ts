@@ -35,7 +35,7 @@ export function start(broker: Pick<RunningBroker, 'bootstrap'>, args: readonly s
   child.stderr.on('data', chunk => {
     err += chunk
   })
-  // If the command ends before it has read its whole input, writing to it fails. That is not an error here.
+  // If the command ends before it has read its whole input, writing to its stdin fails. That is not an error here.
   child.stdin.on('error', () => {})
   const ended = new Promise<Ended>(resolve => {
     child.on('close', code => resolve({ code, out: Buffer.concat(chunks), err }))
@@ -64,7 +64,7 @@ export async function run(
   return await ended
 }
 
-/** Starts a broker with these topics. It is stopped after the test. */
+/** Starts a broker with these topics. The broker is stopped after the test. */
 export async function brokerWith(
   t: Test,
   topics: Readonly<Record<string, number>>,

@@ -1,5 +1,5 @@
-// Runs `moldau group seek` while the group is running. Its members use kafkajs and commit all the time. After each
-// seek, they must continue at the new offsets.
+// Runs `moldau group seek` while the group is running. The group's members use kafkajs and commit all the time. After
+// each seek, they must continue at the new offsets.
 import { Kafka, logLevel } from 'kafkajs'
 import { test } from 'tap'
 import { committedOffsets } from '../../../clients/remote/groups.ts'

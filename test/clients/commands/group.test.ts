@@ -13,7 +13,10 @@ const HOUR_MS = 3_600_000
 /** Without this setting, retention could delete the old records during the test. */
 const settings = { 'log.retention.ms': -1, 'group.initial.rebalance.delay.ms': 0 }
 
-/** Writes ten records to each of two partitions. Their times are one hour apart, and the last one is from now. */
+/**
+ * Writes ten records to each of two partitions. Their timestamps are one hour apart, and the last record has the
+ * current time.
+ */
 async function fill(remote: Remote): Promise<void> {
   const writer = await RecordWriter.open(remote, { compression: 'none' })
   const firstMs = Date.now() - 10 * HOUR_MS
@@ -72,7 +75,7 @@ test('moldau group lists, describes and deletes groups', async t => {
   })
 })
 
-test('moldau group seek moves a stopped group to an offset or time, or shifts it by records or a duration', async t => {
+test('moldau group seek moves a stopped group to an offset or time, or by a record count or duration', async t => {
   const { remote, moldau } = await prepared(t)
   await fill(remote)
   await (await memberAt(remote, 10)).leave()

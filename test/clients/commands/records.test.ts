@@ -161,7 +161,7 @@ test('moldau produce and consume print one line and exit with an error code for 
   for (const [input, err] of lines) t.match(await run(broker, ['produce', 'orders', '--json'], input), { code: 1, err })
 })
 
-test('moldau produce stops at a refused record, and prints its line number and the acknowledged count', async t => {
+test('moldau produce stops at a refused record, and prints its line and how many were acknowledged', async t => {
   const { broker } = await brokerWith(t, { orders: 1 }, { settings: { 'message.max.bytes': 2000 } })
   const input = `${'a\n'.repeat(700)}${'b'.repeat(3000)}\nc\n`
   const ended = await run(broker, ['produce', 'orders'], input)
@@ -182,7 +182,7 @@ test('moldau consume exits without an error when the process that reads its outp
   t.match(await consumer.ended, { code: 0, err: '' })
 })
 
-test('at Ctrl-C moldau produce prints the number of acknowledged records, and drops an unfinished line', async t => {
+test('on Ctrl-C, moldau produce prints the number of acknowledged records, and drops an unfinished line', async t => {
   const { broker } = await brokerWith(t, { orders: 1 })
   const live = start(broker, ['consume', 'orders', '--from', 'start'])
   const producer = start(broker, ['produce', 'orders'])

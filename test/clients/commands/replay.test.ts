@@ -28,7 +28,7 @@ async function read(t: Test, broker: Awaited<ReturnType<typeof brokerWith>>['bro
 
 const settings = { 'log.retention.ms': -1 }
 
-test('replay copies records to a new topic with the same settings, and adds headers with their origin', async t => {
+test("replay copies records to a new topic with the source's settings, and adds origin headers to them", async t => {
   const { broker, remote } = await brokerWith(t, { other: 5 }, { settings })
   await run(broker, ['topic', 'create', 'orders', '-p', '2', '-s', 'segment.bytes=2000000'])
   await fill(remote, 'orders', 20, 2)
@@ -90,7 +90,7 @@ test('replay of a topic into itself copies each record only once', async t => {
 test('an interrupted replay prints the commands to resume it', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 3, copy: 3 }, { settings })
   await fill(remote, 'orders', 900, 3)
-  // At this rate the first partition takes minutes, so the signal always comes before its end.
+  // At this rate the first partition takes minutes, so the signal always comes before that partition is finished.
   const args = ['replay', 'orders', '--from', '1', '--into', 'copy', '--filter', 'key~^k[1-6]$', '--rate', '2/s']
   const watching = start(broker, ['consume', 'copy', '--from', 'start'])
   const copying = start(broker, args)

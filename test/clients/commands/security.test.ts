@@ -32,7 +32,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
   })
   await broker.lines(1)
 
-  await t.test('the kafkajs code that moldau secure prints, the health check and moldau doctor all work', async t => {
+  await t.test('the kafkajs code printed by moldau secure works, as do the health check and moldau doctor', async t => {
     const code = `${/kafkajs:\n(.*?)\n\n/s.exec(report)?.[1]}
       const admin = kafka.admin()
       await admin.createTopics({ topics: [{ topic: 'orders' }] })
@@ -62,7 +62,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
     t.match(JSON.parse((await withLogin(admin, 'acl list -o json')).out), { length: 1, 0: { permission: 'DENY' } })
   })
 
-  await t.test('an existing password is replaced only on request, and then for all SCRAM mechanisms', async t => {
+  await t.test('a password is replaced only on request, and the change applies to all SCRAM mechanisms', async t => {
     t.match(await withLogin(admin, 'user add alice'), { code: 1, err: /exists; --replace/ })
     t.match((await withLogin(admin, 'user add alice --replace --mechanism SCRAM-SHA-256')).out, /: \w{32}\n$/)
     t.match(await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: the login at .* failed.*\n$/ })
@@ -82,7 +82,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
     t.match(changed, { err: /^$/, out: /ssl.key.password has a new value\n$/ })
   })
 
-  await t.test('a command with the wrong security protocol reports this in a one-line error', async t => {
+  await t.test('a command that uses the wrong security protocol prints a one-line error that says so', async t => {
     t.match((await run({ bootstrap: `localhost:${port}` }, ['cluster'])).err, /^.*speaks TLS; give --config.*\n$/)
     writeFileSync(alice, readFileSync(admin, 'utf8').replace('SASL_SSL', 'SSL'))
     t.match((await withLogin(alice, 'cluster')).err, /^.*requires a login with SCRAM-SHA-512.*\n$/)

@@ -1,5 +1,5 @@
-// /api over HTTP: responses follow their schemas, errors have a status and a line that says what to do, and the console is
-// off where a network could reach it.
+// /api over HTTP: responses follow their schemas, errors have a status and a line that says what to do, and the console
+// is disabled on addresses that other machines can reach.
 import { test } from 'tap'
 import type { TSchema } from 'typebox'
 import { Value } from 'typebox/value'
@@ -93,7 +93,7 @@ test('a request to /api that cannot succeed gets a status and one line that says
   }
 })
 
-test('the console is disabled on a non-loopback address, unless a setting enables it', async t => {
+test('the console is disabled on a non-loopback address, unless it is enabled explicitly', async t => {
   const open = await startConsole(t, ['moldau.http.listener=0.0.0.0:0', 'moldau.console=on'])
   t.equal((await fetch(`${open.address}/api/groups`)).status, 200)
   const { address } = await startConsole(t, ['moldau.http.listener=0.0.0.0:0'], false)

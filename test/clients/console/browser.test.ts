@@ -143,7 +143,8 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   await page.getByRole('button', { name: 'Move the group' }).click()
   await page.getByText(/The group was moved/).waitFor()
   t.match(await member.committed([{ topic: 'orders', partition: 0 }]), [{ offset: 0 }])
-  // After the seek, the group waits for the removed member. It cannot be deleted before that member is back and has left.
+  // After the seek, the group waits for the removed member. The group cannot be deleted before that member is back and
+  // has left.
   await member.join()
   await member.leave()
   await page.getByRole('button', { name: 'Close' }).first().click()

@@ -1,5 +1,5 @@
-// A broker process with its console, and Chromium to look at it. Debian's package `chromium` is used, or the program that
-// the variable CHROMIUM names.
+// A broker process with its console, and Chromium to open the console. Debian's package `chromium` is used, or the
+// program that the variable CHROMIUM names.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -74,7 +74,7 @@ test('the overview reports groups that are behind and do not catch up', t => {
   t.end()
 })
 
-test("the console predicts a topic's next deletion of records from its cleanup policy, age and size", t => {
+test('the console predicts when a topic next deletes records, from its cleanup policy, age and size', t => {
   const segment = { partitionBytes: 5000, segmentBytes: 1000, newestTimestamp: 10 * DAY_MS }
   const at = (policy: string, ms: number, bytes: number) => deletionOf({ policy, ms, bytes }, [segment], 12 * DAY_MS)
   t.match(at('delete', 7 * DAY_MS, -1), {
@@ -118,7 +118,7 @@ test('the record list truncates large values at a character boundary', t => {
   t.end()
 })
 
-test('record filters match fields of JSON values, and text anywhere in a record', t => {
+test('a record filter can match fields of a JSON value, or text anywhere in the record', t => {
   const record = (value: string) => ({
     offset: 0,
     timestamp: 0,

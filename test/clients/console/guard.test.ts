@@ -1,5 +1,5 @@
-// Tests which browser requests the console accepts. Requests from pages of other origins are refused, however they are
-// sent.
+// Tests which browser requests the console accepts. Requests from pages of other origins are refused, no matter how
+// they are sent.
 import { test } from 'tap'
 import { type Allowed, hostProblem, originProblem, type RequestSource } from '../../../clients/console/guard.ts'
 

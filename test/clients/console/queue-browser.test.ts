@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
 import { openPage, startProcess, WITHOUT_CHROMIUM } from './console-process.ts'
 
-test('the page of a queue can enable dead letters and redrive them', { skip: WITHOUT_CHROMIUM }, async t => {
+test('the queue page can enable dead letters and redrive them', { skip: WITHOUT_CHROMIUM }, async t => {
   const { address, bootstrap } = await startProcess(
     t,
     Object.entries(QUEUE_SETTINGS).map(each => each.join('='))

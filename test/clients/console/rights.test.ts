@@ -1,4 +1,4 @@
-// /api and /metrics of a broker with ACLs: what callers without a login, without rights and with few rights get.
+// Tests what /api and /metrics return on a broker with ACLs, to callers with no login, no rights or few rights.
 import { type Test, test } from 'tap'
 import { Value } from 'typebox/value'
 import { clientNetwork } from '../../../broker/security/client-network.ts'

@@ -1,4 +1,4 @@
-// The search through the partitions of a topic returns the same records as sorting all of them, in pages of any size.
+// Searches all partitions of a topic. With any page size, the result must equal a sorted list of the matching records.
 import fc from 'fast-check'
 import { test } from 'tap'
 import { cursorText, parseCursor } from '../../../clients/console/api/cursor.ts'

@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { openPage, WITHOUT_CHROMIUM } from './console-process.ts'
 import { startSecured } from './secured-console.ts'
 
-test('an administrator adds a user with an ACL, and that user sees only its topic', {
+test('an administrator adds a user with an ACL, and that user sees only the allowed topic', {
   skip: WITHOUT_CHROMIUM
 }, async t => {
   const { address } = await startSecured(t, ['moldau.topics=orders,salaries'])

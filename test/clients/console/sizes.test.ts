@@ -6,7 +6,7 @@ import { openPage, startConsole, WITHOUT_CHROMIUM } from './console-process.ts'
 
 const options = { skip: WITHOUT_CHROMIUM }
 
-test('the page shows only the beginning of a record of 20 MB, and says so', options, async t => {
+test('the page truncates a 20 MB record, and says that the record is truncated', options, async t => {
   const { address, remote } = await startConsole(t, ['message.max.bytes=30000000'])
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const writer = await RecordWriter.open(remote, { compression: 'none' })

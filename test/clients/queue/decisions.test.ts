@@ -27,7 +27,7 @@ function hold(held: HeldLocks, offset: number): Lock {
 const dueOffsets = (held: HeldLocks, nowMs: number) =>
   held.due(nowMs)?.partitions[0]?.locks.map(each => each.range.firstOffset)
 
-test('a worker fetches only what it can start, and never long-polls a leader at which it holds locks', async t => {
+test('a worker fetches only jobs that it can start, and never long-polls a leader while holding its locks', async t => {
   const leader = fc
     .record({ requested: fc.nat(2), hasLocks: fc.boolean(), emptyFetches: fc.nat(3), fetchDueMs: fc.nat(3) })
     .map(each => ({ ...each, isBusy: each.requested > 0 }))
@@ -52,7 +52,7 @@ test('an idle worker long-polls all leaders if its concurrency allows, and other
   t.same(planFetches(leaders, 1, 5), [{ leader: IDLE, maxRecords: 1, maxWaitMs: 0 }])
 })
 
-test('markers and compacted offsets count as gaps, but the records of a damaged batch as unreadable', async t => {
+test('markers and compacted offsets count as gaps; the records of a damaged batch count as unreadable', async t => {
   const batch = (baseOffset: number, deltas: number[], control = false): Buffer =>
     buildBatch({
       baseOffset,
@@ -108,7 +108,7 @@ test('if a renewal is refused, the worker keeps the lock until it expires or the
   t.notOk(second.isOpen)
 })
 
-test('a worker reports a continuing failure once, and reports it again in a later outage', async t => {
+test('a worker reports a continuing failure once per outage', async t => {
   const failures = new LastingFailures()
   t.same(
     [0, 1000, 3000, 4000, 60_000, 63_000].filter(nowMs => failures.add('down', nowMs)),

@@ -25,7 +25,7 @@ test('queue() passes the scenarios of scenarios.ts on a single broker', async t 
   await Promise.all(runs)
 })
 
-test('a job keeps its lock beyond the lock duration, and loses it if no renewal is sent', async t => {
+test('a job keeps its lock beyond the lock duration only if the lock is renewed', async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
@@ -73,7 +73,7 @@ test('a worker continues after share session errors and group membership errors'
   })
 })
 
-test('a worker handles every record while each of three brokers is killed', async t => {
+test('a worker handles every record while three brokers are killed one after the other', async t => {
   const cluster = await startCluster({ settings: QUEUE_SETTINGS })
   t.teardown(() => cluster.stop())
   const kill = async (nodeId: number): Promise<void> => {
@@ -140,7 +140,7 @@ test("a new group uses its share.auto.offset.reset, unless the worker has the op
   })
 })
 
-test('a session requests no records from a broker that has not responded yet', async t => {
+test("a worker's share session requests no records from a broker until that broker has responded", async t => {
   const broker = await startBroker()
   t.teardown(() => broker.stop())
   const ignore = (): void => {}

@@ -79,7 +79,7 @@ test('after a failed write, the next redrive continues with the failed step', t 
     )
   }))
 
-test('a redrive uses the copy if the original is deleted, and skips duplicates and other groups or topics', t =>
+test("a redrive uses the dead letter's copy of a deleted record, and skips duplicate and foreign letters", t =>
   withQueue(t, numbers(4), async (stage, broker) => {
     const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 2 }] }]
     await stage.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })
@@ -101,7 +101,7 @@ test('a redrive uses the copy if the original is deleted, and skips duplicates a
     t.same(await broker.records('other'), [])
   }))
 
-test('two dead letters for the same offset are both redriven if their record copies differ', t =>
+test('two dead letters for the same offset are both redriven if they contain different records', t =>
   withQueue(t, ['new'], async (stage, broker) => {
     await writeLetters(
       stage,

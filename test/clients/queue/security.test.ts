@@ -7,7 +7,7 @@ import { until } from '../../interop/suite.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
 import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
 
-test('a worker needs Read on its topic and group, and a redrive sends nothing if it lacks any right', async t => {
+test('a worker needs Read on its topic and group; a redrive with a missing right sends no records', async t => {
   const { ask, addUser, addAcls, bootstrap, authority } = await startSecured(
     t,
     Object.entries(QUEUE_SETTINGS).map(each => each.join('='))

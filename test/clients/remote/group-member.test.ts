@@ -1,4 +1,4 @@
-// Tests the class GroupMember directly. The tests of commands use it too.
+// Tests the class GroupMember directly. The tests of commands use this class too.
 import { test } from 'tap'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { brokerWith } from '../commands/command-process.ts'

@@ -7,7 +7,7 @@ import { parseAge, parsePlace } from '../../../clients/remote/places.ts'
 
 const NOW = Date.parse('2026-12-18T12:00Z')
 
-test('offsets, times and counts in the arguments of commands are parsed as positions in a log', t => {
+test('offsets, times and counts in command-line arguments are parsed as log positions', t => {
   t.same(parsePlace('start'), { kind: 'start' })
   t.same(parsePlace('END'), { kind: 'end' })
   t.same(parsePlace('4'), { kind: 'offset', offset: 4 })

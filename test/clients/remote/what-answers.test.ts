@@ -22,7 +22,7 @@ async function listening(t: Test, server: net.Server): Promise<number> {
   return (server.address() as net.AddressInfo).port
 }
 
-test('the connection error for an address says what kind of server listens there', async t => {
+test('a connection error says what kind of server is listening at the address', async t => {
   const broker = await startBroker()
   t.teardown(() => broker.stop())
   const [kafka] = parseAddresses(broker.bootstrap, 'test')

@@ -23,7 +23,7 @@ const read = (path: string): string => readFileSync(path, 'utf8')
 const valuesIn = (text: string) => Object.fromEntries(readProperties(text, 'test').map(each => [each.key, each.value]))
 const certificate = (name: string): X509Certificate => new X509Certificate(read(`moldau-secrets/${name}.pem`))
 
-/** Makes a temporary directory with these files the working directory. */
+/** Creates a temporary directory with these files, and changes the working directory to it. */
 function enter(t: Test, files: Readonly<Record<string, string>> = {}): void {
   const before = process.cwd()
   const directory = mkdtempSync(join(tmpdir(), 'moldau-secure-'))
@@ -64,7 +64,7 @@ test('editing a properties file changes only the given settings, and keeps comme
   fc.assert(property, { seed: 1, numRuns: 1000 })
 })
 
-test('without a settings file, moldau secure sets up one broker; only the owner can read its secrets', async t => {
+test('without a settings file, moldau secure sets up one broker, with owner-only permissions on secrets', async t => {
   enter(t)
   const { administrator } = await secure([], {})
   t.has(valuesIn(read('moldau.properties')), {
@@ -76,7 +76,7 @@ test('without a settings file, moldau secure sets up one broker; only the owner 
   for (const path of paths) t.equal(statSync(path).mode & 0o077, 0, path)
 })
 
-test('in a secured cluster, clients keep their port, nodes need a certificate, and other settings remain', async t => {
+test('after moldau secure, clients keep their port, nodes need a certificate, and other settings stay', async t => {
   const own = 'super.users=User:ops\nlistener.name.plaintext.max.connections=5\nmoldau.http.listener=:9392\n'
   const before = (node(1) + own).replaceAll('\n', '\r\n')
   enter(t, { target: before, two: node(2), 'one.backup': 'older' })
@@ -139,7 +139,7 @@ test('moldau secure does not regenerate secrets that were removed from its direc
   await t.rejects(secure(['one'], {}), /ca.pem is missing/)
 })
 
-test('moldau secure writes nothing if one file is invalid; issuing only certificates changes no settings', async t => {
+test('moldau secure writes nothing if any file is invalid; a run for certificates only keeps the settings', async t => {
   enter(t, { one: node(1), own: `${node(2)}ssl.keystore.location=own.jks`, wrong: `${node(2)}num.partitions=x` })
   await t.rejects(secure(['one', 'own'], {}), /own has its own security settings/)
   await t.rejects(secure(['one', 'wrong'], {}), /num.partitions/)
@@ -151,7 +151,7 @@ test('moldau secure writes nothing if one file is invalid; issuing only certific
   t.equal(read('one'), node(1))
 })
 
-test("moldau secure backs up the user's files, and never overwrites an earlier login or a placeholder", async t => {
+test('moldau secure backs up existing files, and never replaces an earlier password or a placeholder', async t => {
   enter(t, {
     one: node(1),
     two: node(2),

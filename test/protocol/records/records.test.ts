@@ -1,5 +1,5 @@
 // Compares record batches with those that Kafka's Java client wrote: every header field and every record. The rebuilt
-// bytes must be the same too, except for compressed ones, which may differ. Also tests limits, damaged data, and the
+// bytes must be the same too, except for compressed batches, which may differ. Also tests limits, damaged data, and the
 // codecs without native packages.
 import { readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
@@ -203,7 +203,7 @@ test('damaged record batches are refused as in Kafka', async t => {
         t.ok(isBadBatch(caught), `${vector.name}: with a MoldauError`)
       }
       const [, , then] = /^(\d+) records(, then .*)?$/.exec(vector.iterate[index] as string) ?? []
-      // If the header declares 0 records but records follow, Kafka returns no error, and this parser returns one.
+      // If the header declares 0 records but records follow, this parser returns an error, but Kafka does not.
       const mayFail = vector.name === 'count-zero' || then !== undefined
       t.equal(failed, mayFail, `${vector.name}: records (${vector.iterate[index]}), ${seen} seen`)
     })
@@ -226,7 +226,7 @@ test('CRC-32C checksums equal those of Kafka, with the native package and withou
   }
 })
 
-test("header fields outside a batch's checksum are changed in place; other changes update the checksum", async t => {
+test('changing a batch header field updates the checksum only if the checksum covers that field', async t => {
   const bytes = buildBatch({ records: [{ timestamp: 5, key: null, value: Buffer.from('v') }], deleteHorizonMs: 9 })
   const before = batch.crc(bytes, 0)
   batch.setBaseOffset(bytes, 0, 2 ** 53 - 1)

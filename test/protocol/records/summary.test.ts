@@ -1,6 +1,6 @@
-// Batches are checked by a fast parser, and by a complete one if the fast one returns null. The results of both must
-// agree. The test data is: batches of Kafka's client, a small batch with each of its bits flipped, and encodings that
-// the fast parser does not support.
+// Batches are checked by a fast parser, and by a complete parser if the fast parser returns null. The results of both
+// must agree. The test data is: batches of Kafka's client, a small batch with each of its bits flipped, and encodings
+// that the fast parser does not support.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { BATCH_HEADER_BYTES, recordCount, setCrc } from '../../../protocol/records/batch.ts'
@@ -50,7 +50,7 @@ test('the fast and the complete batch parser agree on batches written by the Jav
   t.ok(count > 20)
 })
 
-test('for a batch with any one bit flipped, the fast parser agrees with the complete one or returns null', async t => {
+test('if any one bit of a batch is flipped, the fast parser returns null or agrees with the full parser', async t => {
   const value = Buffer.alloc(200, 7)
   const headers = [
     { key: 'trace', value: Buffer.from('1') },

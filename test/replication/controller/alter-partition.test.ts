@@ -66,7 +66,7 @@ test("AlterPartition returns the new state, and checks for errors in Kafka's ord
   ])
 })
 
-test('removed replicas stay eligible as leaders while the in-sync set is smaller than min.insync.replicas', async t => {
+test('replicas that leave the ISR stay eligible as leaders while the ISR is below min.insync.replicas', async t => {
   const on = withTopic([1, 2, 3], [1, 2, 3], { 'min.insync.replicas': '2' })
   alter(on, [1])
   shows(t, partition(on), { isr: [1], elr: [2, 3], leaderEpoch: 0 })
@@ -74,7 +74,7 @@ test('removed replicas stay eligible as leaders while the in-sync set is smaller
   shows(t, partition(on), { isr: [1, 3], elr: [] })
 })
 
-test('AlterPartition uses the newest min.insync.replicas, whether or not it is committed', async t => {
+test('AlterPartition uses the newest min.insync.replicas, even if that change is not committed yet', async t => {
   const on = withTopic([1, 2], [1, 2])
   on.image.apply(
     recordAt(30, 'ConfigRecord', { resourceType: 4, resourceName: '', name: 'min.insync.replicas', value: '2' })
@@ -179,7 +179,7 @@ test('a broker with a new, empty disk leads a partition only if no other broker 
   }
 })
 
-test('a new controller does not let a broker shut down before it has determined the shutdown offset', async t => {
+test("a new controller allows a broker to shut down only after determining the broker's shutdown offset", async t => {
   const on = withTopic([1, 2], [1, 2])
   heartbeat(on, 1, { wantShutDown: true })
   const request = {
@@ -220,7 +220,7 @@ function update(on: Cluster, levels: [string, number, number?][], validateOnly =
 
 const ELR = 'eligible.leader.replicas.version'
 
-test('a request changes all its feature levels or none, and only if every node supports them', async t => {
+test('a request changes all its feature levels or none, and every node must support the new levels', async t => {
   const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
   alter(on, [1])
   t.strictSame(partition(on).elr, [2])

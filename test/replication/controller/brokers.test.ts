@@ -97,7 +97,7 @@ test('a broker is unfenced only after it has read its own registration', async t
   t.match(heartbeat(on, 1, { wantFence: true }), { isFenced: true })
 })
 
-test('a controlled shutdown moves the leaders, waits for other brokers, and ends with the broker fenced', async t => {
+test('a controlled shutdown moves the leaderships, waits for the other brokers, and fences the broker', async t => {
   const on = withTopic([1, 2], [1, 2])
   t.match(heartbeat(on, 1, { wantShutDown: true }), { isInControlledShutdown: true, shouldShutDown: false })
   shows(t, partition(on), { leader: 2, isr: [2] })
@@ -110,7 +110,7 @@ test('a controlled shutdown moves the leaders, waits for other brokers, and ends
   t.match(heartbeat(on, 1, { wantShutDown: true }), { shouldShutDown: true }, 'a fenced broker may stop at once')
 })
 
-test('when a leader is fenced, another in-sync replica leads, and never one that is out of sync', async t => {
+test('when a leader is fenced, the new leader is an in-sync replica, never an out-of-sync replica', async t => {
   const on = withTopic([1, 2, 3], [1, 2, 3])
   run(on, {
     records: [
@@ -169,7 +169,7 @@ test('an unregistered broker leaves all in-sync sets and loses its leaderships',
   t.equal(errorName(run(on, decideUnregisterBroker(on.image, 1, on.rules)).errorCode), 'BROKER_ID_NOT_REGISTERED')
 })
 
-test('a broker that was unregistered and has a new disk leads only partitions without another replica', async t => {
+test('an unregistered broker that returns with a new disk leads only partitions with no other replica', async t => {
   const on = withTopic([1, 2], [1])
   run(on, decideUnregisterBroker(on.image, 1, on.rules))
   t.equal(partition(on).leader, -1)
@@ -298,7 +298,7 @@ function simulate(moves: readonly Move[]): void {
         restart(on, id, false, String(lives++))
     }
     check(on, before, has, commits)
-    // A recovering leader may lack committed records. From now on, only the records that it has count as committed.
+    // A recovering leader may lack committed records. From now on, only the leader's records count as committed.
     const now = partition(on)
     if (now.leaderRecoveryState === 1 && now.leader >= 0) {
       commits = has.get(now.leader) as number

@@ -151,7 +151,7 @@ function leaderless(t: Test, how: 'eligible' | 'last known') {
   return { on, known, leaderRecoveryState: how === 'eligible' ? 0 : 1 }
 }
 
-test('a change of min.insync.replicas lets a partition without in-sync replicas recover', async t => {
+test('a change of min.insync.replicas lets a partition with an empty in-sync set recover', async t => {
   const resources = [
     { resourceType: 4, resourceName: '' },
     { resourceType: 2, resourceName: 'a' }
@@ -171,7 +171,7 @@ test('a change of min.insync.replicas lets a partition without in-sync replicas 
   }
 })
 
-test('disabling eligible leader replicas moves the replicas that may lead back into the in-sync set', async t => {
+test('disabling eligible leader replicas (KIP-966) puts the electable replicas back into the ISR', async t => {
   for (const how of ['eligible', 'last known'] as const) {
     const { on, leaderRecoveryState } = leaderless(t, how)
     const level = { feature: 'eligible.leader.replicas.version', maxVersionLevel: 0, upgradeType: 2 }

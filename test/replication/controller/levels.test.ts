@@ -70,7 +70,7 @@ test('a running cluster gets a newer metadata version once every broker and cont
   t.equal(on.image.metadataVersion, 33)
 })
 
-test('a controller can be unregistered from metadata version 33 on, unless it is the active one', async t => {
+test('from metadata version 33 on, any controller except the active controller can be unregistered', async t => {
   const on = begunAt(30)
   const other = { controllerId: 101, incarnationId: idOf('other'), listeners: [], features: OWN_FEATURES }
   run(on, decideRegisterController(on.image, { ...other, zkMigrationReady: false }))
@@ -83,7 +83,7 @@ test('a controller can be unregistered from metadata version 33 on, unless it is
   t.same([...on.image.controllers.keys()], [100])
 })
 
-test('a request that would add more than 10,000 partitions adds none', async t => {
+test('a request that would add more than 10,000 partitions does not add any partition', async t => {
   const on = withTopic([1], [1])
   const create = (topics: [string, number][]) => {
     const request = { topics: topics.map(([name, count]) => ({ name, count, assignments: null })), validateOnly: false }

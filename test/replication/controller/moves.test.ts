@@ -18,7 +18,7 @@ function reassign(on: Cluster, replicas: number[] | null, allowReplicationFactor
 const moving = (on: Cluster, topics: { name: string; partitionIndexes: number[] }[] | null = null) =>
   decideListPartitionReassignments(on.image, { topics }).response.topics
 
-test('a reassignment adds replicas, waits until they are in sync, and removes the old ones, even a leader', async t => {
+test('a reassignment removes the old replicas, even the leader, once the new replicas are in sync', async t => {
   const on = withTopic([1, 2, 3, 4], [1, 2])
   t.strictSame(moving(on), [])
   t.equal(reassign(on, [3, 4]), 'NONE')
@@ -54,7 +54,7 @@ test('a reassignment adds replicas, waits until they are in sync, and removes th
   t.equal(reassign(on, null), 'NO_REASSIGNMENT_IN_PROGRESS')
 })
 
-test('a reassignment to in-sync replicas ends at once, and reordering replicas keeps the leader epoch', async t => {
+test('a reassignment to replicas that are in sync ends at once; reordering keeps the leader epoch', async t => {
   const on = withTopic([1, 2, 3], [1, 2, 3])
   t.equal(reassign(on, [3, 1, 2]), 'NONE')
   shows(t, partition(on), { replicas: [3, 1, 2], leader: 1, leaderEpoch: 0, partitionEpoch: 1 })

@@ -81,8 +81,8 @@ function propose(w: World, topic: Topic, isr: readonly number[], tamper: object 
   return errorName(response.errorCode || (response.topics?.[0]?.partitions?.[0]?.errorCode ?? 0))
 }
 
-/** Changes the in-sync set as a leader does: adds live replicas that have caught up, or removes a slow one. Then sends
- *  an outdated request, which the controller must refuse. */
+/** Changes the in-sync set as a leader does: adds live replicas that have caught up, or removes a slow replica. Then
+ *  sends an outdated request, which the controller must refuse. */
 function alterIsr(w: World, topic: Topic, who: number): void {
   const { leader, isr, replicas, leaderEpoch, partitionEpoch } = partitionOf(w, topic)
   if (leader < 0 || !w.up.has(leader)) return
@@ -216,8 +216,8 @@ function step(w: World, { what, who, topic: index }: Move): void {
   }
 }
 
-/** If a leader is marked as recovering, only the records that it has count as committed from now on. The leader may
- *  report that it has recovered. */
+/** If a leader is marked as recovering, only the leader's records count as committed from now on. The leader may report
+ *  that it has recovered. */
 function recover(w: World): void {
   for (const topic of w.topics) {
     const { leader, leaderRecoveryState } = partitionOf(w, topic)

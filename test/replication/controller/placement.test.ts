@@ -68,7 +68,7 @@ test('many small topics are spread evenly over three machines with 32 brokers ea
   t.ok(spread(all, replicas) <= 3)
 })
 
-test('a heavily loaded broker leads no partitions of new small topics, but gets its share of a large one', async t => {
+test('a heavily loaded broker leads no partitions of small new topics, but leads part of a large topic', async t => {
   const partitions = [0, 1, 1, 2, 2].map(id => ({ replicas: [id] }))
   const placement = new Placement(brokersOf([{ load: 50_000_000 }, {}, {}]), [{ partitions }], chance())
   t.same([1, 1, 2].flatMap(count => placed(placement, count, 1).flat()).sort(), [1, 1, 2, 2])

@@ -1,5 +1,5 @@
-// If a broker reports a full disk or an unreadable log, replicas on other brokers become the leaders. For this, the
-// number of other in-sync replicas must be at least min.insync.replicas.
+// If a broker reports a full disk or an unreadable log, replicas on other brokers become the leaders. This happens only
+// if the number of other in-sync replicas is at least min.insync.replicas.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
@@ -11,7 +11,7 @@ import { type Cluster, heartbeat, partition, run, shows, withTopic } from './clu
 
 const topicIdOf = (on: Cluster): string => on.image.topicsByName.get('a')?.topicId ?? ''
 
-/** The same cluster, in which the brokers `full` have reported a full disk. */
+/** Returns the same cluster, except that the brokers in `full` have reported a full disk. */
 const withFull = (on: Cluster, ...full: number[]): Cluster => ({
   ...on,
   rules: { ...on.rules, hasRoom: id => !full.includes(id) }
@@ -107,7 +107,7 @@ test('a leader that cannot read its log is replaced, and may lead again after it
   shows(t, partition(alone), { isr: [1], leader: 1 }, 'the only replica leads, because part of its log may be readable')
 })
 
-test('after a power failure a broker stays in the in-sync set if all other members are silent', async t => {
+test('after a power failure, a broker stays in the in-sync set if all other in-sync brokers are silent', async t => {
   const silent =
     (...ids: number[]) =>
     (id: number) =>

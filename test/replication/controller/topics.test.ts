@@ -111,7 +111,7 @@ test('topics cannot be created without a live broker', async t => {
   ])
 })
 
-test('while a broker stops, topics are created with the usual number of replicas', async t => {
+test('while a broker is shutting down, new topics still get the usual number of replicas', async t => {
   const on = cluster([1, 2, 3])
   const assignments = [{ partitionIndex: 0, brokerIds: [3, 1] }]
   create(on, [topic('before', { assignments, numPartitions: -1, replicationFactor: -1 })])

@@ -10,8 +10,8 @@ import { checkProgress, cut, fault, leaderOf, restart, restartNow } from './simu
 import { World } from './world.ts'
 
 const FAULTS_MS = 15_000
-/** Passing this time makes the leader treat every node as live. Safety must not depend on which nodes the leader has
- *  heard from. */
+/** With this value as the time, the leader treats every node as live. Safety must not depend on which nodes the leader
+ *  has heard from. */
 const ANY_TIME = -1
 
 /** Returns the number of committed changes. */
@@ -59,9 +59,8 @@ function changeAny(world: World, leader: QuorumNode): void {
   })
 }
 
-/** Makes one voter change: removes the node if it is a voter, and otherwise adds it. If the quorum still needs the
- *  upgrade of kraft.version, or has a voter whose disk was lost, that upgrade or the removal of that voter is done
- *  instead. */
+/** Makes one voter change: removes the node if it is a voter, and otherwise adds it. Two other changes take precedence:
+ *  a pending upgrade of kraft.version, and the removal of a voter whose disk was lost. */
 function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended = (): void => {}): void {
   if (!leader.isUp || leader.leads === -1 || world.paused.has(leader)) return
   leader.run(() => {

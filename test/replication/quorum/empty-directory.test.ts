@@ -5,7 +5,7 @@ import { advance, kinds, Node, store, timeouts } from './driver.ts'
 
 const fresh = { isFormatted: false }
 
-test('a node with an empty directory asks all other voters, and does not vote if one of them has records', async t => {
+test('a node with an empty directory queries all other voters, and does not vote if any has records', async t => {
   const node = new Node(3, fresh)
   t.strictSame(kinds(node.started), ['unattached', 'send-vote', 'send-vote'], 'no vote is stored')
   t.notOk(node.grants(2, 1, false), 'the node grants no vote')
@@ -17,7 +17,7 @@ test('a node with an empty directory asks all other voters, and does not vote if
   t.equal(node.role, 'fresh')
 })
 
-test('if all voters have empty directories, a node votes only in epochs higher than any it has seen', async t => {
+test('if all voters have empty directories, a node votes only in epochs above all that it has seen', async t => {
   const node = new Node(3, fresh)
   t.strictSame(node.answered(2, true), [])
   node.asked(3, 6, true)

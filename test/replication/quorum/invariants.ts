@@ -63,8 +63,8 @@ export class Invariants {
     }
     node.checked = to
     if (!isLeader) return
-    // A voter with a wiped disk also counts as a holder of the record. It may have had the record, and it does not vote
-    // until it has fetched all committed records again.
+    // A voter with a wiped disk also counts as a holder of the record. The voter may have had the record, and it does
+    // not vote until it has fetched all committed records again.
     const voters = log.findLast(entry => entry.voters)?.voters ?? node.quorum.voterSet.voters
     const holders = voters.filter(({ nodeId }) => {
       const { disk, directoryId, isWiped } = this.#nodes()[nodeId - 1] as QuorumNode

@@ -35,7 +35,7 @@ test('a simulated quorum whose voters change loses no committed record, and reco
   t.ok(changes > seeds.length, `${seeds.length} seeds, ${changes} committed changes`)
 })
 
-test('a killed quorum leader is replaced, and the new leader has committed a record within half a second', async t => {
+test('within half a second after the quorum leader is killed, a new leader has committed a record', async t => {
   let worstMs = 0
   for (let seed = 1; seed <= 50; seed++) {
     const world = new World({ seed, voters: seed % 2 === 0 ? 3 : 5, isFormatted: seed % 3 === 0, step, isCalm: true })

@@ -1,5 +1,5 @@
 // One run of the simulated quorum. First there are random faults. After the last fault, the quorum must elect one
-// leader, keep it, and commit records on every node, and all nodes must become voters.
+// leader, keep that leader, and commit records on every node, and all nodes must become voters.
 import assert from 'node:assert/strict'
 import { type Effect, step } from '../../../replication/quorum/step.ts'
 import type { QuorumNode, Step } from './node.ts'
@@ -155,7 +155,7 @@ function checkPeace(world: World, absent: QuorumNode | null): Outcome {
   const { epoch } = leader.quorum
   const follower = nodes.find(node => node !== leader)
   if (absent === null && nodes.length > 2 && follower !== undefined) {
-    // Checks that a node does not disturb the leader when it returns after a long time (KIP-996).
+    // Checks that a node that returns after a long time does not disturb the leader (KIP-996).
     cut(
       world,
       world.nodes.flatMap(({ id }) => [`${follower.id}>${id}`, `${id}>${follower.id}`])

@@ -152,7 +152,7 @@ test("a voter refuses invalid requests with Kafka's errors", async t => {
   t.equal(node.quorum.epoch, 5, 'invalid requests do not change the epoch')
 })
 
-test('a voter denies pre-votes while its leader responds, and grants them if the leader is silent or gone', async t => {
+test('a voter grants pre-votes only once its leader is silent or gone', async t => {
   const node = following(2, 5)
   t.ok(node.grants(3, 5, true, 10, 4), 'the leader has not responded yet')
   node.fetchAnswered(-1)
@@ -268,7 +268,7 @@ test('a higher epoch in any message ends the leadership of a quorum leader', asy
   ])
 })
 
-test('the quorum leader commits what a majority has synced, once that includes a record of its own epoch', async t => {
+test('the quorum leader commits records synced by a majority, once they include a record of its epoch', async t => {
   const node = leading(10)
   t.strictSame(node.fetched(2, 10), [])
   t.strictSame(node.fetched(3, 10), [], 'records before the start of the epoch are not committed alone')
@@ -325,7 +325,7 @@ test('the quorum leader sends BeginQuorumEpoch to voters that do not fetch', asy
   t.strictSame(told(), [2], 'the voter has not fetched for half a fetch timeout')
 })
 
-test('a quorum follower applies committed records only after it has synced them', async t => {
+test('a quorum follower applies committed records only after syncing them', async t => {
   const node = following()
   node.take({ kind: 'appended', logEndOffset: 20, lastEpoch: 5 })
   t.strictSame(node.fetchAnswered(15), [advance(10)])

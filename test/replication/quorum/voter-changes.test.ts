@@ -34,7 +34,7 @@ function elected(): Node {
   return node
 }
 
-test("a voter change waits until a record of the leader's epoch and the previous change are committed", async t => {
+test("a voter change waits for the commit of the previous change and of a record in the leader's epoch", async t => {
   const node = elected()
   node.fetched(2, 5, 'd2')
   t.match(decide(node, REMOVE_3), { kind: 'wait', why: /in its epoch/ })
@@ -61,7 +61,7 @@ test('a voter change waits until the new voter has caught up and a majority of t
   t.match(decide(node, { kind: 'remove', voter: voter(3, 'new') }), { errorCode: ErrorCode.VOTER_NOT_FOUND })
 })
 
-test('a leader that removes itself does not count towards the majority, and resigns after the commit', async t => {
+test('a leader that removes itself is not counted for the majority, and resigns once the removal commits', async t => {
   const node = elected()
   node.fetched(2, 6, 'd2')
   append(node, [2, 3])
@@ -84,7 +84,7 @@ test("a voter whose removal is uncommitted may be a candidate, but only the rema
   t.equal(node.role, 'leader')
 })
 
-test('an observer votes only if the request has its directory id, and for only one candidate directory id', async t => {
+test('an observer votes only if the request names its directory id, and for only one candidate directory', async t => {
   const node = new Node(3, { directoryId: 'new', voterSet: setOf([1, 2, 3]) })
   const request = { token: 0, candidateId: 4, epoch: 1, lastOffset: 0, lastOffsetEpoch: 0, isPreVote: false }
   const ask = (voterDirectoryId: string, candidateDirectoryId: string) =>

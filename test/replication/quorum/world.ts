@@ -132,7 +132,8 @@ export class World {
     const wasLeader = node.leads !== -1
     node.crash()
     if (!wasLeader) return
-    // Connections to a process that has ended are reset or refused. So most of the other nodes soon learn of it.
+    // Connections to a process that has ended are reset or refused. So most of the other nodes soon learn that the
+    // process has ended.
     for (const other of this.nodes) {
       if (other === node || (!this.isCalm && this.chance() < 0.3)) continue
       // As on a real connection, messages that were already sent arrive before the other node learns that the process

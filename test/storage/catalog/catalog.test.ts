@@ -20,7 +20,7 @@ import { append, Life, orders, settle, topicId, until } from './fixture.ts'
 
 const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
-test('after a clean shutdown logs open with their offsets and high watermarks, without reading a batch', async t => {
+test('after a clean shutdown, logs open with their offsets and high watermarks without reading a batch', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   t.equal(catalog.isNew, true)
@@ -53,7 +53,7 @@ test('after a clean shutdown logs open with their offsets and high watermarks, w
   t.same(life.offline, [])
 })
 
-test('after a kill all synced records exist, and no offset in a checkpoint file is beyond the log', async t => {
+test('after a kill, all synced records exist, and no checkpointed offset is beyond the log end', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -176,7 +176,7 @@ test('a deleted topic disappears at once, its files are removed later, and a rec
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('logs of unknown topics and of earlier topics with the same name are renamed and kept', async t => {
+test('a log is renamed and kept if its topic is unknown, or was replaced by a topic of the same name', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   for (const partition of [0, 1]) await append(await catalog.getOrCreate(orders(partition), topicId(1), config))
@@ -192,7 +192,7 @@ test('logs of unknown topics and of earlier topics with the same name are rename
   t.equal(readdirSync(life.directory).filter(name => name.endsWith('-stray')).length, 2, 'they are kept')
 })
 
-test('a failed write takes the log directory offline once, and the shutdown is not clean', async t => {
+test('a failed write takes the log directory offline once, and the next shutdown counts as unclean', async t => {
   const life = new Life(t)
   const catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -330,7 +330,7 @@ test('if checkpoint files are damaged or missing, recovery takes longer, but no 
   t.equal(life.eventNames().filter(each => each === 'checkpoint-damaged').length, 3)
 })
 
-test('a missing partition.metadata file, as in logs of older Kafka versions, is created', async t => {
+test('a missing partition.metadata file is created (older Kafka versions did not write this file)', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   await append(await catalog.getOrCreate(orders(0), topicId(1), config), 7)

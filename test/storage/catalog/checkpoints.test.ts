@@ -88,7 +88,7 @@ test('offset checkpoints that were written to a disk can be read back', async t 
   t.same(await readOffsets(files, file), [])
 })
 
-test('meta.properties is parsed as in Java, keeps unknown keys, and is refused if it is invalid', async t => {
+test('meta.properties is parsed as in Java; unknown keys are kept, and an invalid file is refused', async t => {
   const meta = parseMetaProperties(
     '! a comment\r\n  node.id : 5\nversion 1\ncluster.id=a\\:b \ndirectory.id=ISIjJCUmJygxMjM0NTY3OA\nplug.in=x=y\n',
     'm'

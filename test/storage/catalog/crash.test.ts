@@ -1,5 +1,5 @@
-// Simulates power losses at random moments, during random operations on the in-memory disk. After each one, the next
-// process must find the log of every existing partition with all synced records. It must find no log of a deleted
+// Simulates power losses at random moments, during random operations on the in-memory disk. After each power loss, the
+// next process must find the log of every existing partition with all synced records. It must find no log of a deleted
 // topic, and must not refuse a valid log as corrupt. The test itself knows which topics exist.
 import { test } from 'tap'
 import { baseOffset, batchesOf } from '../../../protocol/records/batch.ts'
@@ -19,7 +19,7 @@ const LIVES = 6
 const NAMES = ['a', 'b'] as const
 const KINDS: readonly CrashKind[] = ['keep', 'drop', 'mixed']
 
-/** The event loop handles only microtasks here, so `endOfTurn` runs its function after them. */
+/** The event loop handles only microtasks here, so `endOfTurn` runs its function after the microtasks. */
 class QuickClock extends TestClock {
   override endOfTurn(fn: () => void): void {
     queueMicrotask(fn)
@@ -56,7 +56,7 @@ class Story {
 
   async tell(): Promise<void> {
     for (let life = 0; life < LIVES; life++) {
-      // In one of four cases, the power loss happens while the broker is starting.
+      // In a quarter of the cases, the power loss happens while the broker is starting.
       if (this.#dice.below(4) > 0) await this.#begin()
       else await this.#interrupted(() => this.#begin())
       for (let work = this.#dice.below(14); work > 0 && this.#catalog; work--) await this.#work()

@@ -8,7 +8,7 @@ import { append, Life, orders, settle, topicId, until } from './fixture.ts'
 
 const read = (life: { directory: string }, file: string) => readFileSync(join(life.directory, file), 'utf8')
 
-test('the checkpoint file has the right log end after a truncated log has grown to its old end again', async t => {
+test('the checkpointed log end is correct after a log is truncated and grows back to its old end', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
@@ -95,7 +95,7 @@ test('a shutdown waits for the end of a truncation', async t => {
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a log removed during its first checkpoint leaves no stale offsets for a new log of the same name', async t => {
+test('a log that is removed during its first checkpoint leaves no stale offsets for a recreated log', async t => {
   const life = new Life(t)
   const held: (() => void)[] = []
   let isHolding = true

@@ -38,7 +38,7 @@ test('an emptied segment is reported as corruption, not accepted as a gap', asyn
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a batch with offsets beyond its segment causes an error, and the records after it can still be read', async t => {
+test('a batch whose offsets lie outside its segment causes an error, but later records can still be read', async t => {
   const life = new Life(t)
   const directory = await fiveSegments(life)
   const bytes = readFileSync(join(directory, nameOf(2)))
@@ -51,7 +51,7 @@ test('a batch with offsets beyond its segment causes an error, and the records a
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a log with a damaged topic id is not replaced by a new one', async t => {
+test('a log with a damaged topic id is not replaced by an empty log', async t => {
   const metadata = { topic: '__cluster_metadata', partition: 0 }
   for (const hasSyncedEnds of [true, false]) {
     const life = new Life(t)
@@ -78,7 +78,7 @@ test('a log with a damaged topic id is not replaced by a new one', async t => {
   }
 })
 
-test('if the last segment has changed after a clean shutdown, the log is recovered as after a crash', async t => {
+test('if the last segment was modified after a clean shutdown, the log goes through crash recovery', async t => {
   for (const garbage of [Buffer.alloc(4096), Buffer.from('garbage'.repeat(20))]) {
     const life = new Life(t)
     const directory = await fiveSegments(life)

@@ -27,7 +27,7 @@ test('an idle partition needs no timer, and an idle broker writes nothing to the
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('after a segment roll, the higher recovery point is soon in the checkpoint file', async t => {
+test('soon after a segment roll, the checkpoint file contains the new recovery point', async t => {
   const life = new Life(t)
   const catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), { ...config, segmentBytes: 200 })
@@ -102,7 +102,7 @@ test('one task compacts all logs, and the checkpoint file records how far each l
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('appends of clients are refused while the free space is below the disk reserve', async t => {
+test('client appends are refused while the free space is below the disk reserve', async t => {
   const life = new Life(t)
   let free = 5_000
   const catalog = await life.begin({ settings: { ...settings, diskReserveBytes: 1_000 } })
@@ -129,7 +129,7 @@ test('appends of clients are refused while the free space is below the disk rese
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('a client that writes a lot between two free-space checks is refused before it uses the disk reserve', async t => {
+test('heavy writes between two free-space checks are refused before they use up the disk reserve', async t => {
   const life = new Life(t)
   let free = 100_000_000
   let asked = 0

@@ -58,7 +58,7 @@ test('an empty or missing log directory is formatted once', async t => {
   t.equal(told.meta?.clusterId, 'my-cluster')
 })
 
-test('a log directory without an id (Kafka before 3.7) gets one, and its other properties are kept', async t => {
+test('a log directory from Kafka before 3.7 gets a directory id, and keeps its other properties', async t => {
   const directory = t.testdir({
     'meta.properties': '#\n#x\nnode.id=1\nversion=1\ncluster.id=c\nplug.in=y\n',
     'orders-0': {}
@@ -107,7 +107,7 @@ test('formatting is completed for a log directory that was only partly formatted
   t.equal(readFileSync(join(directory, BOOTSTRAP_SNAPSHOT), 'utf8'), 'first records')
 })
 
-test("only one process can lock a log directory; the lock is Kafka's lock file, and kill -9 releases it", async t => {
+test("only one process can lock a log directory; it uses Kafka's lock file, and kill -9 frees the lock", async t => {
   const directory = join(t.testdir(), 'data')
   const opened = await openLogDirectory(options(directory))
   const second = await openLogDirectory(options(directory)).catch(error => error)
@@ -139,7 +139,7 @@ test("only one process can lock a log directory; the lock is Kafka's lock file, 
   await again.store.close()
 })
 
-test('a log directory without permissions is refused with a one-line error', async t => {
+test('a log directory that the broker may not access is refused with a one-line error', async t => {
   const directory = t.testdir({ closed: {} })
   chmodSync(join(directory, 'closed'), 0o555)
   // Root has all permissions, so the attempt runs as an unprivileged user.
@@ -202,14 +202,14 @@ function world(directory: string): boolean {
   return (Number(mode.at(-1)) & 1) === 1
 }
 
-test('a file in place of the log directory is refused with an error', async t => {
+test('a log directory path that points to a regular file is refused with an error', async t => {
   const directory = t.testdir()
   mkdirSync(join(directory, 'a'))
   writeFileSync(join(directory, 'a', '__cluster_metadata-0'), 'a file where a directory must be')
   t.match(await openLogDirectory(options(join(directory, 'a'))).catch(error => error), { code: 'ERR_STORAGE' })
 })
 
-test('a node that starts without a cluster id gets the id from the cluster later, and writes it once', async t => {
+test('a node that starts without a cluster id learns the id from the cluster, and stores the id once', async t => {
   const directory = join(t.testdir(), 'data')
   const several = (o: Partial<LogDirectoryOptions> = {}) => options(directory, { isOneOfSeveral: true, ...o })
   const first = await openAndClose(several())
@@ -240,7 +240,7 @@ test('a node with a configured cluster id does not adopt a different cluster id'
   t.equal(told.meta?.clusterId, 'mine')
 })
 
-test('a node of a cluster refuses a directory that contains partitions of topics but no meta.properties', async t => {
+test('a cluster node refuses a log directory that contains partitions but no meta.properties', async t => {
   const directory = t.testdir({ 'orders-0': {}, '__cluster_metadata-0': { 'quorum-state': '{}' } })
   await t.rejects(openLogDirectory(options(directory, { isOneOfSeveral: true })), { code: 'ERR_WRONG_DIRECTORY' })
 })

@@ -1,5 +1,5 @@
-// The cache returns the stored value or nothing. If it is deleted, corrupt or outdated, this only costs time. The first
-// tests run with both stores, and further tests damage the files of LevelDB.
+// The cache returns the stored value or nothing. If the cache is deleted, corrupt or outdated, this only costs time.
+// The first tests run with both stores, and further tests damage the files of LevelDB.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
@@ -119,7 +119,7 @@ const halved = (bytes: Buffer) => bytes.subarray(0, bytes.length >> 1)
 const emptied = () => Buffer.alloc(0)
 const flipped = (bytes: Buffer) => bytes.map((byte, at) => (at === bytes.length - 5 ? byte ^ 1 : byte))
 
-test('the snapshot cache ignores a value with changed bytes', async t => {
+test('the snapshot cache ignores a value whose stored bytes are corrupted', async t => {
   const stored = new Map<string, Uint8Array | null>()
   const failures: unknown[] = []
   const cache = new SnapshotCache(

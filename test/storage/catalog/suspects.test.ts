@@ -37,7 +37,7 @@ test('if the list of suspect logs cannot be written to one location, it is still
   t.match((await Suspects.load(files.crash(dice, 'drop'), PLACES, DIRECTORY_ID)).all, [SUSPECT])
 })
 
-test('on a full disk, one empty file marks all logs as suspect; with free space, each has its own mark', async t => {
+test('on a full disk, one empty file marks all logs as suspect; with free space, marks are per log', async t => {
   const files = await disk()
   for (const name of ['orders-0', 'orders-1', 'gone-0.4711-delete']) await files.mkdir(`/data/${name}`)
   await files.syncDirectory('/data')

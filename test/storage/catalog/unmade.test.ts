@@ -27,7 +27,7 @@ function steps(life: Life, from: number, name: string): string[] {
   return log.filter(({ path }) => isOurs(path)).map(({ operation, path }) => `${operation} ${path.split('/').at(-1)}`)
 }
 
-test('a new log has no files before its first batch, which is written after its directory is durable', async t => {
+test('a new log has no files until its first batch, and writes that batch once the directory is durable', async t => {
   const life = new Life(t)
   let catalog = await life.begin()
   for (let index = 0; index < 3; index++) await catalog.getOrCreate(orders(index), topicId(1), config)
@@ -86,7 +86,7 @@ test('a shutdown waits until the first batches of many new logs are on the disk'
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('while the directory of a log is being created, reads, truncations, checkpoints and rolls work', async t => {
+test('reads, truncations, checkpoints and rolls work while the directory of a log is being created', async t => {
   const life = new Life(t, { tailCacheBytes: 1 })
   const catalog = await life.begin()
   const log = catalog.begin(orders(0), topicId(1), small) as Log
@@ -119,7 +119,7 @@ test('while the directory of a log is being created, reads, truncations, checkpo
   t.same(life.offline, [])
 })
 
-test('a log removed while its directory is being created does not affect a new log of the same name', async t => {
+test('removing a log while its directory is being created does not affect a new log of the same name', async t => {
   const life = new Life(t)
   let release: (() => void) | null = null
   const files: Files = new Proxy(life.files, {

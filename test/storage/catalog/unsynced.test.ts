@@ -1,6 +1,6 @@
-// A log can open before the data that recovery has found is synced. This data counts as synced only after the next
-// sync, which happens on request or with the first new batch. In each test, the last batch of the reopened log is only
-// in the page cache.
+// A log can open while its recovered data is still unsynced. This data counts as synced only after the next sync, which
+// happens on request or with the first new batch. In each test, the last batch of the reopened log is only in the page
+// cache.
 import { test } from 'tap'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'

@@ -71,7 +71,7 @@ test('after compaction the log has the records that a simple model expects, with
   }
 })
 
-test('the newest record of each key is retained in random logs with alternating appends and compactions', async t => {
+test('random sequences of appends and compactions retain the newest record of each key', async t => {
   for (let seed = 1; seed <= 20; seed++) {
     const { files, log, written } = await filled(seed, 40)
     let recorded = 0
@@ -224,7 +224,7 @@ async function crashAt(
   return false
 }
 
-test('compaction stops and removes its temporary files if retention deletes segments that it needs', async t => {
+test('compaction stops and removes its temporary files if retention deletes the segments being compacted', async t => {
   const { log, files, clock } = await filled(15, 60)
   let isDeleted = false
   const range = cleanableOf(viewOf(log, log.logEndOffset), 0, compacted, START)
@@ -303,7 +303,7 @@ test('compaction does not damage the log if retention runs, the log is closed, o
   t.equal(fourth.log.isOffline, true, 'an incomplete replacement takes the log offline')
 })
 
-test('compaction does not damage the log if a truncation begins at any disk operation of the compaction', async t => {
+test('a truncation that begins at any point during a compaction does not damage the log', async t => {
   for (let at = 1; await cutAt(t, at); at++);
 })
 

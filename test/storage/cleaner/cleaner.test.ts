@@ -37,7 +37,7 @@ function cleanerOver(clock: Clock, logs: Record<string, Log>, changes: Partial<C
   return { cleaner, recorded, events }
 }
 
-test('a log that cannot be compacted does not stop the compaction of others, and its error is reported', async t => {
+test('a log that cannot be compacted is reported, and the other logs are still compacted', async t => {
   const { files, clock, log } = await filled(21, 60, 'none')
   const other = { topic: 'others', partition: 3 }
   const healthy = await Log.open({ ...log.state.options, topicPartition: other, directory: '/data/others-3' })
@@ -75,7 +75,7 @@ test('a log that cannot be compacted does not stop the compaction of others, and
   t.equal(events.length, 1, 'after a longer delay')
 })
 
-test('the cleaner runs by timer, and first compacts the log with the highest dirty ratio', async t => {
+test('the cleaner runs periodically, and starts with the log that has the highest dirty ratio', async t => {
   const { clock, log } = await filled(31, 60)
   const { topicPartition: _, ...options } = log.state.options
   const smaller = await Log.open({ ...options, topicPartition: { topic: 'b', partition: 0 }, directory: '/data/b-0' })

@@ -124,7 +124,7 @@ test("compaction retains the newest record of each key, and all records beyond t
   )
 })
 
-test('the first compaction sets a delete horizon for tombstones, and they are removed after that time', async t => {
+test('the first compaction sets a delete horizon, and tombstones are removed after that horizon', async t => {
   const from = batchOf([
     ['a', null],
     ['b', '1']
@@ -277,7 +277,7 @@ test('the range to compact starts at the last cleaned offset and ends before uns
   t.match(range(view({ closed: [], activeBaseOffset: 0 })), { isDue: false, dirtyRatio: 0 })
 })
 
-test('small segments are merged by compaction, up to the limits for segments and indexes', async t => {
+test('compaction merges small segments, up to the size limits for segments and indexes', async t => {
   const segments = [segment(0, 400), segment(10, 500), segment(20, 200), segment(30, 900), segment(40, 100)]
   const ends = [10, 20, 30, 40, 50]
   const bases = (changes = {}) =>

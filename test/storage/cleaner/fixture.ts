@@ -150,7 +150,7 @@ export async function contents(log: Log): Promise<Contents> {
   return { records, batches }
 }
 
-/** Returns the base offsets of segments that contain a batch in the wrong order, or one that belongs to another
+/** Returns the base offsets of segments that contain a batch in the wrong order, or a batch that belongs to another
  *  segment. */
 export function misplaced(files: MemoryFiles, log: Log): number[] {
   const segments = [...log.state.segments]
@@ -190,8 +190,8 @@ export async function clean(log: Log, o: { recorded?: number; mapBytes?: number;
   })
 }
 
-/** Writes checkpoints until the recovery point equals the log end offset. The first one may cover only a part of the
- *  log, if it began when a segment was rolled. */
+/** Writes checkpoints until the recovery point equals the log end offset. The first checkpoint may cover only a part of
+ *  the log, if a segment roll started that checkpoint. */
 export async function settle(log: Log): Promise<void> {
   while (log.state.recoveryPoint < log.logEndOffset) await checkpoint(log.state)
 }

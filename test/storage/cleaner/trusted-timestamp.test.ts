@@ -1,5 +1,5 @@
-// Retention by time does not trust the timestamps in batch headers, because an earlier release stored wrong ones there.
-// It uses the timestamps of the records.
+// Retention by time does not trust the timestamps in batch headers, because an earlier release stored wrong timestamps
+// there. Retention uses the timestamps of the records.
 import { test } from 'tap'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
@@ -52,7 +52,7 @@ test('retention keeps a new record although its batch header has an old timestam
   }
 })
 
-test('if a segment was last written long ago, retention does not read its records', async t => {
+test('retention does not read the records of a segment whose last write was long ago', async t => {
   const { log, files } = await reopened([{ records: recordsAt(NOW) }, { records: recordsAt(NOW) }])
   let bytes = 0
   const { read } = files

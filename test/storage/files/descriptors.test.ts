@@ -12,7 +12,7 @@ import { batchOf, config, surroundings } from '../log/fixture.ts'
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const all = { maxBytes: 1e6, upto: Number.MAX_SAFE_INTEGER, minOneMessage: true }
 
-test('any file descriptor limit is divided so that logs, connections and other files each get a share', async t => {
+test('the file descriptor limit, whatever its value, is divided among logs, connections and other files', async t => {
   for (const limit of [0, 64, 256, 1024, 4096, 65_536, 1_048_576]) {
     const { logFiles, connections } = shareDescriptors(limit)
     t.ok(logFiles >= 8 && logFiles <= 2048 && connections >= 8, `${limit}`)

@@ -114,7 +114,7 @@ test('the in-memory disk has the behaviour that logs need', async t => {
   await conforms(t, files, '/root')
 })
 
-test('errors of the real disk contain their cause', async t => {
+test('an error from the real disk includes its cause', async t => {
   const files = new NodeFiles()
   const root = t.testdir({ file: 'x' })
   t.throws(() => files.open(path.join(root, 'file', 'below'), 'create'), { code: 'ERR_STORAGE', message: /ENOTDIR/ })
@@ -145,7 +145,7 @@ test('a crash of the in-memory disk loses unsynced data', async t => {
   t.throws(() => files.open('/d/f', 'read'), /crashed/, 'the disk of the ended run refuses all operations')
 })
 
-test('a sync of the in-memory disk covers what was written before the sync began', async t => {
+test('on the in-memory disk, a sync covers the data that was written before the sync began', async t => {
   const pending: (() => void)[] = []
   const files = new MemoryFiles({ later: complete => pending.push(complete) })
   const fd = files.open('/f', 'create')
@@ -157,7 +157,7 @@ test('a sync of the in-memory disk covers what was written before the sync began
   t.equal(files.crash(never, 'drop').readFileSync('/f')?.toString('latin1'), 'one')
 })
 
-test('on the in-memory disk, data may be lost if a crash happens before its sync has returned', async t => {
+test('on the in-memory disk, a crash during a sync may lose the data that is being synced', async t => {
   const pending: (() => void)[] = []
   const files = new MemoryFiles({ later: complete => pending.push(complete) })
   const fd = files.open('/f', 'create')
@@ -187,7 +187,7 @@ test('a failed sync of the in-memory disk loses data, and a later sync does not 
   t.not(files.crash(never, 'keep').readFileSync('/f')?.toString('latin1'), 'one')
 })
 
-test('a crash of the in-memory disk loses random sectors of a file, and the last changes of a directory', async t => {
+test('a crash of the in-memory disk loses random sectors of files, and the latest directory changes', async t => {
   const seen = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
     let state = seed * 7919 + 1

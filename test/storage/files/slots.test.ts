@@ -1,4 +1,4 @@
-// A limited number of tasks run at a time. Even if they never wait, the event loop can do other work.
+// A limited number of tasks run at a time. Even if the tasks never wait, the event loop can do other work.
 import { test } from 'tap'
 import { Slots } from '../../../storage/files/slots.ts'
 import { TestClock } from '../log/fixture.ts'

@@ -1,5 +1,5 @@
 // Consumers read old records from the segment files. They get every batch once and complete. Each read continues where
-// the previous one ended. The memory of a read is not reused until the consumer releases it.
+// the previous one ended. The memory of a read is not reused until the consumer releases that memory.
 import { test } from 'tap'
 import { Holds, memoryPool } from '../../../protocol/memory-pool.ts'
 import { Log } from '../../../storage/log/log.ts'
@@ -81,7 +81,7 @@ test('consumers that read old segments get every batch complete, whatever maximu
   for (const each of readers) t.ok(Buffer.concat(each.got).equals(all))
 })
 
-test('a fetch continues at the file position where the last one ended, and reads no batch twice', async t => {
+test('a fetch continues at the file position where the previous fetch ended, and reads no batch twice', async t => {
   const { log, batches, reads } = await coldLog(Array(40).fill(200_000))
   const size = (batches[0] as Buffer).length
   const perSegment = Math.floor(SEGMENT_BYTES / size)

@@ -1,5 +1,5 @@
-// Filters the batches of one response as a consumer with read_committed does. Like kafkajs, it depends on the order of
-// the aborted transactions.
+// Filters the batches of one response as a consumer with read_committed does. Like kafkajs, this filter depends on the
+// order of the aborted transactions.
 import { readMarker } from '../../../protocol/cluster/marker.ts'
 import { batchesOf, isControl, isTransactional, producerId } from '../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../protocol/records/records.ts'

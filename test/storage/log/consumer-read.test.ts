@@ -1,5 +1,5 @@
 // Whatever compaction has removed, a consumer gets the next record from every offset. This is tested for clients that
-// request the same offset again after an empty batch, and for clients that continue after it.
+// request the same offset again after an empty batch, and for clients that continue after the empty batch.
 import { test } from 'tap'
 import * as batch from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -33,7 +33,7 @@ async function cleanTwice(log: Log): Promise<void> {
   await clean(log, { nowMs: START + DAY_MS })
 }
 
-test('a fetch from any offset returns the next record, whatever compaction has removed before it', async t => {
+test('a fetch from any offset returns the next remaining record, even across gaps left by compaction', async t => {
   for (const seed of [1, 2, 3]) {
     const { log } = await filled(seed, 120)
     await cleanTwice(log)

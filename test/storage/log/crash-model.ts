@@ -45,7 +45,7 @@ export class Model {
     this.batches = this.batches.filter(batch => batch.last < end)
   }
 
-  /** Checks that `bytes` contain the model's batches from the one with offset `from` up to `end`. */
+  /** Checks that `bytes` contain the model's batches from the batch with offset `from` up to `end`. */
   compare(bytes: Buffer, from: Offset, end: Offset): void {
     const expected = this.batches.filter(batch => batch.last >= from && batch.last < end)
     if (bytes.length === 0) assert(end === from)
@@ -79,7 +79,7 @@ export class Model {
       const last = this.lastOf(id)
       const state = log.state.producers.get(id)
       if (!last) assert.equal(state, undefined, `producer ${id} is unknown`)
-      // If retention has deleted all records of a producer, its state may be missing.
+      // If retention has deleted all records of a producer, the producer's state may be missing.
       else if (last.last >= log.logStartOffset || state) {
         assert.equal(state?.producerEpoch, last.epoch)
         assert.equal(state?.batches.at(-1)?.lastSequence, last.lastSequence, `sequence of producer ${id}`)

@@ -54,8 +54,8 @@ class Life {
   readonly #model = new Model()
   /** Records below this offset were published and not truncated, so they must survive a crash. */
   #acked = 0
-  /** Like #acked, but only synced records count. With the flush policy page-cache, a power loss may remove all
-   *  others. */
+  /** Like #acked, but only synced records count. With the flush policy page-cache, a power loss may remove all unsynced
+   *  records. */
   #durable = 0
   #start = 0
   /** True if a power loss has interrupted an operation. Then no clean shutdown may follow. */
@@ -221,7 +221,7 @@ class Life {
     assert.equal(log.logEndOffset, end)
   }
 
-  /** Appends a batch like one that was fetched from a leader. Before it there can be a gap left by compaction. */
+  /** Appends a batch as if it had been fetched from a leader. A gap left by compaction may precede the batch. */
   #appendFetched(log: Log): void {
     const count = 1 + this.#dice.below(3)
     const batch = batchOf({ count, valueBytes: 1 + this.#dice.below(200), timestamp: this.#clock.ms })

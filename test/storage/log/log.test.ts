@@ -85,7 +85,7 @@ test('with the page-cache policy, data is readable once written; flush.messages 
   t.equal(clock.timerCount, 0)
 })
 
-test('the next group commit covers all batches written during the previous one', async t => {
+test('the next group commit covers all batches that were written during the previous group commit', async t => {
   const pending: (() => void)[] = []
   const { log, clock, files } = await openLog()
   await log.flush()
@@ -147,7 +147,7 @@ test('a read returns whole batches, both from memory and from the file', async t
   }
 })
 
-test('a batch is returned completely even if it is larger than maxBytes or than one read of the file', async t => {
+test('a read returns a whole batch even if the batch exceeds maxBytes or the size of one file read', async t => {
   const { log } = await openLog({ tailCache: new TailCache(0), config: { ...config, maxMessageBytes: 1e6 } })
   log.appendAsLeader(batchOf({ valueBytes: 300_000 }), client)
   log.appendAsLeader(batchOf({ valueBytes: 10 }), client)
@@ -219,7 +219,7 @@ test('a lookup by timestamp finds the first matching record if timestamps decrea
   t.equal((await maxTimestampOffset(log.state, 5))?.offset, 1)
 })
 
-test('a repeated batch of a producer gets its original offset, and a gap in its sequence is refused', async t => {
+test("a producer's retried batch gets its original offset, and a batch with a sequence gap is refused", async t => {
   const { log } = await openLog()
   const send = (baseSequence: number) =>
     log.appendAsLeader(batchOf({ count: 2, producerId: 7, producerEpoch: 0, baseSequence }), client)
@@ -230,7 +230,7 @@ test('a repeated batch of a producer gets its original offset, and a gap in its 
   t.equal(log.logEndOffset, 4)
 })
 
-test('while the free space is below the disk reserve, only appends of clients are refused', async t => {
+test('while the free space is below the disk reserve, only client appends are refused', async t => {
   const diskSpace = { isLow: true }
   const { log } = await openLog({ diskSpace })
   t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
@@ -252,7 +252,7 @@ test('a single append by the broker itself may contain several batches', async t
   ])
 })
 
-test('a follower appends batches unchanged, except damaged batches and batches of a later leader epoch', async t => {
+test('a follower appends batches unchanged, but refuses damaged batches and those of a later leader epoch', async t => {
   const leader = await openLog()
   for (const leaderEpoch of [1, 1, 4]) leader.log.appendAsLeader(batchOf({ count: 2 }), { ...client, leaderEpoch })
   const fetched = Buffer.concat((await leader.log.read(0, all)).records)
@@ -274,7 +274,7 @@ test('a follower appends batches unchanged, except damaged batches and batches o
   t.same(log.epochs.entries, [{ epoch: 1, startOffset: 0 }], 'refused batches change nothing')
 })
 
-test('retention deletes the oldest segments by time, size and log start, never beyond the high watermark', async t => {
+test('retention by time, size or log start offset deletes the oldest segments, up to the high watermark', async t => {
   const small = { ...config, segmentBytes: 200, fileDeleteDelayMs: 1000 }
   const fill = async (changes: Partial<typeof config>) => {
     const opened = await openLog({ config: { ...small, ...changes } })

@@ -1,5 +1,5 @@
 // After a restart, an idempotent producer sends one of its last five batches again. The log must recognise the batch
-// and not store it twice. It knows these batches from the snapshot files or from the log.
+// and not store it twice. The log knows these batches from the snapshot files or from the log.
 import { type Test, test } from 'tap'
 import { encodeProducerSnapshot } from '../../../protocol/cluster/producer-snapshot.ts'
 import { errorName } from '../../../protocol/errors.ts'
@@ -86,7 +86,7 @@ async function deleteOlder(files: MemoryFiles): Promise<void> {
   for (const name of names) await files.unlink(`/data/t-0/${name}`)
 }
 
-test("a producer's last five batches are deduplicated after a clean shutdown, even without their file", async t => {
+test("a reopened log recognises a producer's last five batches, even if the file that lists them is lost", async t => {
   for (const isLost of [false, true]) {
     const around = await written()
     const recoveryPoint = await around.log.close()
@@ -153,7 +153,7 @@ test("a producer's last five batches are deduplicated even if retention has dele
   }
 })
 
-test("the file with producers' last batches is ignored if it is damaged or belongs to another snapshot", async t => {
+test("the file that lists producers' last batches is ignored if it is damaged or from another snapshot", async t => {
   const around = await written()
   const recoveryPoint = await around.log.close()
   const [name] = (await around.files.readdir('/data/t-0')).filter(each => OLDER.test(each)).slice(-1)
@@ -176,7 +176,7 @@ test("the file with producers' last batches is ignored if it is damaged or belon
   }
 })
 
-test("the log is scanned for a producer's last batches only once, and only on an unexpected sequence", async t => {
+test("the log is scanned for a producer's last batches only once, when an unexpected sequence arrives", async t => {
   const around = await written()
   const recoveryPoint = await around.log.close()
   await deleteOlder(around.files)

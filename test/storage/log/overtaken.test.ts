@@ -43,7 +43,7 @@ function holdRead(files: LogFixture['files']): { isHeld: () => boolean; release:
   return { isHeld: () => isHeld, release: () => release() }
 }
 
-test('a lookup by timestamp continues with the remaining segments after retention has deleted some', async t => {
+test('a lookup by timestamp continues in the remaining segments if retention deletes segments meanwhile', async t => {
   const { log, files, clock } = await manySegments()
   const held = holdRead(files)
   const lookup = offsetForTimestamp(log.state, FAR, 100)
@@ -56,7 +56,7 @@ test('a lookup by timestamp continues with the remaining segments after retentio
   t.match(await lookup, { offset: 9, timestamp: FAR })
 })
 
-test('a clean shutdown removes the zeros of a preallocated file, even if all records are checkpointed', async t => {
+test('a clean shutdown trims a preallocated segment file, even if all records are already checkpointed', async t => {
   const life = new Life(t)
   const preallocated = sampleConfig({ preallocate: true, segmentBytes: 4096 })
   let catalog = await life.begin()
@@ -73,7 +73,7 @@ test('a clean shutdown removes the zeros of a preallocated file, even if all rec
   await catalog.close({ brokerEpoch: 1 })
 })
 
-test('the checkpoint of a removed log writes nothing into a new log with the same name', async t => {
+test('a checkpoint that outlives its removed log writes nothing into a new log with the same name', async t => {
   const life = new Life(t)
   let hold = (_: string): Promise<void> | null => null
   const files: Files = new Proxy(life.files, {

@@ -184,7 +184,7 @@ test('leader-epoch-checkpoint files are parsed and formatted as by Kafka', async
   }
 })
 
-test('the end offset of a leader epoch is the start of the next one', async t => {
+test('the end offset of a leader epoch is the start offset of the next epoch', async t => {
   const epochs = new LeaderEpochs()
   t.same(epochs.endOffsetFor(0, 10), UNDEFINED_EPOCH_END)
   t.ok(epochs.assign(2, 0))

@@ -221,7 +221,7 @@ test('recovery rebuilds missing or damaged indexes with the same content', async
   }
 })
 
-test('recovery rebuilds the leader epochs from the batches if their file is not valid', async t => {
+test('recovery rebuilds the leader epochs from the batches if leader-epoch-checkpoint is invalid', async t => {
   const around = await written()
   const recoveryPoint = await around.log.close()
   for (const text of ['', '0\n7\nnonsense\n']) {
@@ -341,7 +341,7 @@ test('if the checkpointed log start offset is beyond the log end, the log restar
   t.equal(log.state.producers.size, 0)
 })
 
-test('a missing log directory is created, but it is an error if the log had synced records', async t => {
+test('opening a log creates a missing partition directory, but fails if the log had synced records', async t => {
   const around = await surroundings()
   const log = await Log.open(around.options)
   log.appendAsLeader(batchOf(), client)
@@ -360,7 +360,7 @@ test('an unreadable disk causes one error when the log is opened', async t => {
   }
 })
 
-test('a log writes a checkpoint after enough appended data, without a segment roll or a timer', async t => {
+test('a log writes a checkpoint once enough data is appended, even without a segment roll or a timer', async t => {
   const around = await surroundings({ checkpointBytes: 2_000 })
   const moved: number[] = []
   const log = await Log.open({ ...around.options, onRecoveryPoint: offset => moved.push(offset) })

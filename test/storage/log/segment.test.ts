@@ -44,8 +44,8 @@ test("the offset index equals Kafka's, byte for byte", async t => {
   t.ok(index.isDurable)
   t.equal(files.readFileSync('/i')?.toString('hex'), hex)
   const read = new OffsetIndex(files, '/i', 1000)
-  // The first entry in Kafka's file is zero. It is removed on load, like the zeros at the end of a preallocated file,
-  // but lookups return the same result.
+  // The first entry in Kafka's file is zero. This entry is removed on load, like the zeros at the end of a preallocated
+  // file, but lookups return the same result.
   t.equal(read.positionBefore(1000), 0)
   t.equal(read.positionBefore(999), 0)
 })
@@ -70,7 +70,7 @@ test("the time index equals Kafka's, byte for byte", async t => {
   t.equal(read.offsetBefore(0), 1000)
 })
 
-test('trailing zeros in an index file are removed, and any other trailing bytes mark it as damaged', async t => {
+test('trailing zeros in an index file are removed; any other trailing bytes count as damage', async t => {
   const files = new MemoryFiles()
   const entries = Buffer.from('0000000400001004000000c800002328', 'hex')
   put(files, '/i', Buffer.concat([entries, Buffer.alloc(4000)]))
@@ -224,7 +224,7 @@ test('the tail cache evicts the oldest batches of all logs first, and leaves no 
   t.end()
 })
 
-test('the least recently used segment files are closed first, and never while a reader uses them', async t => {
+test('the least recently used segment files are closed first, but never while they are being read', async t => {
   const files = new MemoryFiles()
   const open = new OpenFiles(files, 2)
   const idle: string[] = []

@@ -1,4 +1,5 @@
-// Reads that return a part of a file: they find the same batches as ordinary reads, and notice changes of the file.
+// Tests reads that return a span, which is a byte range of a segment file. These reads find the same batches as
+// ordinary reads, and a span notices changes of its file.
 import fc from 'fast-check'
 import { test } from 'tap'
 import { Holds } from '../../../protocol/memory-pool.ts'
@@ -28,7 +29,7 @@ async function filled(filesMax = 40) {
   return { log, clock, files, openFiles, holds, spanAt }
 }
 
-test('a span has the bytes and the end offset of an ordinary read', async t => {
+test('a read that returns a file range has the same bytes and end offset as an ordinary read', async t => {
   const { log, holds, spanAt } = await filled()
   log.state.tail.clear()
   let spans = 0
@@ -52,7 +53,7 @@ test('a span has the bytes and the end offset of an ordinary read', async t => {
   t.ok(spans > 50, `${spans} reads gave a span`)
 })
 
-test('a span fails after its log was truncated', async t => {
+test('a file range from a read cannot be read or sent after the log was truncated', async t => {
   const { log, spanAt } = await filled()
   const found = spanAt(0)
   await log.truncateTo(30)
@@ -60,7 +61,7 @@ test('a span fails after its log was truncated', async t => {
   t.throws(() => found?.span.send(-1, 0, 100), /changed while/)
 })
 
-test('a damaged header gives no span, and a span of a shortened file fails', async t => {
+test('a read returns no file range if a batch header is damaged; a range of a shortened file fails', async t => {
   const { files, spanAt } = await filled()
   const found = spanAt(0)
   const fd = files.open('/data/t-0/00000000000000000000.log', 'write')
@@ -70,7 +71,7 @@ test('a damaged header gives no span, and a span of a shortened file fails', asy
   t.throws(() => found?.span.read(900, 200), { code: 'ERR_STORAGE' })
 })
 
-test('unsent spans keep at most a quarter of the files open, and release them', async t => {
+test('unsent file ranges hold at most a quarter of the allowed open files, until they are released', async t => {
   const { holds, spanAt } = await filled(4)
   t.ok(spanAt(0))
   t.equal(spanAt(600), null)
@@ -78,7 +79,7 @@ test('unsent spans keep at most a quarter of the files open, and release them', 
   t.ok(spanAt(600))
 })
 
-test('a span keeps its bytes after its file was closed and deleted', async t => {
+test('a file range from a read stays readable after its segment file was closed and deleted', async t => {
   const { log, files, openFiles, holds, spanAt } = await filled()
   const found = spanAt(0)
   const [before, count] = [found?.span.read(0, 1000), openFiles.count]
@@ -90,7 +91,7 @@ test('a span keeps its bytes after its file was closed and deleted', async t => 
   t.equal(openFiles.count, count - 1)
 })
 
-test('batches that the page cache lacks give no span, and an answer of the system is valid for half a second', async t => {
+test('a read returns a file range only for data in the page cache; that check is cached for 500 ms', async t => {
   const { files, clock, spanAt } = await filled()
   files.sendfile.cachedBytes = () => 2 * MIB
   t.ok(spanAt(0))

@@ -39,7 +39,7 @@ test('a sync round reports each failed sync at once, but ends only after its las
   await new Promise(setImmediate)
   t.same(told, ['ERR_STORAGE', 'over, 0,0 pins'])
 
-  // If a file cannot be opened, this counts as a failed sync. It is reported after start() has returned.
+  // If a file cannot be opened, this counts as a failed sync. The failure is reported after start() has returned.
   openFiles.close(opened[0] as (typeof opened)[0])
   files.inject({ operation: 'open', path: '/data/a', code: 'EIO', times: 1 })
   round.start(some.slice(0, 1), null)

@@ -51,7 +51,7 @@ test('the tail cache releases truncated batches and batches of removed logs', as
   t.ok((await alive(references)) <= 11)
 })
 
-test('a small batch in the tail cache does not retain the large request buffer that it came from', async t => {
+test('a small batch in the tail cache does not keep its large request buffer in memory', async t => {
   const cache = new TailCache(1000 * KIB)
   const tail = new LogTail(cache)
   const frame = Buffer.allocUnsafeSlow(256 * KIB)

@@ -117,7 +117,7 @@ test('consumers get exactly the committed records after any crashes and truncati
   t.ok(aborts > 100, `${aborts} aborted transactions`)
 })
 
-test('compaction keeps the newest committed record of each key, and never shows an aborted one', async t => {
+test('compaction keeps the newest committed record of each key, and never exposes an aborted record', async t => {
   let removed = 0
   for (let seed = 1; seed <= 25; seed++) {
     const random = dice(seed)

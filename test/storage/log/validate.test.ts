@@ -62,7 +62,7 @@ test('a compacted topic refuses records without a key, and refuses damaged batch
   }
 })
 
-test('with moldau.check.compressed.batches=false, only damage inside the compressed data is accepted', async t => {
+test('with moldau.check.compressed.batches=false, only damage inside the compressed data goes undetected', async t => {
   const config = sampleConfig({ checksCompressedBatches: false })
   let taken = 0
   for (const { name, hex, produce } of vectors) {
@@ -130,7 +130,7 @@ test("timestamps outside of the topic's limits are refused", async t => {
   t.equal(answer(at([2 ** 53], { messageTimestampAfterMaxMs: Infinity })), 'INVALID_TIMESTAMP')
 })
 
-test('with LogAppendTime the broker sets the timestamps, and refuses batches that declare this type', async t => {
+test('with LogAppendTime, the broker sets the timestamps, and refuses client batches marked LogAppendTime', async t => {
   const config = sampleConfig({ messageTimestampType: 'LogAppendTime' })
   const valid = validateClientBatch(draft({ compression: 'lz4' }), config, NOW + 9) as ValidBatch
   batch.checkBatch(valid.batch, 0)
@@ -156,7 +156,7 @@ test('if a client sets header fields that only the broker may set, the broker co
   t.equal(batch.hasDeleteHorizon(horizon.batch, 0), false)
 })
 
-test('the header of a batch gets the largest timestamp of its records, whatever the client has set', async t => {
+test('a batch header gets the largest timestamp of its records, whatever the client wrote in the header', async t => {
   const day = 86_400_000
   const times: Record<string, number[]> = {
     'an old record before a new one': [NOW - 30 * day, NOW, NOW - 5],
@@ -198,7 +198,7 @@ test('max.decompressed.message.bytes limits each record of a compressed batch', 
   }
 })
 
-test('a batch is compressed again if its topic has another codec, and its records do not change', async t => {
+test('a batch is recompressed if its topic uses a different codec, and the records stay the same', async t => {
   for (const compressionType of ['uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'] as const) {
     const codec = compressionType === 'uncompressed' ? 'none' : compressionType
     for (const sent of batch.CODECS) {

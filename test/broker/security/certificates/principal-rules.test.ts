@@ -17,7 +17,7 @@ test("a certificate subject is formatted like Java's X500Principal: same order, 
   t.equal(subjectOf(new X509Certificate(testFile('subject.pem'))), `${numbered},${named}`)
 })
 
-test('an issued certificate has the subject that was asked for, with any special characters', async () => {
+test('an issued certificate has the requested subject, even if the subject contains special characters', async () => {
   const authority = await createAuthority('test')
   const values = fc.string({
     unit: fc.constantFrom('a', 'b c', 'ü', '🔑', '\\,', '\\=', '\\+', '\\\\', '\\"'),

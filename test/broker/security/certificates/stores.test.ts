@@ -46,7 +46,7 @@ test('the key and the certificate chain are read from key stores made by openssl
   }
 })
 
-test('a trust store yields its trusted certificates, but not the issuers in the chain of a private key', async t => {
+test('loading a trust store returns its trusted certificates, but not the chains of its private keys', async t => {
   for (const name of ['trust.p12', 'keytool-trust.p12', 'keytool-trust.jks', 'root.pem']) {
     t.same(await readTrustStore(store(testFile(name))), [ROOT], name)
   }
