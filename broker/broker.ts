@@ -1,7 +1,7 @@
 // Starts and stops one broker. Each component starts after its dependencies. The listening sockets open first, but
 // requests are not handled yet. Then the broker opens the log directories, the metadata log, the partitions and the
-// coordinators. It registers with the controller last, because clients are sent to it from then on. The broker stops in
-// the reverse order, after it has answered all accepted requests.
+// coordinators. The broker registers with the controller last, because from then on clients are sent to this broker.
+// The broker stops in the reverse order, after it has answered all accepted requests.
 
 import type { MoldauError } from '../protocol/failure.ts'
 import { prepareCompression } from '../protocol/records/compression.ts'
@@ -36,7 +36,7 @@ export interface BrokerOptions {
   readonly logger: Logger
   readonly clock?: Clock
   /** The clock for record timestamps and for the session timeouts of group members. Defaults to `clock`. A test can
-   *  advance it separately, without making broker sessions expire. */
+   *  advance this clock separately, without making broker sessions expire. */
   readonly dataClock?: Clock
   readonly random?: Random
   readonly files?: Files
@@ -45,8 +45,8 @@ export interface BrokerOptions {
   readonly hostGateway?: string | null
   /** The code that answers the requests of clients. Tests replace parts of it to cause errors. */
   readonly handlers?: readonly Handler[]
-  /** Opens the cache of the coordinators' state. The cache is in the log directory, and opening it locks this directory
-   *  against other processes. */
+  /** Opens the cache of the coordinators' state. The cache is in the log directory, and opening the cache locks the
+   *  directory against other processes. */
   readonly openKeyStore?: OpenKeyStore
   /** Called when the broker cannot continue, for example after its last log directory failed. The function should end
    *  the process. */
@@ -75,7 +75,7 @@ export interface Outside {
 export interface Broker {
   readonly clusterId: string
   readonly dataDirectory: string
-  /** The listeners for clients, or those of the controller if the node is not a broker. */
+  /** The listeners for clients. On a controller-only node, the controller listeners. */
   readonly listeners: readonly BoundListener[]
   readonly services: Services
   readonly readiness: Readiness
@@ -208,8 +208,8 @@ async function enter(
   tellMinInsyncReplicas(config, logger)
   const node = { nodeId: config.nodeId, clusterId: catalog.clusterId, directory: catalog.directory }
   if (!config.isBroker) {
-    // A controller has no broker epoch, but writes the epoch file anyway. If the metadata log is lost later, the file
-    // shows that the directory has been used and is not newly formatted.
+    // A controller-only node has no broker epoch, but writes the epoch file anyway. If the metadata log is lost later,
+    // the file shows that the directory has been used and is not newly formatted.
     await storeBrokerEpoch(files, catalog.directory, -1, false)
     progress.stage = 'registration'
     await registration.registerController()
@@ -238,7 +238,7 @@ async function enter(
  *  answers requests, so that clients learn the new leaders. */
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
-  // Log directory moves stop first, because stopping one may need a request to the controller.
+  // Stop the moves between log directories first, because stopping a move may need a request to the controller.
   await partitions.moves.stop()
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {

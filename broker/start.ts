@@ -1,5 +1,5 @@
-// `moldau start`: runs a broker in this process. Prints its address, its data directory and how to try it. The first
-// Ctrl-C or SIGTERM stops the broker cleanly; a second one ends the process at once.
+// `moldau start`: runs a broker in this process. Prints the broker's address, its data directory and commands to try.
+// The first Ctrl-C or SIGTERM stops the broker cleanly; a second signal ends the process at once.
 import { hostname } from 'node:os'
 import type { Broker, Outside } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -16,25 +16,25 @@ import { onEndSignals } from './runtime/signals.ts'
 import { keepSecretsOutOfReports } from './security/crash-reports.ts'
 import { addressHelp, greetingOf, shownHost } from './startup/greeting.ts'
 
-/** Time limit for the stop of a broker that has failed. */
+/** How long a failed broker may take to stop. */
 const GIVE_UP_MS = 5000
 /** How long a start may continue after the broker was asked to stop. */
 const PATIENCE_MS = 1500
 
 export interface StartOptions {
-  /** If true, the broker stops when its parent process has ended. The broker notices this because the IPC channel
-   *  closes. */
+  /** If true, the broker stops when its parent process has ended. The broker detects the parent's exit when the IPC
+   *  channel closes. */
   readonly withParent?: boolean
-  /** Lines to print when the broker is ready. Programs that start Apache Kafka often wait for certain lines of its
-   *  output. If moldau prints the same lines, such a program can start moldau instead. */
+  /** Lines to print when the broker is ready. Programs that start Apache Kafka often wait for certain lines in Kafka's
+   *  output. If moldau prints the same lines, these programs can start moldau instead. */
   readonly readyLines?: readonly string[]
   /** Adds the routes of the console to the HTTP server. */
   readonly addRoutes?: AddRoutes
   /** Set if this broker is one of several under a parent process (moldau.brokers). */
   readonly parent?: ParentLink
   /**
-   * Lets the caller run something else in place of a broker. It returns null if this process should run a broker
-   * itself, or a promise with which the process ends.
+   * Lets the caller run something else in place of a broker. The function returns null if this process should run a
+   * broker itself. Otherwise it returns a promise, and the process ends when that promise settles.
    */
   readonly runInstead?: (starting: Starting) => Promise<void> | null
 }
@@ -138,8 +138,8 @@ async function giveUp(broker: Broker, logger: Logger): Promise<void> {
   await keepingAlive(Promise.race([stopped, late]))
 }
 
-/** Stops the broker when its parent process has ended. The stop has a time limit, because no process is left that
- *  would kill this one. */
+/** Stops the broker when its parent process has ended. The stop has a time limit, because no process is left that would
+ *  kill a hanging broker. */
 function endWithParent(logger: Logger, end: () => void): void {
   const onGone = (): void => {
     logger.info('parent-gone')
@@ -151,8 +151,8 @@ function endWithParent(logger: Logger, end: () => void): void {
 }
 
 /**
- * A broker under a parent process ignores a second signal. It can get two for one stop, because systemd sends SIGTERM
- * to both the parent and the broker.
+ * A broker under a parent process ignores a second signal. The broker can get two signals for one stop, because systemd
+ * sends SIGTERM to both the parent and the broker.
  */
 function endOnSignals(logger: Logger, end: () => void, exitsAtSecond: boolean): void {
   let asked = false

@@ -18,7 +18,7 @@ export interface BoundListener {
 /** The endpoints registered for clients and other brokers. A listener without a host gets this machine's name. */
 export function advertised(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
   // List the inter-broker listener first. A controller-only node may not know the name of that listener, and then
-  // probes the broker's first endpoint, which it must be able to reach.
+  // probes the broker's first endpoint. So the first endpoint must be reachable from the controller.
   const rankOf = ({ name }: AdvertisedListener): number =>
     !config.isController && name === config.interBrokerListener ? 0 : 1
   return config.advertisedListeners
@@ -33,8 +33,8 @@ export function advertised(config: BrokerConfig, bound: readonly BoundListener[]
 
 /**
  * The endpoints registered for this controller. A listener without a host gets the host of this node's entry in
- * controller.quorum.voters. If it is the listener that the voters connect to, it also gets the port of that entry,
- * because other nodes may reach this node through a forwarded port.
+ * controller.quorum.voters. The listener that the voters connect to also gets the port of that entry, because other
+ * nodes may reach this node through a forwarded port.
  */
 export function advertisedControllers(config: BrokerConfig, bound: readonly BoundListener[]): Endpoint[] {
   const voter = config.voters.find(each => each.nodeId === config.nodeId)
@@ -65,7 +65,7 @@ export function connectionsPerIp(config: BrokerConfig, address: string): number 
   return config.get('max.connections.per.ip')
 }
 
-/** The number of connections that the system's limit of open files allows. Warns if the limit is low. */
+/** The number of connections that fit within the system's limit on open files. Warns if the limit is low. */
 export function connectionsWithin({ descriptorsMax = Number.POSITIVE_INFINITY }: Files, logger: Logger): number {
   const { connections, logFiles } = shareDescriptors(descriptorsMax)
   if (descriptorsMax < FEW_DESCRIPTORS) {

@@ -89,8 +89,8 @@ export class BrokerConfig {
   readonly voters: readonly VoterAddress[]
   readonly bootstrapServers: readonly Address[]
   /**
-   * Whether the settings name a controller on another node. Even if they do not, the cluster may have other nodes that
-   * joined this node later.
+   * Whether the settings name a controller on another node. Even if this is false, other nodes may have joined this
+   * node's cluster later.
    */
   readonly hasOtherNodes: boolean
   readonly #given: ReadonlyMap<string, Given>
@@ -212,7 +212,7 @@ export class BrokerConfig {
     return this.#ofBroker
   }
 
-  /** The settings of a log. `overrides` are the settings of its topic, which must have been checked before. */
+  /** The settings of a log. `overrides` are the settings of the log's topic, and must already be validated. */
   logConfig(overrides: ReadonlyMap<string, string> = NO_OVERRIDES): LogConfig {
     if (overrides.size > 0) return logConfigOf(overrides, key => this.textOf(key))
     this.#plainLogConfig ??= logConfigOf(NO_OVERRIDES, key => this.textOf(key))
@@ -253,7 +253,7 @@ export class BrokerConfig {
     return complaints
   }
 
-  /** Calls the function with the changed keys after each change. The returned function unsubscribes it. */
+  /** Calls `listener` with the changed keys after each change. Returns a function to unsubscribe. */
   onChange(listener: ChangeListener): () => void {
     this.#changeListeners.add(listener)
     return () => {

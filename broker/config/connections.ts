@@ -20,7 +20,7 @@ export const connectionsSettings = {
   ),
   'inter.broker.listener.name': text(
     null,
-    'The listener that brokers use between each other; default: the first whose protocol is security.inter.broker.protocol.'
+    'The listener for traffic between brokers; default: the first listener whose protocol is security.inter.broker.protocol.'
   ),
   'early.start.listeners': list(null, 'Listeners that open before the node has joined its cluster.', {
     ignored: 'moldau opens all listeners at the same time'
@@ -81,7 +81,7 @@ export const connectionsSettings = {
   'background.threads': int(10, 'Threads for small jobs.', { update: 'cluster-wide', min: 1, ignored: LATER.threads }),
   'request.timeout.ms': int(
     30000,
-    'Time limit for requests from this broker to the active controller. Some are its own (in-sync sets, producer ids, new topics), others are forwarded for clients.'
+    'Time limit for requests from this broker to the active controller. It applies to requests of the broker itself (in-sync sets, producer ids, new topics) and to forwarded requests of clients.'
   ),
   'socket.connection.setup.timeout.ms': long(
     10000,

@@ -1,4 +1,4 @@
-// Checks settings against each other. If they conflict or are not supported, the broker does not start
+// Checks settings against each other. If settings conflict or are not supported, the broker does not start
 // (KafkaConfig.scala, validateValues).
 import { MoldauError } from '../../protocol/failure.ts'
 import { parseFirstTopics } from './first-topics.ts'

@@ -128,7 +128,7 @@ export function describeClientMetrics(own: ReadonlyMap<string, string>): Describ
   })
 }
 
-/** The names of all public settings, and of internal ones that have a value. */
+/** The names of all public settings, and of the internal settings that have a value. */
 function shownKeys(scope: Scope, own: ReadonlyMap<string, string>): string[] {
   return Object.keys(SCOPES[scope]).filter(name => !settingOf(scope, name)?.internal || own.has(name))
 }
@@ -159,8 +159,8 @@ function known(scope: Scope, name: string): Setting | undefined {
   return settingOf(scope, keyOfListener(name) ?? name) ?? settingOf('broker quota', name)
 }
 
-/** Whether the value must be hidden. This is true for passwords, and for unknown settings, because they may be
- *  passwords (KafkaConfig.maybeSensitive). */
+/** Whether the value must be hidden. This is true for passwords, and also for unknown settings, which may be passwords
+ *  (KafkaConfig.maybeSensitive). */
 function isSensitive(setting: Setting | undefined): boolean {
   return setting === undefined || setting.type === 'password'
 }

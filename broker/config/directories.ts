@@ -22,7 +22,7 @@ export function directoriesOf(settings: Settings): Directories {
   return { metadata, logs: settings.get('process.roles').includes('broker') ? logs : [metadata] }
 }
 
-/** Whether a directory, given by its absolute path, takes no new replicas (KIP-1066). */
+/** Whether a directory is cordoned, which means that it takes no new replicas (KIP-1066). The path must be absolute. */
 export function isCordonedDirectory(settings: Settings, directory: string): boolean {
   return settings.get('cordoned.log.dirs').some(each => each === ALL || path.resolve(each) === directory)
 }

@@ -1,5 +1,5 @@
-// Applies dynamic broker settings as soon as they are committed to the metadata log (KIP-226). The partitions handle
-// the dynamic settings of topics.
+// Applies dynamic broker settings as soon as they are committed to the metadata log (KIP-226). The dynamic settings of
+// topics are applied in broker/partitions.
 import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Logger } from '../runtime/logger.ts'

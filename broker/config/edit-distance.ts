@@ -1,5 +1,5 @@
 // Computes how similar two names are, to suggest the right name after a typing error. This function has its own file,
-// so that commands can use it without loading the table of all settings.
+// so that commands can use the function without loading the table of all settings.
 
 /** The Levenshtein distance. */
 export function editDistance(a: string, b: string): number {

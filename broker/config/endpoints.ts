@@ -29,12 +29,12 @@ export interface AdvertisedListener {
 export interface Endpoints {
   readonly listeners: readonly Listener[]
   readonly advertised: readonly AdvertisedListener[]
-  /** The advertised addresses of the controllers' listeners, for other controllers and for clients that ask for
-   *  them. */
+  /** The advertised addresses of the controllers' listeners, used by other controllers and by clients that ask for the
+   *  controllers. */
   readonly advertisedControllers: readonly AdvertisedListener[]
   /** The inter-broker listener. Empty on a controller-only node without inter.broker.listener.name. */
   readonly interBrokerListener: string
-  /** On a node that is only a broker: the name and the protocol of the controllers' listener, to which it connects. */
+  /** On a broker-only node: the name and the protocol of the controller listener to which this node connects. */
   readonly outgoingListener: Listener | null
 }
 
@@ -55,8 +55,8 @@ export interface EndpointSettings {
 export const PROTOCOLS: readonly string[] = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const EVERYWHERE = new Set(['', '0.0.0.0', '::'])
 
-/** Whether the host stands for all addresses of this machine. A broker can listen on it, but a client cannot connect to
- *  it. */
+/** Whether the host stands for all addresses of this machine. A broker can listen on a wildcard host, but a client
+ *  cannot connect to a wildcard host. */
 export function isEveryAddress(host: string): boolean {
   return EVERYWHERE.has(host)
 }
@@ -172,7 +172,7 @@ function checkRoles(
   const missing = [...controllers].find(name => !listeners.some(each => each.name === name))
   if (isController && missing !== undefined) fail(`controller.listener.names: ${missing} is not among listeners`)
   if (isBroker && listeners.every(each => each.controller))
-    fail('listeners: all of them are for controllers, and none is for clients')
+    fail('listeners: every listener is a controller listener, so none is for clients')
 }
 
 function isIpv6(host: string): boolean {

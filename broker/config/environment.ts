@@ -10,19 +10,19 @@ export interface Variable {
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** Variables that contain the cluster id in container images. If several are set, the first of them is used. */
+/** Variables that contain the cluster id in container images. If several are set, the earliest in this list is used. */
 const CLUSTER_ID_VARIABLES: readonly string[] = ['CLUSTER_ID', 'KAFKA_CLUSTER_ID', 'KAFKA_KRAFT_CLUSTER_ID']
 
 /** Variables of Kafka's scripts and images that are not settings. */
 const IMAGE_VARIABLES =
   /^KAFKA_(HEAP_OPTS|OPTS|JMX_\w+|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|\w*LOG4J\w*|DEBUG|HOME|VERSION|MODE|HEAP|LOG_DIR_OPTS|ENABLE_KRAFT)$/
 
-/** Kubernetes sets such variables for each Service of a namespace, for example KAFKA_SERVICE_HOST for a Service named
- *  `kafka`. */
+/** Matches the variables that Kubernetes sets for each Service of a namespace, for example KAFKA_SERVICE_HOST for a
+ *  Service named `kafka`. */
 const SERVICE_VARIABLES = /^(KAFKA|MOLDAU)_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/
 const SERVICE_ADDRESS = /^(tcp|udp|sctp):\/\//
 
-/** This variable contains the address that the commands use (clients/commands/connection-flags.ts). */
+/** This variable contains the address to which the moldau commands connect (clients/commands/connection-flags.ts). */
 const BOOTSTRAP_VARIABLE = 'MOLDAU_BOOTSTRAP'
 
 /** In older container images, this variable contains the topics to create at the start. */
@@ -32,7 +32,7 @@ const BITNAMI = /^KAFKA_CFG_(?=[A-Z])/
 
 /**
  * Returns the variables that contain settings. If two variables set the same setting, the later one in the result wins.
- * Bitnami-style variables (KAFKA_CFG_*) come first, so the others override them.
+ * Bitnami-style variables (KAFKA_CFG_*) come first, so the other variables override them.
  */
 export function settingVariables(env: Environment): Variable[] {
   const found: Variable[] = []

@@ -1,6 +1,6 @@
-// Decodes a settings file. Java reads such files as Latin-1, but people save them as UTF-8, and on Windows also as
-// UTF-16 (PowerShell's `>`, "Unicode" in Notepad). These three encodings are accepted. Any other is refused: if the
-// file were misread, the broker would start with defaults.
+// Decodes a settings file. Java reads properties files as Latin-1, but people save them as UTF-8, and on Windows also
+// as UTF-16 (PowerShell's `>`, "Unicode" in Notepad). These three encodings are accepted. Any other encoding is
+// refused: if the file were misread, the broker would start with defaults.
 import { MoldauError } from '../../protocol/failure.ts'
 
 export interface SettingsFile {
@@ -47,7 +47,7 @@ export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
 }
 
 /** Detects the encoding of a file without a byte order mark. Names of settings are ASCII. In UTF-16, one of the two
- *  bytes of each ASCII character is 0. Texts in other encodings do not contain the byte 0. */
+ *  bytes of each ASCII character is 0. Text in UTF-8 or Latin-1 does not contain the byte 0. */
 function withoutMark(content: Buffer): Encoding | null {
   const zeros = [0, 0]
   for (const [index, byte] of content.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] as number) + 1

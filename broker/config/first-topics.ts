@@ -1,4 +1,4 @@
-// Topics that a broker creates when it starts, for example `orders:3, payments:6:compact`. The parts of a topic are
+// Topics that a broker creates when it starts, for example `orders:3, payments:6:compact`. The fields of an entry are
 // separated by colons: the name, the number of partitions, the number of replicas, a cleanup policy, and settings.
 // KAFKA_CREATE_TOPICS of older container images has the same form, but without settings.
 import { MoldauError } from '../../protocol/failure.ts'

@@ -4,7 +4,8 @@ import type { BrokerTexts } from './log-settings.ts'
 import { readList } from './setting.ts'
 import { complaintAbout, settingOf } from './table.ts'
 
-/** For most settings, the name of the upper bound follows from the name of the setting. These are the exceptions. */
+/** For most settings, the name of the upper bound follows from the name of the setting. This table lists the
+ *  exceptions. */
 const ODD_BOUNDS: Readonly<Record<string, string>> = {
   'streams.num.standby.replicas': 'group.streams.max.standby.replicas',
   'streams.num.warmup.replicas': 'group.streams.max.warmup.replicas'
@@ -33,8 +34,8 @@ function assignorComplaint(key: string, text: string, broker: BrokerTexts): stri
   return `${key}=${text}: expected one of group.streams.assignors (${offered.join(', ')})`
 }
 
-/** The session timeout must be longer than the heartbeat interval. If the group has no value for one of them, the
- *  broker's value is used. */
+/** The session timeout must be longer than the heartbeat interval. If the group has no value for one of these two
+ *  settings, the broker's value is used. */
 function sessionComplaint(kind: string, overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   const keys = [`${kind}.session.timeout.ms`, `${kind}.heartbeat.interval.ms`] as const
   if (keys.every(key => !overrides.has(key))) return null

@@ -1,4 +1,5 @@
-// The settings that apply to one group: its own value, otherwise the broker's, otherwise the default.
+// The settings that apply to one group: the group's own value if it has one, otherwise the broker's value, otherwise
+// the default.
 import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from './config.ts'

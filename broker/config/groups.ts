@@ -43,7 +43,7 @@ export const groupsSettings = {
   'offsets.retention.check.interval.ms': long(600000, 'How often expired offsets are deleted.', { min: 1 }),
   'offsets.retention.minutes': int(
     10080,
-    'The time after which a committed offset is deleted. It begins with the last commit, or when the group becomes empty.',
+    'The time after which a committed offset is deleted. The time counts from the last commit, or from when the group became empty.',
     { min: 1 }
   ),
   'offsets.topic.compression.codec': int(
@@ -56,7 +56,7 @@ export const groupsSettings = {
   }),
   'offsets.topic.replication.factor': short(
     3,
-    'The number of replicas with which the offsets topic is created, but at most the number of brokers.',
+    'The number of replicas with which the offsets topic is created. It is capped at the number of brokers.',
     { min: 1 }
   ),
   'offsets.topic.segment.bytes': int(104857600, 'Size of a segment of the offsets topic.', { min: 1 })

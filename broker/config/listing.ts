@@ -95,7 +95,8 @@ const FIRST = [
   'moldau.log.level'
 ]
 
-/** The text of docs/SETTINGS.md: common settings, then the others by theme, then those without effect. */
+/** The text of docs/SETTINGS.md: common settings, then the other settings by theme, then the settings that have no
+ *  effect. */
 export function settingsAsMarkdown(word?: string): string {
   const all = rows(word)
   const effective = all.filter(({ setting }) => setting.ignored === null)

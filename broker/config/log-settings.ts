@@ -10,13 +10,13 @@ import { TOPIC_SYNONYMS, type TopicKey, topicSettings } from './topics.ts'
  */
 export type BrokerTexts = (key: string) => string | null
 
-/** The broker settings that supply the value if the topic has none, in Kafka's order. Each of them has a factor that
- *  converts its unit. */
+/** The broker settings that supply the value if the topic has no value of its own, in Kafka's order of precedence. Each
+ *  broker setting has a factor that converts its unit. */
 export function synonymsOf(key: string): readonly (readonly [string, number])[] {
   return Object.hasOwn(TOPIC_SYNONYMS, key) ? TOPIC_SYNONYMS[key as keyof typeof TOPIC_SYNONYMS] : []
 }
 
-/** The text that a topic setting has if the topic itself has no value. */
+/** The value, as text, that a topic inherits for a setting that it does not set itself. */
 export function inheritedText(key: TopicKey, broker: BrokerTexts): string | null {
   for (const [synonym, factor] of synonymsOf(key)) {
     const text = broker(synonym)

@@ -1,4 +1,5 @@
-// Logs on disk. Most of these are the defaults of topic settings. Names, types, defaults and bounds are Kafka's.
+// Settings for logs on disk. Most of these settings are the defaults of topic settings. Names, types, defaults and
+// bounds are Kafka's.
 import { boolean, double, int, LATER, list, long, NEVER, word } from './setting.ts'
 
 export const logSettings = {
@@ -13,12 +14,12 @@ export const logSettings = {
   }),
   'log.roll.ms': long(
     null,
-    'A new segment begins when the current one has this age. Takes precedence over log.roll.hours.',
+    'A new segment begins when the current one reaches this age. Takes precedence over log.roll.hours.',
     {
       update: 'cluster-wide'
     }
   ),
-  'log.roll.hours': int(168, 'A new segment begins when the current one has this age, in hours.', { min: 1 }),
+  'log.roll.hours': int(168, 'A new segment begins when the current one reaches this age, in hours.', { min: 1 }),
   'log.roll.jitter.ms': long(
     null,
     'The maximum random time that is subtracted from log.roll.ms, so that not all logs begin a new segment at once. Takes precedence over log.roll.jitter.hours.',
@@ -126,7 +127,7 @@ export const logSettings = {
   ),
   'log.cleaner.min.cleanable.ratio': double(
     '0.5',
-    'A log is compacted when at least this share of its bytes has not been compacted yet.',
+    'A log is compacted when at least this fraction of its bytes has not been compacted yet.',
     { update: 'cluster-wide', min: 0, max: 1 }
   ),
   'log.cleaner.min.compaction.lag.ms': long(0, 'The minimum time before a record is compacted.', {
@@ -224,11 +225,15 @@ export const logSettings = {
       ignored: LATER.tiered
     }
   ),
-  'log.remote.copy.lag.ms': long(0, 'A closed segment is copied to remote storage when it has this age (KIP-1241).', {
-    update: 'cluster-wide',
-    min: -1,
-    ignored: LATER.tiered
-  }),
+  'log.remote.copy.lag.ms': long(
+    0,
+    'A closed segment is copied to remote storage when it reaches this age (KIP-1241).',
+    {
+      update: 'cluster-wide',
+      min: -1,
+      ignored: LATER.tiered
+    }
+  ),
   'log.local.retention.bytes': long(-2, 'How many bytes are kept on the local disk.', {
     update: 'cluster-wide',
     min: -2,

@@ -11,16 +11,16 @@ export const nodeSettings = {
   'broker.rack': text(null, 'The rack of this broker. Clients see it, and new replicas are spread over the racks.'),
   'process.roles': list(
     'broker,controller',
-    'The roles of this node. A broker has partitions and serves clients. A controller can vote in the metadata quorum. Kafka always requires this setting. Here a node has both roles by default.',
+    'The roles of this node. A broker stores partitions and serves clients. A controller can vote in the metadata quorum. Kafka always requires this setting. In moldau, a node has both roles by default.',
     { oneOf: ['broker', 'controller'] }
   ),
   'broker.heartbeat.interval.ms': int(
     500,
-    "How often a broker sends a heartbeat to the controller. Kafka's default is 2000; with a shorter interval, the session can be shorter too."
+    "How often a broker sends a heartbeat to the controller. Kafka's default is 2000; a shorter interval allows a shorter session timeout."
   ),
   'broker.session.timeout.ms': int(
     6000,
-    "A broker is fenced if it sends no heartbeat for this long. Kafka's default is 9000; here a shorter time is enough: a broker sends twelve heartbeats in this time, and the controller notices at once if the broker process ends."
+    "A broker is fenced if it sends no heartbeat for this long. Kafka's default is 9000. In moldau a shorter time is enough: a broker sends twelve heartbeats in this time, and the controller notices at once if the broker process ends."
   ),
   'initial.broker.registration.timeout.ms': int(
     60000,
@@ -78,7 +78,7 @@ export const nodeSettings = {
     internal: true,
     ignored: 'there are none here'
   }),
-  'unstable.feature.versions.enable': boolean(false, 'Whether feature levels are allowed that are not final yet.', {
+  'unstable.feature.versions.enable': boolean(false, 'Whether feature levels that are not final yet may be used.', {
     internal: true,
     ignored: 'there are none here'
   }),

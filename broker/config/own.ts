@@ -19,13 +19,13 @@ export const ownSettings = {
   ),
   'moldau.group.rebalance.heartbeat.interval.ms': int(
     100,
-    'The heartbeat interval of a member of a consumer, share or streams group while it waits for partitions. For a minute after a member has left, the remaining members use five times this value. 0: always the usual interval, as in Kafka.',
+    'The heartbeat interval while a member of a consumer, share or streams group waits for partitions. For a minute after a member has left, the remaining members use five times this value. 0: always the usual interval, as in Kafka.',
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.tail.cache.bytes': long(67108864, 'The maximum memory for the newest records of all partitions.', { min: 0 }),
   'moldau.brokers': text(
     '1',
-    'The number of broker processes that moldau start runs on this machine; auto: one for each core. Limits on memory apply to each of them.',
+    'The number of broker processes that moldau start runs on this machine; auto: one for each core. Limits on memory apply to each process.',
     { pattern: { like: /^(auto|[1-9]|[12]\d|3[0-2])$/, says: 'auto, or a number from 1 to 32' } }
   ),
   'moldau.sendfile': boolean(
@@ -65,7 +65,7 @@ export const ownSettings = {
   'moldau.console': word(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the browser console and its API (/api) are available at moldau.http.listener. Callers log in as on the listeners for clients, and have the same rights. On a broker without security, everyone who can reach that address can read and change everything. auto: only if it is a loopback address.'
+    'Whether the browser console and its API (/api) are available at moldau.http.listener. Callers log in as on the listeners for clients, and have the same rights. On a broker without security, everyone who can reach that address can read and change everything. auto: available only if moldau.http.listener is a loopback address.'
   ),
   'moldau.console.hosts': list(
     '',

@@ -1,5 +1,5 @@
-// Recognises host names that are still placeholders from an example or a template. With such a name, the broker would
-// start and look healthy, but no client could connect.
+// Recognises host names that are still placeholders from an example or a template. With a placeholder as its host name,
+// the broker would start and look healthy, but no client could connect.
 
 /** Characters that no host name has: `${HOST}`, `%HOST%`, `<host>`, `{{ host }}`, `$(hostname)`,
  *  `_{HOSTNAME_COMMAND}`. */

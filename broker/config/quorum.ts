@@ -38,7 +38,7 @@ export const quorumSettings = {
   }),
   'controller.quorum.auto.join.enable': boolean(
     false,
-    'Whether a new controller adds itself to the voters, and replaces a voter with its node id and another directory. Needs kraft.version 1.'
+    'Whether a new controller adds itself to the voters, and removes any voter that has the same node id but another directory id. Needs kraft.version 1.'
   ),
   'controller.quorum.fetch.max.bytes': int(
     1048576,
@@ -86,17 +86,17 @@ export const quorumSettings = {
   'metadata.log.segment.bytes': int(1073741824, 'The maximum size of a segment of the metadata log.', { min: 8388608 }),
   'metadata.log.segment.ms': long(
     604800000,
-    'A new segment of the metadata log begins when the current one has this age.'
+    'A new segment of the metadata log begins when the current one reaches this age.'
   ),
   'metadata.max.idle.interval.ms': int(500, 'How often an idle controller writes a no-op record; 0: never.', {
     min: 0,
     ignored: 'followers learn the high watermark without a new record'
   }),
   'metadata.max.retention.bytes': long(104857600, 'The maximum size of the metadata log and its snapshots.', {
-    ignored: 'records that a snapshot contains are deleted from the metadata log'
+    ignored: 'metadata records are deleted once they are covered by a snapshot'
   }),
   'metadata.max.retention.ms': long(604800000, 'How long the metadata log and its snapshots are kept.', {
-    ignored: 'records that a snapshot contains are deleted from the metadata log'
+    ignored: 'metadata records are deleted once they are covered by a snapshot'
   }),
   'internal.metadata.log.segment.bytes': int(
     null,

@@ -3,7 +3,7 @@ import { boolean, int, list, long, NEVER, text } from './setting.ts'
 
 const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
-/** Whether leaders send consumers to followers with this value of replica.selector.class. */
+/** Whether this value of replica.selector.class makes leaders redirect consumers to followers. */
 export function selectsReplicas(selector: string | null): boolean {
   return selector === RACK_AWARE_SELECTOR
 }
@@ -59,7 +59,7 @@ export const replicationSettings = {
   'replica.socket.timeout.ms': int(30000, "Timeout of a follower's request."),
   'replica.selector.class': text(
     null,
-    `With ${RACK_AWARE_SELECTOR}, a consumer reads from an in-sync replica whose broker.rack is its client.rack. With any other value, consumers read from the leader.`
+    `With ${RACK_AWARE_SELECTOR}, a consumer reads from an in-sync replica whose broker.rack equals the client.rack of the consumer. With any other value, consumers read from the leader.`
   ),
   'moldau.machine': text(
     null,
@@ -87,12 +87,12 @@ export const replicationSettings = {
   ),
   'moldau.balance.rate': long(
     NEVER,
-    'Set by moldau cluster balance, drain and replace: the bytes per second that each broker sends, and that it fetches, for the new replicas of moldau.balance.partitions.',
+    'Set by moldau cluster balance, drain and replace: the limit, in bytes per second, on what each broker sends and on what it fetches for the new replicas of moldau.balance.partitions.',
     { update: 'cluster-wide', min: 0 }
   ),
   'num.replica.fetchers': int(
     1,
-    'The number of connections of a follower to each leader. The partition number determines the connection. ' +
+    'The number of connections from a follower to each leader. The partition number selects the connection. ' +
       'A change applies only to partitions that the broker begins to follow afterwards.',
     { update: 'cluster-wide', min: 1 }
   ),

@@ -82,7 +82,7 @@ export const groupSettings = {
   'streams.num.standby.replicas': int(0, 'The number of standby copies of each task.', { min: 0 }),
   'streams.num.warmup.replicas': int(
     2,
-    'The maximum number of warm-up copies. With such a copy, a member prepares to take over a task.',
+    'The maximum number of warm-up copies. A warm-up copy prepares a member to take over a task.',
     { ignored: LATER.warmup, min: 0, internal: true }
   ),
   'streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),
@@ -125,7 +125,7 @@ export const clientMetricsSettings = ignoredRows('requesting metrics from client
   metrics: list('', 'Clients push the metrics whose names begin with one of these prefixes.')
 })
 
-/** Broker settings that only an admin request can change. A file cannot contain them
+/** Broker settings that only an admin request can change. They cannot be set in a settings file
  *  (server-common/.../config/QuotaConfig.java). */
 export const brokerQuotaSettings = {
   'leader.replication.throttled.rate': long(

@@ -59,7 +59,7 @@ export const securitySettings = {
   }),
   'sasl.server.max.receive.size': int(
     524288,
-    'The largest accepted SASL message. Unless this is set, the limit is 65536.'
+    'The largest accepted SASL message. If this is not set, the limit is 65536 bytes.'
   ),
   'sasl.server.callback.handler.class': className(
     null,
@@ -70,8 +70,8 @@ export const securitySettings = {
     "The class that handles the callbacks of the login. Only Kafka's own classes are accepted."
   ),
   'sasl.login.connect.timeout.ms': int(null, 'Timeout for connections to an identity provider.'),
-  'sasl.login.read.timeout.ms': int(null, 'Timeout for answers of an identity provider.'),
-  'sasl.login.refresh.window.factor': double('0.8', 'Credentials are renewed after this part of their lifetime.', {
+  'sasl.login.read.timeout.ms': int(null, 'Timeout for responses from an identity provider.'),
+  'sasl.login.refresh.window.factor': double('0.8', 'Credentials are renewed after this fraction of their lifetime.', {
     update: 'per-broker'
   }),
   'sasl.jaas.config': password('Login module and its options.', { update: 'per-broker' }),
@@ -88,12 +88,16 @@ export const securitySettings = {
     'sasl.kerberos.service.name': text(null, 'The Kerberos name of the service.', { update: 'per-broker' }),
     'sasl.kerberos.ticket.renew.jitter': double(
       '0.05',
-      'The renewal of a ticket is delayed at random, by up to this part of its lifetime.',
+      'The renewal of a ticket is delayed at random, by up to this fraction of its lifetime.',
       { update: 'per-broker' }
     ),
-    'sasl.kerberos.ticket.renew.window.factor': double('0.8', 'A ticket is renewed after this part of its lifetime.', {
-      update: 'per-broker'
-    })
+    'sasl.kerberos.ticket.renew.window.factor': double(
+      '0.8',
+      'A ticket is renewed after this fraction of its lifetime.',
+      {
+        update: 'per-broker'
+      }
+    )
   }),
   ...ignoredRows(LATER.jvm, {
     'sasl.client.callback.handler.class': className(
@@ -111,7 +115,7 @@ export const securitySettings = {
     }),
     'sasl.login.refresh.window.jitter': double(
       '0.05',
-      'The maximum random delay of a renewal, as a part of the lifetime of the credentials.',
+      'The maximum random delay of a renewal, as a fraction of the lifetime of the credentials.',
       { update: 'per-broker' }
     ),
     'sasl.login.retry.backoff.max.ms': long(10000, 'The longest wait between two attempts to log in.'),

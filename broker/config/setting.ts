@@ -1,6 +1,6 @@
 // Defines what a setting consists of: its type, default, bounds and documentation. Values are parsed by Kafka's rules
-// (clients/.../common/config/ConfigDef.java). An int64 value beyond 2^53 is read as Infinity, because such values mean
-// "never" or "no limit". Its text is shown unchanged.
+// (clients/.../common/config/ConfigDef.java). An int64 value beyond 2^53 is read as Infinity, because values this large
+// mean "never" or "no limit". The text of the value is still shown unchanged.
 import { MoldauError } from '../../protocol/failure.ts'
 
 export type SettingType = 'boolean' | 'string' | 'int' | 'short' | 'long' | 'double' | 'list' | 'class' | 'password'
@@ -18,7 +18,7 @@ export interface Limits {
   /** The allowed values. For a list, the allowed elements. */
   readonly oneOf?: readonly string[]
   readonly ignoreCase?: true
-  /** A pattern that the whole text must match, and a description of it for messages. */
+  /** A pattern that the whole text must match, and a description of the pattern for error messages. */
   readonly pattern?: { readonly like: RegExp; readonly says: string }
   /** DescribeConfigs does not list this setting. */
   readonly internal?: true
@@ -42,7 +42,7 @@ export interface Setting<V = unknown> {
 
 /** Kafka's Long.MAX_VALUE. As a default, it means "never" or "no limit". */
 export const NEVER = '9223372036854775807'
-/** Reasons that many settings without effect have in common. */
+/** Common reasons why a setting has no effect. */
 export const LATER = {
   warmup: 'warm-up tasks are never assigned, as in Kafka 4.4',
   tiered: 'tiered storage is not supported',
@@ -116,7 +116,7 @@ export function word<W extends string>(
   return row('string', defaultValue, doc, { ...limits, oneOf: words }, value => value as W)
 }
 
-/** Marks settings as having no effect. `why` is the reason, unless a setting has its own. */
+/** Marks settings as having no effect. `why` is the reason, unless a setting has a reason of its own. */
 export function ignoredRows<T extends Record<string, Setting>>(why: string, rows: T): T {
   const marked = Object.entries(rows).map(([key, each]) => [key, { ...each, ignored: each.ignored ?? why }])
   return Object.fromEntries(marked) as T

@@ -1,6 +1,6 @@
 // Reads settings from a properties file, the environment, and flags. Flags take precedence over the environment, and
-// the environment over the file. An unknown key in a file or in the environment only causes a warning, because it can
-// belong to a plug-in. An unknown key in a flag is an error.
+// the environment over the file. An unknown key in a file or in the environment only causes a warning, because the key
+// may belong to a plug-in. An unknown key in a flag is an error.
 import { MoldauError } from '../../protocol/failure.ts'
 import { clusterIdVariable, jaasFileVariable, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
@@ -29,8 +29,8 @@ export interface Sources {
 export const BUILT_IN = 'the defaults'
 
 /**
- * The part of the WITHOUT_FILE settings that suits only a single-node cluster. A larger cluster uses Kafka's defaults
- * for these settings.
+ * The settings in WITHOUT_FILE that suit only a single-node cluster. A larger cluster uses Kafka's defaults for these
+ * settings.
  */
 export const WHERE_ALONE: Readonly<Record<string, string>> = {
   'offsets.topic.replication.factor': '1',
@@ -98,7 +98,7 @@ export function mayBeSecret(key: string): boolean {
 
 /**
  * If a line of a PEM key or of a JAAS entry lacks its final backslash, the next line is read as the name of a setting.
- * Such a name is part of a secret, so messages must not show it.
+ * That name is really part of a secret, so messages must not show it.
  */
 function shownKey(key: string): string {
   return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
@@ -108,8 +108,8 @@ export function withoutSingleNodeDefaults(values: ReadonlyMap<string, Given>): R
   return new Map([...values].filter(([key, { origin }]) => origin !== BUILT_IN || !(key in WHERE_ALONE)))
 }
 
-/** Throws if the file contains no known setting. Such a file is probably damaged, or not a settings file. If it were
- *  accepted, the broker would start with the defaults and listen on all addresses. */
+/** Throws if the file contains no known setting. The file is then probably damaged, or is not a settings file. If the
+ *  file were accepted, the broker would start with the defaults and listen on all addresses. */
 function fromFile(file: SettingsFile, values: Map<string, Given>, warnings: string[]): void {
   const properties = readProperties(file.text, file.path)
   const [first] = properties
@@ -205,7 +205,7 @@ export function dynamicFault(key: string, value: string): string | null {
   return known === null ? null : complaintAbout('broker', known, value)
 }
 
-/** Warns about given settings that have no effect. Settings with the same reason share one warning. */
+/** Warns about settings that were configured but have no effect. Settings with the same reason share one warning. */
 function ignoredOnes(values: ReadonlyMap<string, Given>): string[] {
   const byReason = new Map<string, string[]>()
   for (const [key, { text, origin }] of values) {
@@ -215,7 +215,7 @@ function ignoredOnes(values: ReadonlyMap<string, Given>): string[] {
     const oneForAll =
       key.startsWith('listener.name.') && !differsByListener(known ?? '') ? 'one value applies to all listeners' : null
     const why = setting.ignored ?? oneForAll
-    // A setting without effect needs no warning if its value is the default.
+    // Do not warn about an ignored setting if its value is the default.
     if (why === null || (key === known && text.trim() === setting.defaultText)) continue
     byReason.set(why, [...(byReason.get(why) ?? []), key])
   }

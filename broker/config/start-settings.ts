@@ -1,6 +1,6 @@
 // Loads the settings of `moldau start`. The variable CLUSTER_ID contains the id for a new cluster, as in Kafka's
-// images. If the data directory already belongs to another cluster, the variable is ignored with a warning. For this
-// check, the file meta.properties is read here.
+// images. If the data directory already belongs to another cluster, the variable is ignored with a warning. This module
+// reads meta.properties to check for that case.
 import path from 'node:path'
 import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/checkpoints.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'

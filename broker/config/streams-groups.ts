@@ -63,7 +63,7 @@ export const streamsGroupsSettings = {
   'group.streams.num.standby.replicas': int(0, 'The number of standby copies of each task.', { min: 0 }),
   'group.streams.num.warmup.replicas': int(
     2,
-    'The maximum number of warm-up copies. With such a copy, a member prepares to take over a task.',
+    'The maximum number of warm-up copies. A warm-up copy prepares a member to take over a task.',
     { ignored: LATER.warmup, min: 0, internal: true }
   ),
   'group.streams.rack.aware.assignment.tags': list('', 'Client tags that every member must have.'),

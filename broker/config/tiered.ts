@@ -60,7 +60,7 @@ export const tieredSettings = ignoredRows(LATER.tiered, {
   }),
   'remote.log.manager.follower.thread.pool.size': int(
     2,
-    'Threads that do remote storage tasks for partitions that this broker follows.',
+    'Threads for the remote storage tasks of the follower replicas on this broker.',
     {
       update: 'cluster-wide',
       min: 1

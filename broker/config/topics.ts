@@ -40,7 +40,7 @@ export const topicSettings = {
   'flush.ms': long(NEVER, 'The maximum time between an append and the sync of the log.', { min: 0 }),
   'follower.replication.throttled.replicas': list(
     '',
-    'The replicas that fetch with a limited rate while they are out of sync, as partition:broker, separated by commas; *: all.',
+    'The follower replicas whose fetch rate is limited while they are out of sync. Given as partition:broker, separated by commas; *: all.',
     { pattern: THROTTLED }
   ),
   'index.interval.bytes': int(4096, 'The number of bytes of records between two index entries.', { min: 0 }),
@@ -49,7 +49,7 @@ export const topicSettings = {
   }),
   'leader.replication.throttled.replicas': list(
     '',
-    'The replicas that, as leaders, send with a limited rate to followers that are out of sync, as partition:broker, separated by commas; *: all.',
+    'The leader replicas that limit the rate at which they send to out-of-sync followers. Given as partition:broker, separated by commas; *: all.',
     { pattern: THROTTLED }
   ),
   'local.retention.bytes': long(-2, 'How many bytes are kept on the local disk; -2: as retention.bytes.', {
@@ -76,7 +76,7 @@ export const topicSettings = {
   ),
   'min.cleanable.dirty.ratio': double(
     '0.5',
-    'A log is compacted when at least this share of its bytes has not been compacted yet.',
+    'A log is compacted when at least this fraction of its bytes has not been compacted yet.',
     { min: 0, max: 1 }
   ),
   'min.compaction.lag.ms': long(0, 'The minimum time before a record is compacted.', { min: 0 }),
@@ -96,7 +96,7 @@ export const topicSettings = {
   ),
   'remote.copy.lag.ms': long(
     0,
-    'A closed segment is copied to remote storage when it has this age; -1: as local.retention.ms (KIP-1241).',
+    'A closed segment is copied to remote storage when it reaches this age; -1: as local.retention.ms (KIP-1241).',
     {
       min: -1,
       ignored: LATER.tiered
@@ -129,7 +129,7 @@ export const topicSettings = {
       min: 0
     }
   ),
-  'segment.ms': long(604800000, 'A new segment begins when the current one has this age.', { min: 1 }),
+  'segment.ms': long(604800000, 'A new segment begins when the current one reaches this age.', { min: 1 }),
   'unclean.leader.election.enable': boolean(
     false,
     'Whether a replica that may lack acknowledged records can become the leader.'
@@ -138,9 +138,9 @@ export const topicSettings = {
 
 export type TopicKey = keyof typeof topicSettings
 
-/** For each topic setting, the broker settings that supply its default. The first of them with a value is used,
- *  multiplied by the factor that converts its unit (ServerTopicConfigSynonyms.java). A topic setting that is missing
- *  here has no broker-wide default. */
+/** For each topic setting, the broker settings that supply its default. The first broker setting that has a value is
+ *  used, multiplied by a factor that converts the unit (ServerTopicConfigSynonyms.java). A topic setting that is
+ *  missing here has no broker-wide default. */
 export const TOPIC_SYNONYMS = {
   'cleanup.policy': [['log.cleanup.policy', 1]],
   'compression.gzip.level': [['compression.gzip.level', 1]],

@@ -4,7 +4,7 @@ import { boolean, int, short } from './setting.ts'
 export const transactionsSettings = {
   'add.partitions.to.txn.retry.backoff.max.ms': int(
     100,
-    'How long the first write of a transaction waits for the markers of the previous one. After that, the producer has to send it again.',
+    'How long the first write of a transaction waits for the markers of the previous transaction. After that, the producer has to retry the write.',
     { min: 0 }
   ),
   'add.partitions.to.txn.retry.backoff.ms': int(

@@ -87,8 +87,9 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
   const offered = listeners.filter(each => each.controller)
   if (offered.length === 0)
     fail(texts, 'if the list has several controllers, each needs a listener named in controller.listener.names')
-  // If a listener has the same host as this node's entry in the voter list, it must also have the same port. If the
-  // hosts differ, the ports may differ too, because the host in the list may forward connections to the listener.
+  // If a listener has the same host as this node's entry in the voter list, the listener must also have the entry's
+  // port. If the hosts differ, the ports may differ too, because the host in the list may forward connections to the
+  // listener.
   const misses = offered.every(each => each.port === 0 || (each.host === own.host && each.port !== own.port))
   if (misses) {
     const shown = offered.map(each => `${each.name}://${each.host}:${each.port}`).join(', ')
@@ -106,8 +107,8 @@ export function bootstrapServersOf(texts: readonly string[], voters: readonly Vo
 
 /**
  * Whether the settings name a controller on another node. The node's own address does not count: Kafka's sample file
- * for a single node lists it as the only bootstrap server. Throws ERR_CONFIG if the node lacks a setting that it needs
- * to join the other nodes.
+ * for a single node lists that address as the only bootstrap server. Throws ERR_CONFIG if the node lacks a setting that
+ * it needs to join the other nodes.
  */
 export function namesOtherNodes(voters: readonly VoterAddress[], servers: readonly Address[], node: ThisNode): boolean {
   const hasOthers =

@@ -1,6 +1,6 @@
-// Sends requests of this broker to the active controller. If this node is the active controller, a function is called
-// instead; otherwise the request goes over a connection to the controller listener. If no controller responds, the
-// request is retried until it times out. Several connections (lanes) are used, because responses on one connection
+// Sends requests of this broker to the active controller. If this node is the active controller, the request is a local
+// function call; otherwise the request goes over a connection to the controller listener. If no controller responds,
+// the request is retried until it times out. Several connections (lanes) are used, because responses on one connection
 // arrive in order, and a slow topic creation must not delay a heartbeat. When a request times out, its connection is
 // closed, and the other requests on that connection are sent again.
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -58,8 +58,8 @@ interface Call<A extends Api> {
 
 const RETRY_MS = 20
 /** How long a Metadata request waits for the creation of a topic. After this time the response contains
- *  LEADER_NOT_AVAILABLE. A client's CreateTopics request may take longer, so automatic creation has its own connection
- *  to the controller. */
+ *  LEADER_NOT_AVAILABLE. Automatic topic creation has its own connection to the controller, because a client's
+ *  CreateTopics request may take longer than this. */
 const AUTO_CREATE_MS = 2000
 const CREATE_TOPICS_VERSION = 7
 /** Errors after which another attempt may succeed. */
@@ -270,15 +270,15 @@ export class Channel implements ControllerChannel {
     }
   }
 
-  /** Whether a controller is known to which a retry can be sent. */
+  /** Whether this node knows a controller to which it can send a retry. */
   get #isKnown(): boolean {
     return this.#leaderId >= 0
   }
 
   /**
-   * The node to which requests are sent. Usually it is the leader of the quorum. If the disk of this node has failed,
-   * this node has left the quorum and does not know the leader. It then tries the other voters in turn, because it must
-   * still reach the controller to get new leaders elected for its partitions.
+   * The node to which requests are sent. Usually that node is the leader of the quorum. If the disk of this node has
+   * failed, this node has left the quorum and does not know the leader. This node then tries the other voters in turn,
+   * because it must still reach the controller to get new leaders elected for its partitions.
    */
   get #leaderId(): BrokerId {
     const { controller, nodeId } = this.#o
@@ -310,8 +310,8 @@ export class Channel implements ControllerChannel {
     this.#linkedTo = -1
   }
 
-  /** Closes the connections to the previous leader. Requests that wait there for a response are sent to the next leader
-   *  at once. */
+  /** Closes the connections to the previous leader. Requests still waiting for a response on these connections are sent
+   *  to the next leader at once. */
   #leaderChanged(): void {
     if (this.#o.controller.activeControllerId !== this.#linkedTo) this.#closeLinks()
     this.#wake()

@@ -6,7 +6,7 @@ import type { Api, RequestDraft, ResponseDraft, ResponseOf } from '../../protoco
 import type { RegistrationChannel } from '../membership/registration.ts'
 import type { RequestContext } from '../net/request-context.ts'
 
-/** Requests to the active controller, which runs on this node or on another one. The promises reject with ERR_TIMEOUT
+/** Requests to the active controller, which runs on this node or on another node. The promises reject with ERR_TIMEOUT
  *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */
 export interface ControllerChannel extends RegistrationChannel {
   /** The caller must wait for the response before it sends the next request. `brokerEpoch` is the epoch of this

@@ -1,6 +1,6 @@
 // The active controller, which runs on the leader of the quorum. It derives each decision from the newest metadata
 // image (replication/controller), appends the records of the decision, and responds when these records are committed
-// and applied on this node. It also watches the sessions of brokers.
+// and applied on this node. The controller also watches the sessions of brokers.
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
@@ -74,7 +74,7 @@ export interface ControllerOptions {
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
 }
 
-/** How long a response is delayed at most, to let the other brokers fetch the metadata change. */
+/** The longest time that a response is delayed so that the other brokers can fetch the metadata change. */
 const KNOWN_MS = 1000
 
 export class Controller implements MachineState<MetadataRecord> {
@@ -85,7 +85,7 @@ export class Controller implements MachineState<MetadataRecord> {
   readonly #elections: TimedElections
   readonly #onActivation = new Set<() => void>()
   /** The metadata with all appended records, even those that are not committed yet. Decisions are based on this image.
-   *  It is a separate copy only while this node is the active controller. */
+   *  The image is separate from the committed image only while this node is the active controller. */
   #newest: MetadataImage
   /** The first records of a new cluster. They are written if this node is the cluster's first controller. */
   #bootstrap: readonly MetadataRecord[] = []
@@ -187,8 +187,9 @@ export class Controller implements MachineState<MetadataRecord> {
    * Fences the registration that a restarted broker's previous process has left behind. After a restart, a node
    * registers its controller at once, but its broker only when all logs are open. Until then, the previous process
    * would remain the leader of its partitions. (Kafka waits until the session has expired:
-   * ClusterControlManager.activate.) Other dead brokers must be fenced first. Otherwise one of them could remain as the
-   * last in-sync replica and become the leader. A single broker is not fenced, because no other broker could lead.
+   * ClusterControlManager.activate.) Other dead brokers must be fenced first. Otherwise a dead broker could remain as
+   * the last in-sync replica and become the leader. The only broker of a cluster is not fenced, because no other broker
+   * could lead.
    */
   #fenceEarlierLife(brokerId: BrokerId): void {
     const { brokers, controllers } = this.#newest
@@ -204,8 +205,8 @@ export class Controller implements MachineState<MetadataRecord> {
     return interBrokerAddress(endPoints, this.#o.config.interBrokerListener)
   }
 
-  /** Makes a decision based on the newest image, and resolves with its response when its records are committed. Rejects
-   *  with ERR_NOT_CONTROLLER if this node is not the active controller. */
+  /** Makes a decision based on the newest image, and resolves with the response once the decision's records are
+   *  committed. Rejects with ERR_NOT_CONTROLLER if this node is not the active controller. */
   async decide<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
     if (!this.#machine) throw notController()
     try {

@@ -49,8 +49,9 @@ export function openChannel(
 }
 
 /**
- * The number of machines with brokers once all nodes have started. Voters with the broker role count even before they
- * register. If no voter has the broker role, an explicit offsets.topic.replication.factor is used as the estimate.
+ * The number of machines that will run brokers once all nodes have started. Voters with the broker role count even
+ * before they register. If no voter has the broker role, an explicit offsets.topic.replication.factor is used as the
+ * estimate.
  */
 function expectedMachines({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
   const { image } = metadata

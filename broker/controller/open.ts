@@ -61,7 +61,7 @@ export async function openController(parts: ControllerParts): Promise<Controller
   const self = { nodeId, incarnationId, controllerEndPoints, isBroker: config.isBroker }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
   // A controller-only node lacks the security settings of the brokers' listeners, so its probe can only test whether a
-  // broker's port accepts connections. It learns from heartbeats which brokers are alive.
+  // broker's port accepts connections. The node learns from heartbeats which brokers are alive.
   const connectThere = async (address: Address) =>
     (await probe(toBrokers, clock, address, PROBE_MS)) === 'refused' ? 'refused' : 'silent'
   const probeThere = (address: Address) =>
@@ -118,8 +118,8 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
   })
 }
 
-/** Whether a node has used this directory before, even if its metadata was lost. Such a directory contains a broker
- *  epoch or partitions. A directory that was only formatted contains neither. */
+/** Whether a node has used this directory before, even if the metadata has since been lost. A used directory contains a
+ *  broker epoch or partitions. A directory that was only formatted contains neither. */
 export async function hasLived(files: Files, directory: string): Promise<boolean> {
   const names = (await files.readdir(directory)).filter(name => name !== LOCK_DIRECTORY)
   return names.some(
@@ -137,8 +137,8 @@ export function bootstrapCheckpoint(
   return Buffer.concat([...snapshotBatches(records, { epoch: 0, lastContainedLogTimestamp: 0, nowMs, voters })])
 }
 
-/** The limits for the age and the size of logs do not apply to the metadata log. Its records are deleted only when a
- *  snapshot contains them. */
+/** Time-based and size-based retention do not apply to the metadata log. Metadata records are deleted only once they
+ *  are covered by a snapshot. */
 export function metadataLogConfig(config: BrokerConfig): LogConfig {
   return {
     ...config.logConfig(),

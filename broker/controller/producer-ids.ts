@@ -1,6 +1,6 @@
 // Assigns producer ids from blocks that this broker gets from the controller. Every id in the cluster is therefore
-// unique (KIP-730). When a block is used up, the broker sends one request for the next block, and all producers wait
-// for its response.
+// unique (KIP-730). When a block is used up, the broker sends one request for the next block, and all producers that
+// need an id wait for the response.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { ProducerIdBlock } from '../../replication/controller/leaders.ts'

@@ -1,4 +1,4 @@
-// The settings of this node on which the controller's decisions depend. They are read again for each decision, because
+// The node settings that the controller's decisions depend on. The settings are read again for each decision, because
 // most of them can change at any time.
 
 import type { Rules } from '../../replication/controller/decision.ts'

@@ -1,4 +1,4 @@
-// Elections that the controller starts without a request: it moves leaderships back to preferred replicas, and makes
+// Elections that the controller starts without a request: it moves leaderships back to preferred replicas, and runs
 // unclean elections for topics that allow them.
 import type { Decision, Rules } from '../../replication/controller/decision.ts'
 import { decideBalance, decideUncleanElections } from '../../replication/controller/leaders.ts'

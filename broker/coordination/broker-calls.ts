@@ -1,6 +1,6 @@
-// Batches requests of one kind to other brokers: all items for one broker from one turn of the event loop go into one
-// request. Each kind has its own connections, because responses on a connection arrive in request order. Otherwise a
-// transaction verification that waits for a marker could block that marker's request.
+// Batches requests of one kind to other brokers: all items that are queued for one broker during one turn of the event
+// loop go into one request. Each kind of request has its own connections, because responses on a connection arrive in
+// request order. Otherwise a transaction verification that waits for a marker could block that marker's request.
 
 import { isFailure } from '../../protocol/failure.ts'
 import type { BrokerId } from '../../protocol/types.ts'

@@ -101,7 +101,7 @@ export class Coordinator<S extends ShardRoles> {
     this.shards.clear()
   }
 
-  /** Returns the shard of a key if it accepts requests, otherwise the error code. */
+  /** Returns the key's shard if that shard accepts requests, otherwise the error code. */
   protected activeShardOf(key: string): S | number {
     if (this.isClosed) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const shard = this.shards.get(this.partitionOf(key))
@@ -109,7 +109,8 @@ export class Coordinator<S extends ShardRoles> {
     return shard?.status === 'loading' ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NOT_COORDINATOR
   }
 
-  /** Returns the shards of all partitions that this broker leads, or an error code if one of them is being loaded. */
+  /** Returns the shards of all partitions that this broker leads, or an error code if any of these shards is still
+   *  loading. */
   protected activeShards(): S[] | number {
     if (this.isClosed) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const shards = [...this.shards.values()]
@@ -125,8 +126,8 @@ export class Coordinator<S extends ShardRoles> {
     try {
       return await work()
     } finally {
-      // Pass the slot directly to the next waiting load, if there is one. The number of running loads then stays the
-      // same.
+      // Pass the slot directly to the next waiting load, if there is one. In that case the number of running loads does
+      // not change.
       const urgent = this.#queue.findIndex(each => each.isUrgent())
       const [next] = this.#queue.splice(Math.max(0, urgent), 1)
       if (next) next.begin()

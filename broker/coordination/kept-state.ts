@@ -1,9 +1,9 @@
-// The state of one partition of a coordinator's topic, restored from the log and kept up to date. A
-// follower applies the records below its high watermark. A new leader waits until its whole log is committed and
-// applied. But if fewer replicas are in sync than min.insync.replicas, nothing is committed until other brokers return.
-// The new leader then applies its whole log at once, as Kafka does. The log contains every acknowledged write, and
-// possibly some that were not acknowledged. If applied records are truncated from the log, the state is loaded again.
-// This class also writes the snapshots.
+// The state of one partition of a coordinator's topic, restored from the log and kept up to date. A follower applies
+// the records below its high watermark. A new leader waits until its whole log is committed and applied. But if fewer
+// replicas are in sync than min.insync.replicas, nothing is committed until other brokers return. The new leader then
+// applies its whole log at once, as Kafka does. The log contains every acknowledged write, and possibly some writes
+// that were not acknowledged. If applied records are truncated from the log, the state is loaded again. This class also
+// writes the snapshots.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../protocol/types.ts'
 import type { CoordinatorClock, CoordinatorLog, CoordinatorLogger, Snapshots, StoredState } from './ports.ts'
@@ -39,8 +39,8 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-/** The minimum number of records between two snapshots. If the state has more entries than this, the minimum
- *  is the number of entries. So writing a snapshot costs no more than writing the records since the previous
+/** The minimum number of records between two snapshots. If the state has more entries than this number, the number of
+ *  entries is the minimum instead. So writing a snapshot costs no more than writing the records since the previous
  *  snapshot, and a start reads at most twice the size of the state. A clean stop always writes a snapshot. */
 const RECORDS_PER_SNAPSHOT_MIN = 1_000
 const NOWHERE: Position = { offset: -1, leaderEpoch: -1 }
@@ -115,7 +115,8 @@ export class KeptState {
   }
 
   /** Resolves when all records below `offset` are applied. Usually only committed records are applied; if too few
-   *  replicas are in sync, all records are. Rejects if this broker loses the leadership or the log cannot be read. */
+   *  replicas are in sync, uncommitted records are applied too. Rejects if this broker loses the leadership or the log
+   *  cannot be read. */
   reach(offset: Offset): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ offset, resolve, reject })
@@ -132,8 +133,8 @@ export class KeptState {
     this.#led = this.#applied
   }
 
-  /** Called when this broker has appended and applied records as the leader. `records` is their number, and `offset`
-   *  the log end offset after them. */
+  /** Called when this broker has appended and applied records as the leader. `records` is the number of records, and
+   *  `offset` is the new log end offset. */
   appended(offset: Offset, leaderEpoch: LeaderEpoch, records: number): void {
     this.#applied = { offset, leaderEpoch }
     this.#recordsSinceSnapshot += records
@@ -180,7 +181,7 @@ export class KeptState {
       return null
     })
     if (this.#isOver(log, history)) return
-    // If the snapshot is damaged, a part of it may already have been applied.
+    // If the snapshot is damaged, a part of the snapshot may already have been applied.
     if (!snapshot) this.#state.clear()
     const offset = snapshot?.offset ?? log.logStartOffset
     this.#applied = { offset, leaderEpoch: log.epochBefore(offset) }
@@ -256,8 +257,8 @@ export class KeptState {
   }
 
   /**
-   * Handles a failed read. Always returns false (do not read again), because the read is retried only at the next high
-   * watermark notification.
+   * Handles a failed read. Always returns false, which means "do not read again now", because the read is retried only
+   * at the next high watermark notification.
    */
   #failed(error: unknown): boolean {
     if (this.#isClosed) return false

@@ -1,5 +1,5 @@
-// Adapts the partitions of a coordinator's internal topic that this broker leads or follows to the CoordinatorLog
-// interface (ports.ts).
+// Implements the CoordinatorLog interface (ports.ts) for this broker's leader and follower replicas of a coordinator's
+// internal topic.
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { RoleListener } from '../partitions/role-changes.ts'

@@ -1,5 +1,5 @@
-// Writes that are not committed yet, with a time limit. The limit is the same for all writes, so the oldest one always
-// expires first, and one timer is enough. Reads that depend on uncommitted records wait in the same queue.
+// A queue of uncommitted writes, each with a timeout. The timeout is the same for all writes, so the oldest write
+// always expires first, and one timer is enough. Reads that depend on uncommitted records wait in the same queue.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 

@@ -1,6 +1,6 @@
-// Finds the partition of a coordinator's topic that contains a group id or a transactional id. Its number is the
-// absolute value of Java's String.hashCode of the id, modulo the number of partitions. For the hash code -2^31, Kafka
-// uses 0, because the absolute value does not fit into an int (GroupCoordinatorService.partitionFor, Utils.abs).
+// Maps a group id or a transactional id to a partition of the coordinator's topic. The partition number is the absolute
+// value of Java's String.hashCode of the id, modulo the number of partitions. For the hash code -2^31, Kafka uses 0,
+// because the absolute value does not fit into an int (GroupCoordinatorService.partitionFor, Utils.abs).
 
 export function partitionFor(id: string, numPartitions: number): number {
   const hash = javaHashOf(id)

@@ -5,8 +5,8 @@ import type { LogRecord } from '../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 
 /**
- * One partition of a coordinator's topic that this broker leads or follows. Each log has exactly one CoordinatorLog
- * object.
+ * This broker's replica, leader or follower, of one partition of a coordinator's topic. Each log has exactly one
+ * CoordinatorLog object.
  */
 export interface CoordinatorLog {
   /** Distinguishes this topic from an earlier topic with the same name. */
@@ -19,17 +19,18 @@ export interface CoordinatorLog {
   /** True if this broker leads with fewer in-sync replicas than min.insync.replicas. Nothing is committed until more
    *  replicas are in sync. */
   readonly hasTooFewReplicas: boolean
-  /** True if transactional producers write to this partition, and it has another replica that could become the leader. */
+  /** True if transactional producers write to this partition, and the partition has another replica that could become
+   *  the leader. */
   readonly hasReplicatedTransactions?: boolean
   readonly leaderEpoch: LeaderEpoch
-  /** How long a tombstone is kept at least: delete.retention.ms. */
+  /** The minimum time that a tombstone is kept: delete.retention.ms. */
   readonly deleteRetentionMs: number
   /** Calls `fn` when the high watermark or the in-sync set may have changed. Returns a function to unsubscribe. */
   onHighWatermark(fn: () => void): () => void
   /** Returns complete batches, from the batch that contains `from` to the last batch that begins below `upto`. */
   batches(from: Offset, upto: Offset): AsyncIterable<Buffer>
-  /** Whether this log contains `offset` and the record before it has this epoch. If not, a snapshot that ends at
-   *  `offset` was made from different records and is discarded. */
+  /** True if this log contains `offset` and if the record before `offset` has this epoch. If not, a snapshot that ends
+   *  at `offset` was made from different records and is discarded. */
   holds(offset: Offset, leaderEpoch: LeaderEpoch): boolean
   /** The epoch of the record before `offset`, or -1 if it is unknown. */
   epochBefore(offset: Offset): LeaderEpoch
@@ -63,7 +64,7 @@ export interface StoredState {
   /** The number of entries that a snapshot would have. */
   size(): number
   /**
-   * Applies the committed records of the batch that begins at position `at` of `buffer`. Returns how many of them are
+   * Applies the committed records of the batch that begins at position `at` of `buffer`. Returns the number of records
    * of an unknown kind.
    */
   replay(records: readonly LogRecord[], buffer: Buffer, at: number): number

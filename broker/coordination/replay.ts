@@ -1,4 +1,4 @@
-// Applies a range of a coordinator's log to its state. After each time slice, the event loop can do other work.
+// Applies a range of log records to a coordinator's state. After each time slice, the event loop can do other work.
 import { batchesOf, lastOffset, partitionLeaderEpoch } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
@@ -17,7 +17,7 @@ export interface ReplayedBatch {
 const SLICE_MS = 8
 
 export interface ReplayTask {
-  /** Returns true when another read has replaced this one. This read then applies no more records. */
+  /** Returns true when another read has replaced this read. This read then applies no more records. */
   isOver(): boolean
   applied(batch: ReplayedBatch): void
 }

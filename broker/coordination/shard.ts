@@ -72,8 +72,8 @@ export abstract class Shard<R> {
   protected abstract get earliestMs(): number
   protected abstract judge(nowMs: number): void
 
-  /** Called when another broker leads the partition. This broker applies the committed records as they arrive. It can
-   *  then become the leader without reading the log first. */
+  /** Called when another broker leads the partition. This broker applies the committed records as they arrive. So this
+   *  broker can later become the leader without reading the log first. */
   follow(log: CoordinatorLog): void {
     this.resign(ErrorCode.NOT_COORDINATOR)
     if (this.status === 'closed') return
@@ -144,8 +144,8 @@ export abstract class Shard<R> {
   }
 
   /**
-   * Like `submit`, but refuses the write while too few replicas are in sync. It is used for client requests, which the
-   * clients then retry. Kafka does the same: its PartitionWriter fails with NOT_ENOUGH_REPLICAS, which
+   * Like `submit`, but refuses the write while too few replicas are in sync. Used for client requests, because clients
+   * retry a refused request. Kafka does the same: its PartitionWriter fails with NOT_ENOUGH_REPLICAS, which
    * CoordinatorOperationExceptionHelper converts to COORDINATOR_NOT_AVAILABLE.
    */
   protected write<T>(decide: () => Decision<R, T>): Promise<Outcome<T>> {
@@ -153,7 +153,7 @@ export abstract class Shard<R> {
   }
 
   /** Makes a decision and appends its records. Resolves with the response when the records are committed, or with an
-   *  error code if that fails or takes too long. */
+   *  error code if the commit fails or times out. */
   protected submit<T>(
     decide: () => Decision<R, T>,
     lateCode: number = ErrorCode.COORDINATOR_NOT_AVAILABLE

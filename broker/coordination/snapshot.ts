@@ -1,19 +1,20 @@
-// A snapshot is a copy of the state of one partition of a coordinator's topic. It lets the coordinator start without
-// reading the whole log. The copy is written in parts. The state can change meanwhile, so the parts may show the state
-// at different times after `offset`. This does no harm: after loading, every record since `offset` is applied to the
-// copy, and each record replaces the whole value of its key. The parts may already show the effects of uncommitted
-// records. So the snapshot's header is written last, when these records are committed. A snapshot is only a cache. It
-// is ignored if it does not match the log exactly.
+// A snapshot is a copy of the state of one partition of a coordinator's topic. A snapshot lets the coordinator start
+// without reading the whole log. The copy is written in parts. The state can change meanwhile, so the parts may show
+// the state at different times after `offset`. This does no harm: after loading, every record since `offset` is applied
+// to the copy, and each record replaces the whole value of its key. The parts may already show the effects of
+// uncommitted records. So the snapshot's header is written last, when these records are committed. A snapshot is only a
+// cache. It is ignored if it does not match the log exactly.
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { CoordinatorClock, CoordinatorLog, Snapshots, StoredState } from './ports.ts'
 
 interface Head {
   readonly format: number
-  /** The snapshot is ignored if its topic was deleted and created again, which changes this id. */
+  /** The snapshot is ignored if this id has changed, which means that the topic was deleted and created again. */
   readonly topicId: Uuid
   /** The offset of the first record that must be applied after loading. */
   readonly offset: Offset
-  /** The snapshot is valid only if the log contains this offset, and the record before it has this epoch. */
+  /** The snapshot is valid only if the log contains this offset, and if the record before this offset has this
+   *  epoch. */
   readonly endOffset: Offset
   readonly leaderEpoch: LeaderEpoch
   /** The time when writing the snapshot began. All records that are applied after loading are newer. */
@@ -40,8 +41,8 @@ export interface Loaded {
 
 const FORMAT = 3
 /**
- * Older snapshots are ignored. This is half of the default tombstone retention (delete.retention.ms), which leaves a
- * margin for clock skew.
+ * Snapshots older than this are ignored. The value is half of the default tombstone retention (delete.retention.ms),
+ * which leaves a margin for clock skew.
  */
 const MAX_AGE_MS = 12 * 3_600_000
 
@@ -53,15 +54,16 @@ export interface SnapshotPlace {
   readonly key: string
 }
 
-/** Loads a snapshot into an empty state. Returns null if no snapshot matches the log. The state may then contain a part
- *  of a snapshot. */
+/** Loads a snapshot into an empty state. Returns null if no snapshot matches the log. After a null result, the state
+ *  may contain a partly loaded snapshot. */
 export async function readSnapshot(place: SnapshotPlace, state: StoredState): Promise<Loaded | null> {
   const { snapshots, log, clock, key } = place
   const head = (await snapshots.get(key)) as Head | undefined
   if (head?.format !== FORMAT || head.topicId !== log.topicId) return null
   if (head.offset < log.logStartOffset || head.endOffset > log.logEndOffset) return null
   if (!log.holds(head.endOffset, head.leaderEpoch)) return null
-  // An old snapshot could restore deleted entries, because the cleaner may have removed their tombstones from the log.
+  // An old snapshot could restore deleted entries, because the cleaner may have removed the tombstones of these entries
+  // from the log.
   const ageMs = clock.nowMs() - head.writtenMs
   const maxAgeMs = Math.min(MAX_AGE_MS, log.deleteRetentionMs / 2)
   if (log.logEndOffset > head.offset && (ageMs < 0 || ageMs >= maxAgeMs)) return null

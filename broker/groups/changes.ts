@@ -15,7 +15,7 @@ export type GroupChange =
 
 export function inTransaction(records: readonly GroupRecord[], { producerId, producerEpoch }: Producer): GroupChange[] {
   return records.map(record => {
-    assert(record.kind === 'offset', 'only offsets are written in transactions')
+    assert(record.kind === 'offset', 'a transaction may only write offsets')
     return { kind: 'pending-offset', producerId, producerEpoch, record }
   })
 }
@@ -29,7 +29,7 @@ export function batchOf(
   const [first] = changes
   if (first?.kind === 'marker') return buildMarker(first, timestamp)
   const records = changes.map(change => {
-    assert(change.kind !== 'marker', 'a marker has its own batch')
+    assert(change.kind !== 'marker', 'a marker must be alone in its batch')
     const { key, value } = encodeRecord(change.kind === 'pending-offset' ? change.record : change)
     return { timestamp, key, value }
   })

@@ -45,14 +45,14 @@ export interface CoordinatorParts {
   readonly settings: GroupSettings
   readonly surroundings: Surroundings
   readonly clock: CoordinatorClock
-  /** A monotonic clock that does not advance while this process is stalled, because a stall must not expire members. */
+  /** A monotonic clock that does not advance while this process is stalled, so that a stall cannot expire members. */
   readonly awakeMs: () => number
   readonly random: { uuid(): string }
   readonly logger: CoordinatorLogger
   /** The number of partitions of __consumer_offsets; 0 while the topic does not exist. */
   numPartitions(): number
   readonly snapshots: Snapshots
-  /** Answers all fetches of consumers that wait for records of this partition on this broker (after-seek.ts). */
+  /** Answers all consumer fetches that are waiting on this broker for records of this partition (after-seek.ts). */
   endFetches(topic: string, partition: number): void
 }
 
@@ -99,7 +99,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     if (assigned && (assigned.size > 0 || assigned.type === 'share'))
       return refusedJoin('', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     if (memberId !== '' && !shard.group(groupId)) return refusedJoin(memberId, ErrorCode.UNKNOWN_MEMBER_ID)
-    // A classic group takes the place of an empty consumer or streams group, and keeps its offsets.
+    // A classic group takes the place of an empty consumer or streams group, and keeps that group's offsets.
     const erased = assigned && shard.assigned.run(assigned, () => assigned.erase())
     if (erased instanceof Refusal) return refusedJoin(memberId, erased.errorCode)
     return shard.ask(groupId, token => ({
@@ -131,8 +131,8 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
 
   heartbeat(request: HeartbeatRequest): HeartbeatResponse | Promise<HeartbeatResponse> {
     const shard = this.#shardWith(request.groupId)
-    // A heartbeat succeeds while the group is being loaded, so that the member does not join again. Its session begins
-    // when the group has been loaded.
+    // A heartbeat succeeds while the group is being loaded, so that the member does not join again. The member's
+    // session begins when the group has been loaded.
     if (shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return { errorCode: ErrorCode.NONE }
     if (typeof shard === 'number') return { errorCode: shard }
     if (!shard.group(request.groupId)) {
@@ -160,7 +160,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return shard.ask(groupId, token => ({ kind: 'leave', token, members }))
   }
 
-  /** The caller has removed unknown topics from the request. All other topics have both a name and an id. */
+  /** The caller has removed unknown topics from the request. The remaining topics have both a name and an id. */
   commitOffsets(request: CommitRequest, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
     const shard = this.#shardOf(request.groupId, true)
     if (typeof shard === 'number') return refuse(shard)
@@ -180,7 +180,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return typeof shard === 'number' ? shard : ErrorCode.NONE
   }
 
-  /** Appends a marker to a partition of __consumer_offsets. Resolves with NONE when it is committed. */
+  /** Appends a marker to a partition of __consumer_offsets. Resolves with NONE when the marker is committed. */
   async endTransaction(index: number, marker: Marker): Promise<number> {
     const shard = this.shards.get(index)
     return shard ? (await shard.endTransaction(marker)).errorCode : ErrorCode.NOT_COORDINATOR
@@ -206,7 +206,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   }
 
   /** Lists the groups of all partitions that this broker leads. If one of these partitions is still being loaded,
-   *  returns an error after which clients try again. */
+   *  returns a retriable error. */
   listGroups(filters: { statesFilter: readonly string[]; typesFilter: readonly string[] }): {
     errorCode: number
     groups: ListedGroup[]
@@ -226,7 +226,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   }
 
   /** Called after topics were deleted. Removes the offsets of these topics. Otherwise the offsets would apply to a new
-   *  topic of the same name. If the new topic exists already, its own offsets are kept. */
+   *  topic of the same name. If the new topic exists already, the offsets committed for the new topic are kept. */
   async forgetTopics(topics: readonly DeletedTopicId[]): Promise<void> {
     await Promise.all([...this.shards.values()].map(shard => shard.forgetTopics(topics)))
   }
@@ -244,7 +244,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return shard.assigned.all.get(groupId)?.size ?? shard.group(groupId)?.members.size ?? 0
   }
 
-  /** Returns the group's shard if it accepts requests, otherwise the error code. */
+  /** Returns the group's shard if that shard accepts requests, otherwise the error code. */
   #shardOf(groupId: string, mayBeEmpty = false): GroupShard | number {
     return groupId === '' && !mayBeEmpty && !this.isClosed ? ErrorCode.INVALID_GROUP_ID : this.activeShardOf(groupId)
   }

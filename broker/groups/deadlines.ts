@@ -1,6 +1,6 @@
 // Manages the deadlines of many objects, such as groups, with a single timer. A binary heap sorts the objects by
-// deadline. If a deadline moves, a new entry is added, and the outdated one is skipped when it is reached. Times are
-// monotonic, in milliseconds.
+// deadline. If a deadline moves, a new entry is added, and the outdated entry is skipped when it reaches the top of the
+// heap. Times are monotonic, in milliseconds.
 
 interface Entry<T> {
   readonly atMs: number

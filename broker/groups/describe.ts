@@ -28,8 +28,8 @@ export interface ListedGroup {
   groupType: string
 }
 
-/** The first version in which a group that does not exist is an error. In earlier versions, such a group is described
- *  with the state "Dead" (KIP-1043). */
+/** The first version in which a group that does not exist is an error. In earlier versions, a missing group is
+ *  described with the state "Dead" (KIP-1043). */
 const NOT_FOUND_SINCE = 6
 
 export function undescribed(groupId: string, errorCode: number): DescribedGroup {

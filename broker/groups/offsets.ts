@@ -1,5 +1,5 @@
-// Decides on requests to commit, fetch and delete offsets, and on expired offsets. These functions change no state;
-// they return records and a response. The rules and error codes follow OffsetMetadataManager.java and
+// Decides how to answer requests that commit, fetch or delete offsets, and which offsets have expired. These functions
+// change no state; they return records and a response. The rules and error codes follow OffsetMetadataManager.java and
 // ClassicGroup.validateOffsetCommit.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
@@ -16,13 +16,13 @@ export interface Decision<T> {
   readonly response: T
 }
 
-/** An OffsetCommit request without unknown topics. Each topic has both its name and its id. */
+/** An OffsetCommit request from which unknown topics have been removed. Each topic has both its name and its id. */
 export interface CommitRequest {
   readonly groupId: string
   readonly generationIdOrMemberEpoch: number
   readonly memberId: string
   readonly groupInstanceId: string | null
-  /** Only versions 2 to 4 contain this value. In other versions, it is -1. */
+  /** Only versions 2 to 4 contain this value. In other versions of the request, the value is -1. */
   readonly retentionTimeMs: number
   /** This field exists only in moldau: see protocol/messages/offset-commit.ts. */
   readonly removeMembers?: boolean
@@ -50,7 +50,7 @@ const GROUP_ID_NOT_FOUND_SINCE = 9
 const TRANSACTIONAL_NOT_FOUND_SINCE = 6
 
 /** Returns the error code for a commit. Without a generation, a commit may create a "simple" group, which has offsets
- *  but no members. `isSimple` tells whether such a group exists. */
+ *  but no members. `isSimple` tells whether a simple group with this id already exists. */
 export function checkCommit(
   group: ClassicGroup | undefined,
   request: CommitRequest,
@@ -69,8 +69,8 @@ export function checkCommit(
     if (errorCode !== ErrorCode.NONE) return errorCode
     if (generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
   } else if (group.state !== 'Empty') return ErrorCode.UNKNOWN_MEMBER_ID
-  // In PreparingRebalance, members may still commit offsets for the old generation. In CompletingRebalance they may
-  // not, because the partitions may already belong to other members.
+  // In PreparingRebalance, members may still commit offsets for the old generation. In CompletingRebalance, commits are
+  // refused, because the partitions may already belong to other members.
   return group.state === 'CompletingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
@@ -93,15 +93,16 @@ export function checkTransactionalCommit(
 
 /**
  * Whether this request sets the offsets of a group that has members, so that these members must be removed (seek.ts).
- * An empty group also counts as having members if its last stored generation lists some, which happens when the write
- * of the empty generation failed. Otherwise the next coordinator would load these members and accept their commits.
+ * An empty group also counts as having members if its last stored generation lists members, which happens when the
+ * write of the empty generation failed. Otherwise the next coordinator would load these members and accept their
+ * commits.
  */
 export function isSeek(group: ClassicGroup, request: CommitRequest, stored: GroupMetadata | undefined): boolean {
   const hasMembers = group.state !== 'Empty' || (stored !== undefined && stored.members.length > 0)
   return request.removeMembers === true && isFromOutside(request) && hasMembers
 }
 
-/** Whether the request comes from outside the group, that is, it names no member. */
+/** Whether the request comes from outside the group, which means that the request names no member. */
 export function isFromOutside({ generationIdOrMemberEpoch, memberId, groupInstanceId }: CommitRequest): boolean {
   return generationIdOrMemberEpoch < 0 && memberId === '' && groupInstanceId === null
 }
@@ -277,8 +278,8 @@ export function offsetsOfDeleted(state: GroupsState, topics: readonly DeletedTop
 /**
  * Returns tombstones for the expired offsets of one group (KIP-211). In an empty group, the retention time begins when
  * the group became empty. The retention time begins at the offset's commit instead if the group never had members, or
- * if the group is active and no longer subscribes to the topic. In consumer and streams groups, it always begins at the
- * commit.
+ * if the group is active and no longer subscribes to the topic. In consumer and streams groups, the retention time
+ * always begins at the commit.
  */
 export function expiredOffsets(
   state: GroupsState,
@@ -316,7 +317,7 @@ function expiryBasis(group: ClassicGroup | undefined): 'commit' | 'state' | null
 
 function emptySince(group: ClassicGroup | undefined, value: CommittedOffset): TimestampMs {
   const since = group?.stateTimestampMs ?? -1
-  // A client that is not a member may commit offsets after the group has become empty. The retention time of such an
-  // offset begins at its commit.
+  // A client that is not a member may commit offsets after the group has become empty. The retention time of these
+  // offsets begins at their commit.
   return since === -1 ? value.commitTimestamp : Math.max(since, value.commitTimestamp)
 }

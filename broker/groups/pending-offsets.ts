@@ -18,7 +18,8 @@ export type OnChange = (revert: () => void) => void
 const NONE: readonly Pending[] = []
 
 export class PendingOffsets {
-  /** The pending offsets for each group and partition, in log order. Each producer has at most one in a list. */
+  /** The pending offsets for each group and partition, in log order. Each producer has at most one offset in each
+   *  list. */
   readonly #byKey = new Map<string, readonly Pending[]>()
   readonly #keysOfProducer = new Map<number, Set<string>>()
   readonly #keysOfGroup = new Map<string, Set<string>>()
@@ -51,8 +52,8 @@ export class PendingOffsets {
   }
 
   /**
-   * Called for a non-transactional commit, which supersedes the pending offsets of the same partition, and for a
-   * tombstone, which removes them.
+   * Called for a non-transactional commit or a tombstone. A commit supersedes the pending offsets of the same
+   * partition; a tombstone removes them.
    */
   replaceBy(record: OffsetRecord, onChange: OnChange): void {
     if (!this.has(record)) return

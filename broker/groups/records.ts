@@ -27,7 +27,8 @@ import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../proto
 /** A stored generation of a classic group. */
 export type GroupMetadata = RecordOf<typeof groupMetadataValue>
 
-/** Whether a seek (seek.ts) stored this generation. Only such a generation has a protocol but no members. */
+/** Whether a seek (seek.ts) stored this generation. Only a generation stored by a seek has a protocol but no
+ *  members. */
 export function isSeekGeneration({ members, protocol }: GroupMetadata): boolean {
   return members.length === 0 && protocol !== null
 }
@@ -69,7 +70,7 @@ export interface KeyValue {
 const OFFSET_LEGACY = 0
 const OFFSET = 1
 const GROUP = 2
-/** The key types of the main records of these groups (CoordinatorRecordType.java). */
+/** The key type of the main record for each type of group (CoordinatorRecordType.java). */
 const HEADS = new Map<number, GroupType>([
   [3, 'consumer'],
   [11, 'share'],
@@ -101,7 +102,7 @@ export function encodeRecord(record: GroupRecord): KeyValue {
   }
 }
 
-/** Returns null for an unknown record. Such a record comes from a later Kafka version. */
+/** Returns null for an unknown record. Unknown records come from later Kafka versions. */
 export function decodeRecord(key: Buffer, value: Buffer | null): GroupRecord | null {
   if (key.length < 2) return null
   const type = key.readInt16BE(0)
@@ -155,7 +156,7 @@ function decodeOffset(key: Buffer, value: Buffer | null, type: number): GroupRec
 
 type LegacyOffset = RecordOf<typeof legacyOffsetCommitValue>
 
-/** Returns null if the version is unknown or the bytes do not match it. */
+/** Returns null if the version is unknown or the bytes do not match the schema of that version. */
 function decodeValue(message: Message, value: Buffer): unknown {
   if (value.length < 2) return null
   const version = value.readInt16BE(0)

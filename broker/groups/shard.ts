@@ -1,5 +1,5 @@
-// The groups of one partition of __consumer_offsets. On the leader, this class runs their steps and decisions, and
-// answers requests. coordination/shard.ts loads the state and appends the records.
+// The groups of one partition of __consumer_offsets. On the leader, this class runs the groups' steps and decisions,
+// and answers requests. coordination/shard.ts loads the state and appends the records.
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -143,7 +143,8 @@ export class GroupShard extends Shard<GroupChange> {
 
   /** Answers OffsetFetch. Waits until pending records are committed if the client requires stable offsets, or if a seek
    *  is pending. Below min.insync.replicas, waits only if a transaction marker is pending, because consumers may
-   *  already see that transaction's records. Without a wait, returns the offsets that are committed now. */
+   *  already see that transaction's records. If there is no need to wait, returns the offsets that are committed
+   *  now. */
   fetchOffsets(request: FetchRequest): Promise<Outcome<FetchedTopic[]>> {
     const { requireStable, groupId } = request
     const group = this.#live.get(groupId)
@@ -197,7 +198,7 @@ export class GroupShard extends Shard<GroupChange> {
     return listGroups(this.#state, this.#live.all, this.assigned.all.values(), filters)
   }
 
-  /** Deletes the offsets of deleted topics, including offsets without a topic id. */
+  /** Deletes the committed offsets of deleted topics, including offsets that have no topic id. */
   async forgetTopics(topics: readonly DeletedTopicId[]): Promise<void> {
     if (this.status === 'loading') this.#toForget.push(...topics)
     if (this.status !== 'active') return
@@ -206,7 +207,8 @@ export class GroupShard extends Shard<GroupChange> {
     await this.#appendAll(offsetsOfDeleted(this.#state, topics))
   }
 
-  /** Deletes expired offsets and groups without data. Yields to the event loop every few hundred groups. */
+  /** Deletes expired offsets, and deletes groups that have no data left. Yields to the event loop every few hundred
+   *  groups. */
   async expire(): Promise<void> {
     const { clock, settings } = this.#parts
     const retentionMs = settings.offsetsRetentionMs
@@ -254,7 +256,7 @@ export class GroupShard extends Shard<GroupChange> {
     const { length } = this.encode(records)
     if (length <= this.#parts.surroundings.broker.get('message.max.bytes'))
       return new Refusal(ErrorCode.NOT_COORDINATOR)
-    const message = `the change of the group has ${length} bytes: raise max.message.bytes of __consumer_offsets`
+    const message = `the group update is too large (${length} bytes): raise max.message.bytes of __consumer_offsets`
     return new Refusal(ErrorCode.UNKNOWN_SERVER_ERROR, message)
   }
 
@@ -328,7 +330,7 @@ export class GroupShard extends Shard<GroupChange> {
     return { wallMs: this.#parts.clock.nowMs(), monotonicMs: this.awakeMs() }
   }
 
-  /** Writes tombstones for the offsets in batches, then for the group itself. */
+  /** Writes tombstones for the offsets in batches, and then a tombstone for the group itself. */
   #bury(offsets: readonly GroupRecord[], groupId: string): Promise<number> {
     const own: GroupRecord[] = this.#state.metadata.has(groupId) ? [{ kind: 'group', group: groupId, value: null }] : []
     const done = this.#appendAll([...offsets, ...own])

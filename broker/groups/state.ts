@@ -1,5 +1,5 @@
-// The state of one partition of __consumer_offsets: committed offsets and the latest records of each group.
-// Only `apply` and `replay` change it. The changes of records that are not committed yet can be reverted.
+// The state of one partition of __consumer_offsets: committed offsets and the latest records of each group. Only
+// `apply` and `replay` change the state. Changes made by uncommitted records can be reverted.
 import type { Offset } from '../../protocol/types.ts'
 import type { GroupChange } from './changes.ts'
 import { type OnChange, PendingOffsets } from './pending-offsets.ts'
@@ -10,7 +10,7 @@ export type OffsetsByTopic = Map<string, Map<number, CommittedOffset>>
 interface Undo {
   readonly endOffset: Offset
   readonly run: () => void
-  /** If the record is an offset commit: the value that it has replaced. */
+  /** If the record is an offset commit: the value that this commit has replaced. */
   readonly overwrote: Overwritten | null
 }
 

@@ -36,8 +36,8 @@ export function storedGroups(state: GroupsState): StoredState {
     clear: () => state.clear(),
     size: () => state.offsetCount + state.assignedCount,
     replay: (records, buffer, at) => replay(state, records, buffer, at),
-    // A snapshot cannot store pending offsets, so it may start only while there are none. Transactions that begin later
-    // are replayed from the log.
+    // A snapshot cannot store pending offsets, so a snapshot may start only while no offsets are pending. Transactions
+    // that begin later are replayed from the log.
     allowsSnapshot: () => state.pending.isEmpty,
     pack: () => packInChunks(state),
     unpack(chunk) {

@@ -1,5 +1,5 @@
 // DescribeAcls, CreateAcls and DeleteAcls, versions 1-3. The response to a change is sent when all live brokers have
-// applied it. A node without an authorizer returns SECURITY_DISABLED and forwards nothing (AclApis.scala).
+// applied the change. A node without an authorizer returns SECURITY_DISABLED and forwards nothing (AclApis.scala).
 
 import { type Acl, filterFault, matchesFilter } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

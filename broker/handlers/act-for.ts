@@ -1,5 +1,5 @@
-// Handles an Envelope that contains no request and arrives on a listener for clients. All later requests on the
-// connection get the rights and quotas of the principal in the envelope. The console uses this to act for its user. The
+// Handles an empty Envelope (one with no request inside) on a client listener. All later requests on the connection get
+// the rights and quotas of the principal in the envelope. The console uses an empty Envelope to act for its user. The
 // sender needs ClusterAction, which already lets a broker forward requests as any user. Apache Kafka has no such
 // request.
 
@@ -28,8 +28,8 @@ export function actFor(
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', `API key ${envelope.key} is not supported on this listener`)
   }
   const isAllowed = authorizer.allows(connection.caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
-  // The caller is switched only if there is an authorizer; without one, any client could use another user's quotas this
-  // way. `isDelegated` keeps the connection from creating or reading the user's delegation tokens.
+  // The caller is switched only if there is an authorizer; without an authorizer, any client could switch users to use
+  // another user's quotas. `isDelegated` keeps the connection from creating or reading the user's delegation tokens.
   if (isAllowed && authorizer.isEnabled)
     connection.caller = { principal: principal.principal, clientHost, isDelegated: true }
   const errorCode = isAllowed ? ErrorCode.NONE : ErrorCode.CLUSTER_AUTHORIZATION_FAILED

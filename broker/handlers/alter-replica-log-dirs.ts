@@ -41,7 +41,8 @@ function beginMove(directory: string, topic: string, index: number, services: Ne
   if (partition !== null) partitions.moves.request(partition, target)
   const topicId = metadata.image.topicsByName.get(topic)?.topicId
   if (errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER || topicId === undefined) return errorCode
-  // This broker has no replica yet. Remember the directory, because a reassignment may be about to create the replica.
+  // This broker has no replica of the partition yet. Remember the directory, because a reassignment may be about to
+  // create the replica.
   partitions.directories.prefer(topicId, index, target)
   return ErrorCode.REPLICA_NOT_AVAILABLE
 }

@@ -1,5 +1,5 @@
 // The common part of AlterConfigs and IncrementalAlterConfigs. This broker handles some resources itself, and the
-// active controller handles the others. The results have the order of the request.
+// active controller handles all other resources. The results are in the order of the request.
 
 import type { RequestContext } from '../net/request-context.ts'
 import type { Outcome } from './config-changes.ts'
@@ -28,7 +28,8 @@ export async function alter<R extends Named>(
   { listener }: Pick<RequestContext, 'listener'>
 ): Promise<Answers> {
   const settled = resources.map(settle)
-  // Await only if necessary: an await could let a later request's changes reach the controller before these.
+  // Await only if necessary: an await could let a later request's changes reach the controller before this request's
+  // changes.
   const here = settled.some(each => each instanceof Promise)
     ? await Promise.all(settled)
     : (settled as (Outcome | null)[])

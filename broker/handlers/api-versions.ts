@@ -1,8 +1,8 @@
 // ApiVersions, versions 0-5: returns the supported versions and the features of the cluster. If the version of the
 // request itself is not supported, dispatch.ts sends the response in version 0 (KIP-511). Version 3 adds the client's
 // software and the features. Version 4 also returns features whose lowest level is 0, which older clients cannot handle
-// (KAFKA-17492). In version 5, the client can say which cluster and which broker it expects. If another broker now has
-// the address, the client must start again from its bootstrap servers (KIP-1242).
+// (KAFKA-17492). In version 5, the client can say which cluster and which broker it expects. If the address now belongs
+// to a different broker, the client must start again from its bootstrap servers (KIP-1242).
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
@@ -60,8 +60,8 @@ function addresseeFault(
   return isHere ? null : ErrorCode.REBOOTSTRAP_REQUIRED
 }
 
-/** Produce is announced from version 0, although requests of versions 0-2 are refused. Otherwise, older versions of
- *  librdkafka would not compress records (KAFKA-18659). */
+/** The advertised range of Produce begins at version 0, although requests of versions 0-2 are refused. Otherwise, older
+ *  versions of librdkafka would not compress records (KAFKA-18659). */
 function rangeOf({ key, versions: [minVersion, maxVersion] }: Api) {
   return { apiKey: key, minVersion: key === produce.key ? 0 : minVersion, maxVersion }
 }

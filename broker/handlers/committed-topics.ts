@@ -26,7 +26,8 @@ export function commitKnownTopics(
   return commit(known).then(outcome => responseTo(sorted, outcome))
 }
 
-/** The coordinator returns one error code for each partition, in the order of the topics and partitions that it got. */
+/** The coordinator returns one error code for each partition, in the order of the topics and partitions passed to the
+ *  coordinator. */
 function responseTo(sorted: readonly Sorted[], { errorCode, response }: Outcome<TopicCodes[]>): Response {
   let next = 0
   const topics = sorted.map(({ asked, topic, partitions, missing }) => {
@@ -52,7 +53,8 @@ interface Sorted {
   readonly partitions: readonly Partition[]
 }
 
-/** Returns the topic, the requested partitions that exist, and the error code for the other partitions. */
+/** Returns the topic, the requested partitions that exist, and the error code for the requested partitions that do not
+ *  exist. */
 function sortOut(asked: Asked, hasIds: boolean, { topicsById, topicsByName }: MetadataImage): Sorted {
   const topic = hasIds ? topicsById.get(asked.topicId) : topicsByName.get(asked.name)
   const missing = hasIds && !topic ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

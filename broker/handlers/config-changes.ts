@@ -1,6 +1,6 @@
-// Checks changes of settings before they reach the controller (ConfigAdminManager.scala). Repeated settings, invalid
-// resource names, and settings that cannot change while the broker runs are refused. Changes of log levels are made
-// here and are not stored (KIP-412).
+// Validates setting changes before the changes reach the controller (ConfigAdminManager.scala). Repeated settings,
+// invalid resource names, and settings that cannot change while the broker runs are refused. Changes of log levels are
+// made here and are not stored (KIP-412).
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ConfigOperation } from '../../replication/controller/configs.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'
@@ -93,7 +93,7 @@ function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number 
     if (configOperation === ConfigOperation.DELETE) continue
     // With eligible leader replicas, all brokers must use the same value (KIP-966).
     if (name === 'min.insync.replicas' && resourceName !== '') {
-      return outcome(ErrorCode.INVALID_CONFIG, `${name} can only be set for all brokers`)
+      return outcome(ErrorCode.INVALID_CONFIG, `${name} must be set for all brokers, not for a single broker`)
     }
     const fault =
       unchangeable(name, resourceName !== '') ??
@@ -116,8 +116,8 @@ function directoriesFault({ resourceName, configs }: ChangedResource, { nodeId, 
 }
 
 /**
- * Validates a change by loading the certificates and SASL settings that it would give this broker. The controller
- * cannot do this, because only this broker has the files.
+ * Validates a change by loading the certificates and SASL settings that this broker would have after the change. The
+ * controller cannot do this, because only this broker has the files.
  */
 function securityFault(
   { resourceName, configs }: ChangedResource,
@@ -143,14 +143,14 @@ function isSecuritySetting(name: string): boolean {
   return /^(ssl|sasl)\./.test(keyOfListener(name) ?? '')
 }
 
-/** Returns why a broker setting cannot be changed while the broker runs, or null if it can. Some settings can only be
- *  changed for one broker, not for all. */
+/** Returns why a broker setting cannot be changed while the broker runs, or null if the change is allowed. Some
+ *  settings can be changed only per broker, not cluster-wide. */
 function unchangeable(name: string, perBroker: boolean): string | null {
   const update =
     settingOf('broker', isSecuritySetting(name) ? (keyOfListener(name) as string) : name)?.update ??
     settingOf('broker quota', name)?.update
   if (update === 'read-only') return `${name} is read when the broker starts; it cannot be changed while it runs`
-  if (update === 'per-broker' && !perBroker) return `${name} can only be set for single brokers`
+  if (update === 'per-broker' && !perBroker) return `${name} can only be set for single brokers, not cluster-wide`
   return null
 }
 
@@ -161,7 +161,7 @@ function changeLevels({ resourceName, configs }: ChangedResource, validateOnly: 
   if (resourceName !== String(nodeId))
     return invalid(`this is broker ${nodeId}; only broker '${resourceName}' can change its own log levels`)
   for (const { name, configOperation, value } of configs) {
-    if (name !== 'root') return outcome(ErrorCode.INVALID_CONFIG, `there is no logger ${name}; the only one is root`)
+    if (name !== 'root') return outcome(ErrorCode.INVALID_CONFIG, `there is no logger ${name}; only root exists`)
     if (configOperation !== ConfigOperation.SET) return invalid('the level of root can be changed, but not removed')
     if (!LEVELS.includes((value ?? '').toLowerCase())) {
       return outcome(ErrorCode.INVALID_CONFIG, `${name}=${value}: expected one of ${LEVELS.join(', ').toUpperCase()}`)

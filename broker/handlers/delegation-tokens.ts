@@ -107,7 +107,7 @@ async function changeExpiry(
 
 /**
  * Returns an error code if the caller cannot use tokens. A client that has logged in with a token must not create more
- * tokens, because its access would then never end (KafkaApis.allowTokenRequests).
+ * tokens, because the client could otherwise extend its access forever (KafkaApis.allowTokenRequests).
  */
 function factsOf(context: RequestContext, { config, clock }: Needs): TokenFacts | number {
   const secret = config.get('delegation.token.secret.key')

@@ -1,6 +1,6 @@
 // DeleteRecords, versions 0-2: moves the log start offset up to the requested offset, but not beyond the high
 // watermark. The offset -1 stands for the high watermark. The response is sent when the new start offset is durable and
-// every live replica has applied it. The response contains the low watermark.
+// every live replica has applied that offset. The response contains the low watermark.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { deleteRecords } from '../../protocol/messages/delete-records.ts'
@@ -43,7 +43,7 @@ async function deleteBefore(
   const { partition } = located
   if (isInternalTopic(topic)) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION)
   const { compacts, deletes } = partition.log.config
-  // In a topic that is only compacted, records can only be deleted by key. An empty cleanup.policy allows this request
+  // With cleanup.policy=compact alone, records can only be deleted by key. An empty cleanup.policy allows this request
   // (KIP-1161).
   if (compacts && !deletes) return refused(ErrorCode.POLICY_VIOLATION)
   try {

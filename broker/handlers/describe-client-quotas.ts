@@ -35,7 +35,7 @@ function faultOf(components: readonly Component[]): { errorCode: number; errorMe
   const types = components.map(each => each.entityType)
   for (const [index, { entityType, matchType, match }] of components.entries()) {
     if (!ENTITY_TYPES.includes(entityType)) {
-      if (entityType === '') return invalid('a filter has no entity type')
+      if (entityType === '') return invalid('each filter needs an entity type')
       return {
         errorCode: ErrorCode.UNSUPPORTED_VERSION,
         errorMessage: `there are no quotas for the entity type ${entityType}`

@@ -1,6 +1,6 @@
 // DescribeCluster, versions 0-2: returns the brokers (KIP-700). Since version 1, a client can ask for the controllers
-// instead, if it is connected to a controller listener (KIP-919). Since version 2, the response can include fenced
-// brokers (KIP-1073).
+// instead, if the client is connected to a controller listener (KIP-919). Since version 2, the response can include
+// fenced brokers (KIP-1073).
 
 import { OPERATIONS_NOT_ASKED } from '../../protocol/acls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -37,7 +37,7 @@ export const onDescribeCluster = handler(describeCluster, (request, context, ser
   const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
   const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
   // Clients expect the controller id to be in the list of brokers. If the active controller is not in the list, this
-  // broker returns its own id, because it forwards admin requests to the controller.
+  // broker returns its own id, because this broker forwards admin requests to the controller.
   const candidates =
     context.listener === 'broker' && activeControllerId >= 0
       ? [activeControllerId, services.nodeId]

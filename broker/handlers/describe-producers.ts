@@ -1,5 +1,5 @@
-// DescribeProducers, version 0: returns the idempotent producers that this broker's replica knows, even if the replica
-// is not the leader (KIP-664; ReplicaManager.scala, activeProducerState).
+// DescribeProducers, version 0: returns the idempotent producers known to this broker's replica, even if the replica is
+// not the leader (KIP-664; ReplicaManager.scala, activeProducerState).
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { describeProducers } from '../../protocol/messages/describe-producers.ts'
 import { topicNameFault } from '../../replication/controller/topic-names.ts'

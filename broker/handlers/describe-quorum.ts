@@ -29,7 +29,7 @@ export const onDescribeQuorum = forwarded(
 )
 
 /** The voters, and the other registered controllers, which can become voters. The registered address takes precedence,
- *  because a node with a new directory may have another address than the voter with the same id. */
+ *  because a node with a new directory may have a different address from the voter that has the same node id. */
 function nodesOf({ controller, metadata }: Needs) {
   const nodes = new Map(controller.metadataLog.voterSet.voters.map(each => [each.nodeId, each.endpoints]))
   for (const { controllerId, endPoints } of metadata.image.controllers.values()) nodes.set(controllerId, endPoints)

@@ -76,7 +76,8 @@ function described(
   offline: readonly number[]
 ) {
   return {
-    // A partition without a leader is not an error here. Only Metadata reports it as one (KRaftMetadataCache.java).
+    // A partition without a leader is not an error here. Only Metadata reports a missing leader as an error
+    // (KRaftMetadataCache.java).
     errorCode: ErrorCode.NONE,
     partitionIndex,
     leaderId: isReachable.has(partition.leader) ? partition.leader : -1,

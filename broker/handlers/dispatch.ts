@@ -1,4 +1,4 @@
-// Turns the bytes of a request into the bytes of its response. If a frame is not a Kafka request, its connection is
+// Turns the bytes of a request into the bytes of its response. If a frame is not a Kafka request, the connection is
 // closed and one line is logged, as in Kafka. An ApiVersions request of an unsupported version gets a version 0
 // response, so that newer clients can retry with a supported version (KIP-511).
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
@@ -140,7 +140,7 @@ export class Dispatch {
     try {
       const response = await this.#services.channel.forward(frame, context, here)
       if (metered === null) return response
-      // Decode the controller's response, because this broker has to read and update the throttle time in it.
+      // Decode the controller's response, because this broker has to read and update the response's throttle time.
       const { body } = decodeResponse(found.api, header.apiVersion, Buffer.concat(response).subarray(4))
       return encode(found.api, header, body, metered)
     } catch (error) {

@@ -1,7 +1,7 @@
 // Chooses which address of a broker a client gets. The address belongs to the listener to which the client is
-// connected. With several machines, it is the registered address. If all brokers run on one machine and have no
-// advertised host, it is the local address of the client's connection. There is one exception: clients on the machine
-// that runs the broker's container cannot use this address, so they get localhost.
+// connected. If the cluster spans several machines, the client gets the registered address. If all brokers run on one
+// machine and have no advertised host, the client gets the local address of the client's connection. There is one
+// exception: clients on the machine that runs the broker's container cannot use this address, so they get localhost.
 import type { BrokerId } from '../../protocol/types.ts'
 import { isDirectoryOnline, type Partition } from '../../replication/metadata/partition.ts'
 import type { AdvertisedListener } from '../config/config.ts'
@@ -52,8 +52,8 @@ export function liveEndpoints(context: Client, services: Needs): NodeEndpoint[] 
 
 const NONE: BrokerId[] = []
 
-/** Returns the replicas that this client cannot use. Their broker is not alive or does not have the client's listener,
- *  or their directory is offline. */
+/** Returns the replicas that this client cannot use. A replica is unusable if its broker is not alive, if its broker
+ *  lacks the client's listener, or if its directory is offline. */
 export function offlineReplicas(
   partition: Partition,
   { listenerName }: Pick<RequestContext, 'listenerName'>,

@@ -1,6 +1,6 @@
 // Envelope, version 0: handles a client's request that another broker has forwarded to the active controller (KIP-590;
-// EnvelopeUtils.scala, ControllerApis.scala). The response to the envelope contains the response for the client. The
-// outer response has an error code only if the envelope is invalid or this node is not the active controller.
+// EnvelopeUtils.scala, ControllerApis.scala). The Envelope response wraps the response for the client. The Envelope
+// response itself has an error code only if the envelope is invalid or this node is not the active controller.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader, type RequestHeader } from '../../protocol/frame.ts'

@@ -108,8 +108,8 @@ export function replicaOf(request: Request): number {
 }
 
 /** Whether the request claims to come from another registered broker, with a broker epoch that is not stale. A client
- *  can make the same claim. That is harmless, because the result only selects the memory limit for the response.
- *  Whether the sender may read uncommitted records is checked in fetch/read.ts (isServed). */
+ *  can make the same claim. A false claim is harmless, because the result only selects the memory limit for the
+ *  response. Whether the sender may read uncommitted records is checked in fetch/read.ts (isServed). */
 function isOfBroker({ replicaState: { replicaId, replicaEpoch } }: Request, { metadata, nodeId }: Needs): boolean {
   const broker = metadata.image.brokers.get(replicaId)
   return broker !== undefined && replicaId !== nodeId && replicaEpoch >= broker.brokerEpoch
@@ -180,8 +180,8 @@ function partitionResponse(
   }
 }
 
-/** Counts the request in the topic metrics, once for each partition, except for partitions that this broker does not
- *  lead or does not know. */
+/** Counts the request in the topic metrics, once for each partition. Skips partitions that this broker does not lead or
+ *  does not know. */
 function count(
   targets: readonly FetchTarget[],
   results: readonly Result[],

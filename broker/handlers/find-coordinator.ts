@@ -43,7 +43,7 @@ interface Found {
 
 export const onFindCoordinator = handler(findCoordinator, async (request, context, services: Needs) => {
   const { key, keyType, coordinatorKeys } = request
-  // The topic is created before the keys are looked up, because they all need it.
+  // The topic is created before the keys are looked up, because every lookup needs the topic.
   const name = topicOf(keyType, context)
   if (name !== undefined && !services.metadata.image.topicsByName.has(name) && faultOf(keyType, services) === null) {
     await services.channel.autoCreate([name])
@@ -69,9 +69,9 @@ async function find(key: string, keyType: number, context: RequestContext, servi
   }
   const coordinator = coordinatorOf(keyType, services)
   const leader = services.metadata.image.topicsByName.get(name)?.partitions[coordinator.partitionOf(key)]?.leader
-  // This broker names itself as the coordinator only when it can serve the key. Otherwise it would refuse the next
-  // request with NOT_COORDINATOR, which librdkafka reports to the application. If the topic is new, this broker may
-  // still be opening its logs.
+  // This broker names itself as the coordinator only when it can serve the key. Otherwise this broker would refuse the
+  // next request with NOT_COORDINATOR, which librdkafka reports to the application. If the topic is new, this broker
+  // may still be opening the topic's logs.
   const isHere = leader === services.nodeId
   if (isHere && !coordinator.isCoordinatorOf(key)) await services.partitions.settled()
   if (isHere && !coordinator.isCoordinatorOf(key)) return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -1,5 +1,5 @@
-// GetTelemetrySubscriptions, version 0 (KIP-714): tells a client which metrics it should send. This broker needs none,
-// so the subscription is empty. The client asks again after the usual interval.
+// GetTelemetrySubscriptions, version 0 (KIP-714): tells a client which metrics to send. This broker needs no client
+// metrics, so the subscription is empty. The client asks again after the usual interval.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { getTelemetrySubscriptions } from '../../protocol/messages/get-telemetry-subscriptions.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'

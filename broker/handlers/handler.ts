@@ -1,6 +1,7 @@
-// Defines what a handler is: a function that takes a request and returns a response or a promise of one. Handlers never
-// use sockets or buffers. Requests of one connection begin in the order of their arrival, and their responses are sent
-// in the same order (net/connection.ts). If a response lacks fields, these get the defaults of the schema.
+// Defines what a handler is: a function that takes a request and returns a response or a promise of a response.
+// Handlers never use sockets or buffers. Requests of one connection begin in the order of their arrival, and their
+// responses are sent in the same order (net/connection.ts). Fields that a response omits get the defaults of the
+// schema.
 
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { TopicRefusal } from '../fetch/read.ts'
@@ -10,7 +11,7 @@ import type { Services } from './services.ts'
 
 export type Response<A extends Api> = ResponseDraft<A> | null
 
-/** The result of a handler: a response, or a promise of one. */
+/** The result of a handler: a response, or a promise of a response. */
 export type Answer<A extends Api> = Response<A> | Promise<Response<A>> | Later<Response<A>>
 
 /** Creates a response with the same error for every part of the request. */
@@ -22,7 +23,7 @@ export type Refuse<A extends Api> = (
 
 export interface Handler<A extends Api = Api> {
   readonly api: A
-  /** Whether the response may be large. A connection works on only one such request at a time. */
+  /** Whether the response may be large. A connection works on only one request with a large response at a time. */
   readonly isBulky: boolean
   /** Whether another broker has sent this request. A large response to a broker must not wait for clients that do not
    *  read their responses. */
@@ -41,8 +42,8 @@ export interface Handler<A extends Api = Api> {
 
 const NO = (): boolean => false
 
-/** Defines a handler. If `handle` returns null, nothing is sent (Produce with acks=0). If it throws a MoldauError,
- *  dispatch converts the error into an error code. */
+/** Defines a handler. If `handle` returns null, nothing is sent (Produce with acks=0). If `handle` throws a
+ *  MoldauError, dispatch converts the error into an error code. */
 export function handler<A extends Api>(
   api: A,
   handle: (request: RequestOf<A>, context: RequestContext, services: Services) => Answer<A>,

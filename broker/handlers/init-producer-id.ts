@@ -1,6 +1,6 @@
-// InitProducerId, versions 0-5. An idempotent producer always gets a new producer id, even if the request contains one,
-// because it increments its epoch itself (KIP-360). A transactional producer gets the next epoch of its transactional
-// id, after an open transaction of that id has ended.
+// InitProducerId, versions 0-5. An idempotent producer always gets a new producer id, even if the request contains an
+// id, because an idempotent producer increments its epoch itself (KIP-360). A transactional producer gets the next
+// epoch of its transactional id, after an open transaction of that id has ended.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { transactionsFault } from '../../replication/controller/features.ts'

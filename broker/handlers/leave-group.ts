@@ -1,5 +1,5 @@
 // LeaveGroup, versions 0-5. Before version 3, a request contains only one member. The response then has only one error
-// code, which is that of the member.
+// code, the error code of that member.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { leaveGroup } from '../../protocol/messages/leave-group.ts'
 import { handler } from './handler.ts'

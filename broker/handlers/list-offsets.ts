@@ -116,8 +116,8 @@ async function find(
     if (errorCode !== ErrorCode.NONE) return { errorCode }
   }
   const upto = visibleEnd(partition, request)
-  // Until the first offset of this leader's epoch is committed, the end offset may be lower than the one that clients
-  // got from the previous leader (Partition.scala).
+  // Until the first offset of this leader's epoch is committed, the end offset may be lower than the end offset that
+  // clients got from the previous leader (Partition.scala).
   const mayGoBack = isClient(request) && partition.highWatermark < (partition.epochStartOffset ?? 0)
   if (timestamp === LATEST) {
     return mayGoBack ? notAvailable : { ...at(partition, upto), leaderEpoch: partition.leaderEpoch }

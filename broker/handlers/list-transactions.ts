@@ -13,7 +13,7 @@ type Needs = Pick<Services, 'transactions'>
 const KNOWN_STATES: ReadonlySet<string> = new Set(STATES)
 const OPEN_STATES: ReadonlySet<string> = new Set(['Ongoing', 'PrepareCommit', 'PrepareAbort', 'PrepareEpochFence'])
 /**
- * The maximum size of a pattern. It is low because the matching time also grows with the length of the text, and
+ * The maximum size of a pattern. The limit is low because the matching time also grows with the length of the text, and
  * transactional ids can be much longer than topic names.
  */
 const PATTERN_SIZE_MAX = 1_000

@@ -1,6 +1,6 @@
 // Metadata, versions 0-13: returns brokers, topics, partitions and leaders. If allowed, missing topics are created, and
-// the response is sent when they can be used. Clients then succeed at the first attempt; kafkajs does not try again
-// after UNKNOWN_TOPIC_OR_PARTITION. Versions 8-10 can return the authorized operations of the cluster (KIP-430).
+// the response is sent when the new topics can be used. Clients then succeed at the first attempt; kafkajs does not try
+// again after UNKNOWN_TOPIC_OR_PARTITION. Versions 8-10 can return the authorized operations of the cluster (KIP-430).
 // Version 10 adds topic ids (KIP-516).
 
 import { OPERATIONS_NOT_ASKED } from '../../protocol/acls.ts'
@@ -32,7 +32,7 @@ export const onMetadata = handler(metadata, (request, context, services: Needs) 
   if (hasUnsupportedIds(request, context)) {
     return {
       errorCode: ErrorCode.INVALID_REQUEST,
-      // In these versions, a topic name in the response must not be null, so the empty string is used.
+      // In versions 10 and 11, a topic name in the response must not be null, so the empty string is used.
       topics: request.topics?.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
     }
   }
@@ -87,8 +87,9 @@ function response(
   }
 }
 
-/** Returns the controller id for the response. This is the active controller if the client can reach it as a broker.
- *  Otherwise it is this broker, because every broker forwards admin requests to the controller. */
+/** Returns the controller id for the response. The id is that of the active controller if the client can reach that
+ *  node as a broker. Otherwise this broker's id is returned, because every broker forwards admin requests to the
+ *  controller. */
 function adminNode(isReachable: ReadonlySet<number>, { controller, nodeId }: Needs): number {
   const { activeControllerId } = controller
   if (isReachable.has(activeControllerId)) return activeControllerId

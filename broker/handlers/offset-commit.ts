@@ -1,6 +1,6 @@
-// OffsetCommit, versions 2-10. Topics and partitions that do not exist get an error code. The coordinator commits all
-// others in one batch. Requests contain topic names up to version 9, and topic ids since version 10. The stored records
-// contain both.
+// OffsetCommit, versions 2-10. Topics and partitions that do not exist get an error code. The coordinator commits the
+// offsets of all other partitions in one batch. Requests contain topic names up to version 9, and topic ids since
+// version 10. The stored records contain both the name and the id.
 import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { commitKnownTopics } from './committed-topics.ts'
 import { handler } from './handler.ts'

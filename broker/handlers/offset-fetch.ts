@@ -64,7 +64,7 @@ async function fetchGroup(
   return {
     groupId,
     errorCode,
-    // Deleted topics have no id, so responses with topic ids do not contain them.
+    // A deleted topic has no id, so it is left out of a response that identifies topics by id.
     topics: [
       ...(hasIds ? found.filter(topic => topic.topicId !== ZERO_UUID) : found),
       ...unknown.map(topic => withCode(topic, ErrorCode.UNKNOWN_TOPIC_ID))

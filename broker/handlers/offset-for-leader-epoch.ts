@@ -1,5 +1,5 @@
-// OffsetForLeaderEpoch, versions 2-4: returns the offset at which a leader epoch ends. With it, clients and followers
-// find out where their records begin to differ from the leader's (KIP-101, KIP-279, KIP-320).
+// OffsetForLeaderEpoch, versions 2-4: returns the offset at which a leader epoch ends. Clients and followers use this
+// offset to find out where their records begin to differ from the leader's (KIP-101, KIP-279, KIP-320).
 import { ErrorCode } from '../../protocol/errors.ts'
 import { offsetForLeaderEpoch } from '../../protocol/messages/offset-for-leader-epoch.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'

@@ -6,7 +6,7 @@ const TOO_COMPLEX = 'it is too complex'
 /** Quoted text, an escape, a class, a counted repetition, or any other character. */
 const TOKEN = /\\Q.*?(?:\\E|$)|\\x\{\w*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{(\d+)(?:,(\d*))?\}|./gs
 
-/** Returns a test for whole texts, or the reason why the pattern is refused. */
+/** Returns a function that matches the pattern against a whole string, or the reason why the pattern is refused. */
 export function matcherOf(pattern: string, sizeMax: number): ((text: string) => boolean) | string {
   if (pattern.length > sizeMax) return `it has more than ${sizeMax} characters`
   if (expandedSize(pattern) > sizeMax) return TOO_COMPLEX
@@ -23,7 +23,7 @@ export function matcherOf(pattern: string, sizeMax: number): ((text: string) => 
 
 /**
  * Estimates the size of a pattern after counted repetitions are expanded. Compiling `a{1000}` a thousand times over
- * would block the event loop, so such a pattern is refused before it is compiled.
+ * would block the event loop, so an oversized pattern is refused before it is compiled.
  */
 function expandedSize(pattern: string): number {
   const groupStarts: number[] = []

@@ -40,8 +40,8 @@ interface TopicResponse {
 
 const ACKS_ALL = -1
 /** The minimum time that a request waits for acknowledgements, even if the client's timeout is shorter. In Kafka, the
- *  timeout only covers replication after the leader's write. Here it also covers the leader's own sync, which may take
- *  this long. */
+ *  timeout only covers replication after the leader's write. In moldau the timeout also covers the leader's own sync,
+ *  which may take this long. */
 const LEAST_WAIT_MS = 1_000
 const BATCH_HEADER_BYTES = 61
 /** The first Produce version that may contain zstd batches. A client that uses an older version might not be able to
@@ -279,7 +279,7 @@ function accepted(
   return response
 }
 
-/** Counts failed partitions in the topic metrics. NOT_LEADER_OR_FOLLOWER is not counted, because the client just
+/** Counts the failed partitions in the topic metrics. NOT_LEADER_OR_FOLLOWER is not counted, because the client just
  *  retries at the new leader. */
 function countFailures(responses: readonly TopicResponse[], { metadata, measures }: Needs): void {
   for (const { name, topicId, partitionResponses } of responses) {
@@ -292,8 +292,9 @@ function countFailures(responses: readonly TopicResponse[], { metadata, measures
   }
 }
 
-/** Fills in the response for a refused batch. It includes the log start offset, which an idempotent producer needs
- *  (KIP-360). The offset is -1 if the batch was refused before it reached the log (ReplicaManager.appendToLocalLog). */
+/** Fills in the response for a refused batch. The response includes the log start offset, which an idempotent producer
+ *  needs (KIP-360). The offset is -1 if the batch was refused before it reached the log
+ *  (ReplicaManager.appendToLocalLog). */
 function refused(
   response: PartitionResponse,
   result: AppendResult & { kind: 'refused' },

@@ -34,7 +34,7 @@ export interface Services extends TransactionServices {
   readonly metadata: MetadataCache
   /** Makes decisions about the cluster if this node is the active controller. */
   readonly controller: Controller
-  /** Sends requests to the active controller, which runs on this node or on another one. */
+  /** Sends requests to the active controller, which runs on this node or on another node. */
   readonly channel: ControllerChannel
   /** The partitions on this broker. */
   readonly partitions: Partitions
@@ -51,6 +51,6 @@ export interface Services extends TransactionServices {
   readonly shareState: ShareStateServices
   readonly shares: Shares
   readonly producerIds: ProducerIds
-  /** If this broker runs in a container: the address from which connections of the host machine arrive. */
+  /** If this broker runs in a container: the address from which connections from the host machine arrive. */
   readonly hostGateway: string | null
 }

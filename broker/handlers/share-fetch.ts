@@ -14,7 +14,7 @@ import { type Acknowledged, acknowledgeAll, locator, memberOf, type Needs, respo
 
 type Request = RequestOf<typeof shareFetch>
 
-/** A session may name partitions that this broker does not know yet. This limit keeps its memory bounded. */
+/** A session may name partitions that this broker does not know yet. This limit keeps the session's memory bounded. */
 const UNKNOWN_PARTITIONS_MAX = 1000
 
 export const onShareFetch = handler(shareFetch, answer, true)
@@ -40,7 +40,7 @@ async function answer(
   }
   if (!updateTargets(session, request, services)) {
     sessions.close(session)
-    return refused(ErrorCode.INVALID_REQUEST, `the session has more than ${UNKNOWN_PARTITIONS_MAX} unknown partitions`)
+    return refused(ErrorCode.INVALID_REQUEST, `a session can have at most ${UNKNOWN_PARTITIONS_MAX} unknown partitions`)
   }
   const locate = locator(member, services, topicRefusal)
   const pending = acknowledgeAll(request, session, locate, services)
@@ -56,7 +56,7 @@ function requestFault(request: Request): string | null {
   const { shareAcquireMode: mode, isRenewAck, maxWaitMs, minBytes, maxBytes, maxRecords } = request
   if (mode !== AcquireMode.BATCH_OPTIMIZED && mode !== AcquireMode.RECORD_LIMIT) return `${mode} is not an acquire mode`
   if (isRenewAck && [maxWaitMs, minBytes, maxBytes, maxRecords].some(limit => limit !== 0)) {
-    return 'with IsRenewAck, MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0'
+    return 'MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0 if IsRenewAck is set'
   }
   if (request.shareSessionEpoch !== OPENING_EPOCH) return null
   const acknowledges = request.topics.some(topic =>
@@ -77,7 +77,7 @@ function pause(ms: number, { signal }: RequestContext, { clock }: Needs): Promis
   })
 }
 
-/** Returns false if the session then has too many unknown partitions. */
+/** Returns false if the session has too many unknown partitions after the update. */
 function updateTargets({ targets }: Session, request: Request, { metadata }: Needs): boolean {
   const isUnknown = ({ topicId, partitionIndex }: PartitionId): boolean =>
     metadata.image.topicsById.get(topicId)?.partitions[partitionIndex] === undefined

@@ -19,7 +19,7 @@ import type { Services } from './services.ts'
 type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'shareState'>
 export type AskedGroup = RequestOf<typeof describeShareGroupOffsets>['groups'][number]
 
-/** Creates a missing group, so that its first member starts at the given offsets. */
+/** Creates the group if it is missing, so that the group's first member starts at the given offsets. */
 export const onAlterShareGroupOffsets = handler(alterShareGroupOffsets, (request, _context, services: Needs) =>
   change(request.groupId, true, services, (group, ofGroup) => alterOffsets(group, ofGroup, request))
 )
@@ -77,7 +77,7 @@ async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
   return { groupId, topics: await Promise.all(described) }
 }
 
-/** The lag is -1 if the partition has no leader that responds. */
+/** The lag is -1 if the partition has no leader, or if the leader does not respond. */
 async function progressOf(groupId: string, topic: Topic, partition: number, { shareState }: Needs) {
   const summary = await shareState.persister.summary({ groupId, topicId: topic.topicId, partition })
   const { startOffset, deliveryCompleteCount } = summary

@@ -1,6 +1,6 @@
 // The five APIs of the share coordinator (KIP-932), which only brokers use: InitializeShareGroupState,
-// ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary. A response has the
-// order of its request.
+// ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary. A response lists the
+// partitions in the order of the request.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { deleteShareGroupState } from '../../protocol/messages/delete-share-group-state.ts'
 import { initializeShareGroupState } from '../../protocol/messages/initialize-share-group-state.ts'

@@ -1,5 +1,5 @@
-// StreamsGroupDescribe, versions 0-1 (KIP-1071). Only a plug-in can store descriptions of topologies (KIP-1331), so this
-// broker has none.
+// StreamsGroupDescribe, versions 0-1 (KIP-1071). Only a plug-in can store descriptions of topologies (KIP-1331), so
+// this broker has no descriptions.
 import { streamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
 import { describeStreams } from '../groups/streams/describe.ts'
 import { StreamsGroup } from '../groups/streams/group.ts'

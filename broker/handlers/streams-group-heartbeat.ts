@@ -66,6 +66,6 @@ async function create(
     return failed ? `${failed.name} could not be created: ${failed.errorMessage}` : null
   } catch (error) {
     if (!isFailure(error)) throw error
-    return `they could not be created: ${error.message}`
+    return `the topics could not be created: ${error.message}`
   }
 }

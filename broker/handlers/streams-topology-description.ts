@@ -1,5 +1,5 @@
-// StreamsGroupTopologyDescriptionUpdate (KIP-1331). Kafka passes the description to a plug-in. This broker has none, so it
-// never asks for a description, and responds like Kafka without a plug-in.
+// StreamsGroupTopologyDescriptionUpdate (KIP-1331). Kafka passes the description to a plug-in. This broker has no
+// plug-ins, so it never asks for a description, and responds like Kafka without a plug-in.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { streamsGroupTopologyDescriptionUpdate } from '../../protocol/messages/streams-group-topology-description-update.ts'
 import { handler } from './handler.ts'

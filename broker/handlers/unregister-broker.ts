@@ -1,4 +1,5 @@
-// UnregisterBroker, version 0: removes a broker that will not return. A running broker registers again.
+// UnregisterBroker, version 0: removes a broker that will not return. If the broker is still running, it registers
+// again.
 import { unregisterBroker } from '../../protocol/messages/unregister-broker.ts'
 import { forwarded } from './handler.ts'
 

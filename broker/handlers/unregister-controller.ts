@@ -1,5 +1,5 @@
-// UnregisterController, version 0: removes a controller that will not return (KIP-1312). A running controller registers
-// again.
+// UnregisterController, version 0: removes a controller that will not return (KIP-1312). If the controller is still
+// running, it registers again.
 import { unregisterController } from '../../protocol/messages/unregister-controller.ts'
 import { decideUnregisterController } from '../../replication/controller/activation.ts'
 import { forwarded } from './handler.ts'

@@ -27,8 +27,9 @@ export const onUpdateFeatures = forwarded(
   null
 )
 
-/** The directory id of each broker that has registered exactly one. The kraft.version upgrade uses it for a voter that
- *  is down. If that voter's metadata log is in another directory, the node is an observer after its restart. */
+/** The directory id of each broker that has registered exactly one directory. The kraft.version upgrade uses this id
+ *  for a voter that is down. If that voter's metadata log is in another directory, the node is an observer after its
+ *  restart. */
 function onlyDirectories({ brokers }: MetadataImage): Map<BrokerId, Uuid> {
   const single = [...brokers.values()].filter(({ logDirs }) => logDirs.length === 1)
   return new Map(single.map(({ brokerId, logDirs }) => [brokerId, logDirs[0] as Uuid]))

@@ -31,7 +31,7 @@ export interface AccessOptions {
 
 const CODES = { 401: 'ERR_AUTHENTICATION', 403: 'ERR_FORBIDDEN', 429: 'ERR_BUSY', 503: 'ERR_STARTING' } as const
 
-/** Thrown to end a request. The error handler of the HTTP server sends it as the response. */
+/** Thrown to end a request. The error handler of the HTTP server sends the refusal as the response. */
 export class Refusal extends Error {
   readonly status: keyof typeof CODES
   readonly code: string
@@ -57,7 +57,7 @@ export class Access {
   readonly #o: AccessOptions
   readonly #quiet: QuietPeriods
   readonly #sessions: Sessions
-  /** Counts the changes of the settings that contain the passwords of SASL PLAIN. */
+  /** Counts how often the settings that contain the SASL PLAIN passwords have changed. */
   #jaasChanges = 0
 
   constructor(options: AccessOptions) {
@@ -175,8 +175,8 @@ export class Access {
 }
 
 /**
- * Returns the client's address. A socket that was reset has none. Its request is refused, because it would bypass every
- * ACL that denies a host.
+ * Returns the client's address. A socket that was reset has no address. The request is then refused, because a request
+ * without an address would bypass every ACL that denies a host.
  */
 function addressOf({ socket }: FastifyRequest): string {
   if (socket.remoteAddress === undefined) throw new Refusal(403, 'the connection has ended')
@@ -192,9 +192,9 @@ function cookieName({ headers }: FastifyRequest): string {
 }
 
 /**
- * Whether a client may use HTTP without a login. It may if it could also use one of the `open` Kafka listeners, which
- * need no login. For a remote client, the inter-broker listener does not count if the broker has other listeners too,
- * because it is then assumed to be on a private network.
+ * Whether a client may use HTTP without a login. That is allowed if the client could also use one of the `open` Kafka
+ * listeners, which need no login. For a remote client, the inter-broker listener does not count if the broker has other
+ * listeners too, because the inter-broker listener is then assumed to be on a private network.
  */
 export function admitsAnonymous(
   clientHost: string,

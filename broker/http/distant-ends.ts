@@ -1,5 +1,5 @@
-// Finds the end offsets of partitions that have no replica on this broker, by asking the leaders of these partitions. A
-// group coordinator needs the offsets to compute the lag of its groups.
+// Finds the end offsets of partitions that have no replica on this broker, by asking their leaders. A group coordinator
+// needs the offsets to compute the lag of its groups.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'

@@ -49,7 +49,8 @@ export function unescaped(value: string): string {
 /** The number of lines that `metricOf` yields at a time. */
 const LINES_AT_ONCE = 256
 
-/** The lines of one metric, one for each item. They come in pieces, and the caller can pause between two pieces. */
+/** The lines of one metric, one for each item. The lines are yielded in pieces, and the caller can pause between two
+ *  pieces. */
 export function* metricOf<T>(
   { name, type, help }: { readonly name: string; readonly type: MetricType; readonly help: string },
   items: readonly T[],

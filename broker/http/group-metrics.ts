@@ -1,5 +1,5 @@
-// Metrics of all groups: the committed offsets, and how far each group is behind the end of the log, in records
-// and in seconds. The coordinator of a group reports them. Names are those of kafka_exporter.
+// Metrics of all groups: the committed offsets, and how far each group is behind the end of the log, in records and in
+// seconds. The coordinator of a group reports the group's metrics. The metric names are those of kafka_exporter.
 import { isFailure } from '../../protocol/failure.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
@@ -100,7 +100,7 @@ async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSo
     const registered = topic?.partitions[index]
     if (topic === undefined || registered === undefined || offset < 0) continue
     const partition = sources.partitions.get(topic.topicId, index)
-    // If this broker leads a partition and has not opened it, the partition was never used and is empty.
+    // If this broker leads a partition and has not opened its log, the partition was never used and is empty.
     const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
     offsets.push({
       ...position,
@@ -116,7 +116,8 @@ async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSo
 
 /**
  * The timestamp of the first record in the next batch that the group will read. Null if the batch cannot be read.
- * Infinity if only transaction markers are left: many consumers commit the offset before the markers, and have no lag.
+ * Infinity if only transaction markers are left: many consumers commit the offset before the markers, and should still
+ * show no lag.
  */
 async function timeOfNext({ partition, offset }: Committed): Promise<number | null> {
   if (partition === undefined) return null

@@ -8,8 +8,8 @@ import { systemClock } from '../runtime/clock.ts'
 type Sources = Pick<Services, 'groups' | 'shareState'>
 
 /**
- * The timeout for reading a share group's start offsets. Late offsets are left out, so that /metrics responds even
- * while a share coordinator is unavailable.
+ * The timeout for reading a share group's start offsets. Offsets that arrive after the timeout are left out, so that
+ * /metrics responds even while a share coordinator is unavailable.
  */
 const START_OFFSETS_MS = 2000
 

@@ -31,8 +31,8 @@ export class Https {
   }
 
   /**
-   * Closes all connections. fastify does not close those with an unfinished TLS handshake, which would delay the
-   * broker's shutdown.
+   * Closes all connections. fastify does not close connections whose TLS handshake is unfinished, and these connections
+   * would delay the broker's shutdown.
    */
   closeConnections(): void {
     for (const each of this.#connections) each.destroy()

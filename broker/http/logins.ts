@@ -1,6 +1,6 @@
-// Checks the passwords and tokens of HTTP requests. A password check takes milliseconds in the thread pool that also
-// syncs the logs. So passwords are checked one at a time, the queue of checks is short, and successful logins are
-// cached.
+// Checks the passwords and tokens of HTTP requests. A password check takes milliseconds, and runs in the same thread
+// pool that syncs the logs. So passwords are checked one at a time, the queue of checks is short, and successful logins
+// are cached.
 import { createHmac, randomBytes } from 'node:crypto'
 import type { Clock } from '../runtime/clock.ts'
 import type { Credentials } from './credentials.ts'

@@ -1,5 +1,5 @@
-// Opens the HTTP listener, and logs what the start of the broker is waiting for. Both are deferred, so that they do not
-// slow down a normal startup.
+// Opens the HTTP listener, and logs what the start of the broker is waiting for. Both tasks are deferred, so that they
+// do not slow down a normal startup.
 import assert from 'node:assert/strict'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -54,8 +54,8 @@ export class Lookout {
     this.#http = undisturbed.then(() => this.#open(outside))
   }
 
-  /** Called when the broker has started. Resolves with the HTTP server when it is open, or with null if there is no
-   *  HTTP server. */
+  /** Called when the broker has started. Resolves with the HTTP server once the server is open, or with null if there
+   *  is no HTTP server. */
   entered(): Promise<HttpServer | null> {
     this.#endTelling()
     this.#goOn()

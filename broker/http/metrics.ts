@@ -100,7 +100,7 @@ export class Metrics {
     return [
       ...gauge(
         'kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent',
-        'Share of time in which the event loop was idle during the last minutes, from 0 to 1.',
+        'Fraction of time in which the event loop was idle during the last minutes, from 0 to 1.',
         share
       ),
       ...gauge(
@@ -121,13 +121,13 @@ const textOf = (lines: readonly string[]): string => (lines.length === 0 ? '' : 
 
 function connectionLines(connections: number): string[] {
   return [
-    ...gauge('moldau_connections', 'Connections of clients and brokers that are open.', connections),
+    ...gauge('moldau_connections', 'Open connections from clients and brokers.', connections),
     ...gauge('kafka_server_socket_server_metrics_connection_count', 'Equal to moldau_connections.', connections)
   ]
 }
 
-/** Gauges that have two names: Kafka's (ReplicaManager.scala, LogManager.scala, ControllerMetadataMetrics.java) and
- *  this broker's. */
+/** Gauges that are reported under two names: Kafka's name (ReplicaManager.scala, LogManager.scala,
+ *  ControllerMetadataMetrics.java) and moldau's own name. */
 function replicaLines({ catalog, controller }: Figured, found: Replicas): string[] {
   const leaderless = controller.isActive ? found.leaderless : 0
   const both = (own: string, kafka: string, help: string, value: number): string[] => [
@@ -150,30 +150,30 @@ function replicaLines({ catalog, controller }: Figured, found: Replicas): string
     ...both(
       'moldau_under_replicated_partitions',
       'kafka_server_replicamanager_underreplicatedpartitions',
-      'Partitions led by this broker that have a replica out of sync.',
+      'Partitions that this broker leads and that have an out-of-sync replica.',
       found.underReplicated
     ),
     ...both(
       'moldau_under_min_isr_partition_count',
       'kafka_server_replicamanager_underminisrpartitioncount',
-      'Partitions led by this broker with fewer in-sync replicas than min.insync.replicas.',
+      'Partitions that this broker leads and that have fewer in-sync replicas than min.insync.replicas.',
       found.underMinIsr
     ),
     ...gauge(
       'kafka_server_replicamanager_atminisrpartitioncount',
-      'Partitions led by this broker with exactly min.insync.replicas in-sync replicas.',
+      'Partitions that this broker leads and that have exactly min.insync.replicas in-sync replicas.',
       found.atMinIsr
     ),
     ...both(
       'moldau_offline_replica_count',
       'kafka_server_replicamanager_offlinereplicacount',
-      'Replicas on this broker whose log has failed.',
+      'Local replicas whose log has failed.',
       found.offline
     ),
     ...both(
       'moldau_offline_log_directory_count',
       'kafka_log_logmanager_offlinelogdirectorycount',
-      'Log directories of this broker that have failed.',
+      'Failed log directories on this broker.',
       catalog.offlineCount
     ),
     ...both(
@@ -191,8 +191,8 @@ function replicaLines({ catalog, controller }: Figured, found: Replicas): string
   ]
 }
 
-/** Only the active controller reports these metrics. So a query may use the sum or the average over all nodes: both are
- *  equal to the one reported value. */
+/** Only the active controller reports these metrics. So a query may use the sum or the average over all nodes, and gets
+ *  the controller's value either way. */
 function clusterLines({ controller, metadata }: Figured, found: Replicas): string[] {
   if (!controller.isActive) return []
   const brokers = [...metadata.image.brokers.values()]
@@ -225,7 +225,11 @@ function diskLines({ catalog }: Figured): string[] {
   if (usage === undefined) return []
   return [
     ...gauge('moldau_disk_free_bytes', 'Free space on the fullest disk of the log directories.', usage.freeBytes),
-    ...gauge('moldau_disk_reserve_bytes', 'Free space below which writes of clients are refused.', usage.reserveBytes)
+    ...gauge(
+      'moldau_disk_reserve_bytes',
+      'Client writes are refused when free space is below this.',
+      usage.reserveBytes
+    )
   ]
 }
 

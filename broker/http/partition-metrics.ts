@@ -28,7 +28,7 @@ const OF_LEADERS: readonly Metric<Replica>[] = [
   ['kafka_topic_partition_leader', 'Node id of the leader.', each => each.registered.leader],
   [
     'kafka_topic_partition_leader_is_preferred',
-    '1 if the first replica of the partition leads it.',
+    '1 if the preferred (first) replica is the leader.',
     ({ registered: { leader, replicas } }) => (leader === replicas[0] ? 1 : 0)
   ],
   [
@@ -38,8 +38,8 @@ const OF_LEADERS: readonly Metric<Replica>[] = [
   ]
 ]
 
-/** Kafka reports these metrics for each partition. Dashboards only add them up, so this broker reports the sums for
- *  each topic. */
+/** Kafka reports these metrics for each partition. Dashboards only add up the values, so this broker reports the sums
+ *  for each topic. */
 const OF_LED_TOPICS: readonly Metric<LedTopic>[] = [
   ['kafka_cluster_partition_replicascount', 'Replicas of the partitions led here.', each => each.replicas],
   [
@@ -54,14 +54,14 @@ const OF_LED_TOPICS: readonly Metric<LedTopic>[] = [
   ]
 ]
 
-/** The number of lines in one piece. Writing them takes less than a millisecond. */
+/** The number of lines in one piece. Writing one piece takes less than a millisecond. */
 const LINES_AT_ONCE = 2000
 /** The maximum length of a value: the 16 digits of the largest safe integer, plus the newline. */
 const VALUE_BYTES = 17
 const ZERO = 48
 const NEW_LINE = 10
 
-/** Consecutive lines of one metric, with the labels and values from which they were rendered. */
+/** Consecutive lines of one metric, with the labels and values from which the lines were rendered. */
 interface Piece {
   readonly labels: readonly Uint8Array[]
   readonly values: readonly number[]

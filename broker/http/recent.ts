@@ -1,5 +1,5 @@
-// Growth of counters during the last one to two minutes, for metrics that Kafka computes over a time window. The result
-// depends only on the time at which /metrics is read, so several readers get the same values.
+// Computes how much counters have grown during the last one to two minutes. Used for metrics that Kafka computes over a
+// time window. The result depends only on the time at which /metrics is read, so several readers get the same values.
 
 const WINDOW_MS = 60_000
 
@@ -9,7 +9,7 @@ export class Recent {
 
   /**
    * Returns by how much each of these counts has grown during the last one to two minutes. If the process has not run
-   * that long, returns the growth since its start.
+   * that long, returns the growth since the process started.
    */
   growth(counts: readonly number[], nowMs: number): number[] {
     if (this.#next === null || nowMs - this.#next.atMs >= WINDOW_MS) {

@@ -26,7 +26,7 @@ export interface Replica {
 /** Number of partitions that are examined in one step. */
 const AT_ONCE = 128
 
-/** Sums for one topic, over those of its partitions that this broker leads. */
+/** Sums for one topic. Only the partitions that this broker leads are included. */
 export interface LedTopic {
   readonly name: string
   replicas: number

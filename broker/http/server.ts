@@ -1,5 +1,5 @@
-// The HTTP server of a broker: /livez, /readyz and /metrics. It is loaded after the Kafka port is open, and its failure
-// never stops the broker.
+// The HTTP server of a broker: /livez, /readyz and /metrics. The server is loaded after the Kafka port is open, and a
+// failure of the server never stops the broker.
 import type { RequestListener, Server } from 'node:http'
 import { Readable } from 'node:stream'
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
@@ -38,7 +38,7 @@ export type AddRoutes = (app: FastifyInstance, context: HttpContext) => boolean
 export interface HttpOptions {
   /** `host:port`. */
   readonly listener: string
-  /** If true, the next free port is used when the port in `listener` is in use. */
+  /** If true, and if the port in `listener` is taken, the next free port is used. */
   readonly nextFree: boolean
   readonly broker: Health
   readonly measured: Measured

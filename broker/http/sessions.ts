@@ -1,4 +1,4 @@
-// The sessions of browsers that have logged in to the console. They exist only in the memory of this broker.
+// The sessions of browsers that have logged in to the console. The sessions exist only in the memory of this broker.
 import { createHash, randomBytes } from 'node:crypto'
 import type { Clock } from '../runtime/clock.ts'
 import type { Login } from './logins.ts'
@@ -24,8 +24,8 @@ export class Sessions {
   }
 
   /**
-   * Returns the id of the new session. If there are too many sessions, of this user or in total, the oldest of them is
-   * evicted.
+   * Returns the id of the new session. If the user has too many sessions, the user's oldest session is evicted.
+   * Otherwise, if the total limit is reached, the oldest session of any user is evicted.
    */
   begin(login: Login): string {
     const all = [...this.#sessions]

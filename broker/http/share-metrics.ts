@@ -1,4 +1,4 @@
-// Metrics of the share partitions that this broker leads and has in memory, and of its share sessions.
+// Metrics of the share partitions that this broker leads and has in memory, and of the broker's share sessions.
 import type { Services } from '../handlers/services.ts'
 import type { SharePartition } from '../shares/share-partition.ts'
 import { countStates, oldestLockMs } from '../shares/window/view.ts'

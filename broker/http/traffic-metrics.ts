@@ -44,12 +44,12 @@ export function* topicPieces(measures: Measures): Generator<string> {
   const lines = [
     ...counter(
       'kafka_server_brokertopicmetrics_replicationbytesin_total',
-      'Bytes of record batches that followers on this broker have fetched.',
+      'Bytes of record batches that this broker has fetched as a follower.',
       replicationBytesIn
     ),
     ...counter(
       'kafka_server_brokertopicmetrics_replicationbytesout_total',
-      'Bytes of record batches that followers on other brokers have fetched here.',
+      'Bytes of record batches that followers have fetched from this broker.',
       replicationBytesOut
     ),
     ...counter(
@@ -142,7 +142,7 @@ function withAllFetches(requests: ReadonlyMap<string, RequestTimes>): (readonly 
   return all.total.count === 0 ? [...requests] : [...requests, ['Fetch', all]]
 }
 
-/** Requests without a queue are handled as they arrive, so their time in the queue is 0. */
+/** If no request of this API was queued, all of them were handled on arrival, so each counts with a queue time of 0. */
 function queueOf({ total, queue }: RequestTimes): Times {
   if (queue.count > 0) return queue
   const none = new Times()

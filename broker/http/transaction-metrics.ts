@@ -1,4 +1,5 @@
-// Metrics of the transactions that this broker coordinates, and of those in the partitions that it leads.
+// Metrics of the transactions that this broker coordinates, and of the transactions in the partitions that this broker
+// leads.
 import type { Services } from '../handlers/services.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { counter, gauge, metricOf } from './exposition.ts'
@@ -32,7 +33,7 @@ export function* transactionPieces(
     ...gauge('moldau_transactions_memory_bytes', 'The used part of moldau.transactions.memory.bytes.', bytes),
     ...gauge(
       'kafka_server_replicamanager_partitionswithlatetransactionscount',
-      'Partitions led here with a transaction that is older than any timeout.',
+      'Partitions led here with a transaction that has long exceeded transaction.max.timeout.ms.',
       held.filter(each => hasTransactionBefore(each, lateMs)).length
     )
   ]

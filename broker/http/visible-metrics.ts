@@ -1,5 +1,5 @@
-// Removes the lines of /metrics that name a topic or a group which the caller may not describe. The finished text is
-// filtered, so that all callers share one text, and every metric with one of these labels is covered.
+// Removes the lines of /metrics whose topic or group the caller may not describe. The filter runs on the finished text,
+// so that all callers share one text, and every metric with one of these labels is covered.
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { unescaped } from './exposition.ts'
@@ -14,7 +14,7 @@ type Resource = readonly [type: 'TOPIC' | 'GROUP', name: string]
 const LABEL = /[{,](\w+)="((?:[^"\\]|\\.)*)"/g
 /**
  * Matches either all lines of one metric for the partitions of one topic, or any other single line. Most of the text
- * has the first form, which needs only one authorization check for all its lines.
+ * consists of these per-topic sections, and a whole section needs only one authorization check.
  */
 const SECTION =
   /(\w+\{topic="[\w.-]+",partition=")\d+"(?:,node="\d+")?\} \d+\n(?:\1\d+"(?:,node="\d+")?\} \d+\n)*|[^\n]*\n/g

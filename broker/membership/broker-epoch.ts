@@ -10,7 +10,7 @@ const UNKNOWN = -1
 
 /**
  * Stores the epoch. With the flush policy page-cache, a crash may lose acknowledged records, so -1 is stored instead.
- * This is decided here and not at the next start, because only the policy of the process that crashed matters.
+ * This is decided here and not at the next start, because what matters is the flush policy of the process that crashed.
  */
 export async function storeBrokerEpoch(
   files: Files,
@@ -30,9 +30,10 @@ export async function forgetIfSuspect(files: Files, catalog: Catalogs): Promise<
 
 /**
  * Returns the epoch to send, or -1 if acknowledged records may be lost. Called once all logs are open, because damaged
- * logs are detected when they are opened. After a clean stop, the epoch is in the file that the stop wrote. After a
- * crash, or if the stopped process was never registered, the epoch is read from BROKER_EPOCH_FILE. That epoch is valid
- * only with group commit, which syncs records before they are acknowledged, and only if no sync has failed.
+ * logs are detected when they are opened. After a clean stop, the epoch is in the file that was written during the
+ * stop. After a crash, or if the stopped process was never registered, the epoch is read from BROKER_EPOCH_FILE. That
+ * epoch is valid only with group commit, which syncs records before they are acknowledged, and only if no sync has
+ * failed.
  */
 export async function previousBrokerEpoch(
   files: Files,

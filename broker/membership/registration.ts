@@ -20,7 +20,8 @@ import { PeerDenials } from '../security/acls/peer-denials.ts'
 const RETRY_MS = 20
 /** The pause after the controller has refused a registration temporarily. */
 const AGAIN_MS = 100
-/** The pause after the controller has denied a request. An operator can grant the right while this broker runs. */
+/** The pause after the controller has denied a request. The request is retried, because an operator may grant the
+ *  missing right while this broker runs. */
 const DENIED_MS = 500
 /** How long a stopping broker waits for the end of the controlled shutdown. */
 const STOP_MS = 5000
@@ -57,7 +58,7 @@ export interface RegistrationOptions {
   readonly isController: boolean
   readonly rack: string | null
   readonly machine: string | null
-  /** The recent client load on this broker. The controller uses it to place new leaders. */
+  /** The recent client load on this broker. The controller uses the load to place new leaders. */
   readonly load: () => number
   /** The ids of this broker's log directories. They are read again for each request. */
   readonly directories: Readonly<Record<'registered' | 'offline' | 'cordoned', Uuid[]>>
@@ -121,8 +122,8 @@ export class Registration {
    *  registration; throws if a controller refuses it. */
   async register(): Promise<void> {
     const { channel, logger, onRegistered } = this.#o
-    // The stored epoch is read only once: the registration overwrites it, so a later registration would not read the
-    // epoch from before the crash.
+    // The stored epoch is read only once: the registration overwrites the stored epoch, so a second read would not
+    // return the epoch from before the crash.
     this.#previousBrokerEpoch ??= this.#o.previousBrokerEpoch()
     const previousBrokerEpoch = await this.#previousBrokerEpoch
     for (let attempt = 0; ; attempt++) {
@@ -176,15 +177,15 @@ export class Registration {
 
   /**
    * Watches the metadata. A broker in controlled shutdown waits until all other brokers have read the record of its
-   * shutdown. So this broker sends a heartbeat, which reports its metadata offset, as soon as it has read such a
-   * record.
+   * shutdown. So this broker sends a heartbeat, which reports its metadata offset, as soon as it has read another
+   * broker's shutdown record.
    */
   followMetadata(metadata: Pick<MetadataCache, 'image' | 'onChange'>): void {
     const { isController, nodeId } = this.#o
     this.#metadata = metadata
     metadata.onChange(({ brokers, controllers }, delta) => {
-      // This node's controller was unregistered although it is running (KIP-1312). It registers again, because a
-      // feature level can rise only if every controller is registered.
+      // This node's controller was unregistered although it is running (KIP-1312). Register the controller again,
+      // because a feature level can rise only if every controller is registered.
       if (isController && delta.controllers.has(nodeId) && !controllers.has(nodeId)) void this.registerController()
       const isStopping = (id: BrokerId) => id !== nodeId && brokers.get(id)?.inControlledShutdown === true
       if ([...delta.brokers].some(isStopping)) this.reportNow()
@@ -222,7 +223,8 @@ export class Registration {
   }
 
   /** Called when the other brokers have read the metadata that names the new leaders. Waits until this broker has read
-   *  the same metadata, so that it can name the new leader to producers that still wait for an acknowledgement. */
+   *  the same metadata, so that this broker can name the new leader in its responses to producers that still wait for
+   *  an acknowledgement. */
   #readEnd(): Promise<void> {
     const metadata = this.#metadata
     // If all directories are reported offline, the metadata directory has failed. This broker then cannot read new
@@ -291,7 +293,7 @@ export class Registration {
     })
   }
 
-  /** Sends a heartbeat, and schedules the next one whether or not this one succeeds. */
+  /** Sends a heartbeat, and schedules the next heartbeat even if this one fails. */
   async #live(): Promise<void> {
     this.#isNews = false
     let isLive = false

@@ -2,7 +2,7 @@
 // connection ends, the controller tries to connect to the broker's registered address. If that connection is refused,
 // the session ends early; if the address does not respond, the session continues. Time in which the controller's own
 // process is paused does not count against a session. A broker is called "unheard" until it has contacted this
-// controller. If a dead broker shares an in-sync set only with unheard brokers, its session lasts longer
+// controller. If a dead broker shares an in-sync set only with unheard brokers, the dead broker's session lasts longer
 // (replication/controller/unheard.ts). The state is not stored: a new controller gives every broker a full session, and
 // checks each address once.
 import type { BrokerId, Offset } from '../../protocol/types.ts'
@@ -25,12 +25,12 @@ export interface BrokerSessionsOptions {
   readonly stalls: Stalls
   readonly logger: Logger
   readonly timeoutMs: () => number
-  /** The registered address of a broker for other brokers; null if it is unknown. */
+  /** The address that a broker has registered for its inter-broker listener; null if the address is unknown. */
   readonly addressOf: (brokerId: BrokerId) => Address | null
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
   /**
-   * Returns true if the other members of one of this broker's in-sync sets have all not contacted this controller yet.
-   * The broker must then stay in the set for now.
+   * Returns true if this broker is in an in-sync set in which no other member has contacted this controller yet. The
+   * broker must then stay in that set for now.
    */
   readonly wouldLeaveUnheard: (brokerId: BrokerId, isUnheard: (brokerId: BrokerId) => boolean) => boolean
   /** Removes the broker from all leaderships and in-sync sets. */
@@ -40,8 +40,8 @@ export interface BrokerSessionsOptions {
 const TICK_MS = 500
 /** How often to check whether a dead broker may be removed from its in-sync sets. */
 const UNHEARD_MS = 20
-/** Pauses before the attempts to connect to a broker. When a process dies, the kernel closes its sockets one by one, so
- *  a listener may still accept for a moment. */
+/** The delay before each attempt to connect to a broker. When a process dies, the kernel closes its sockets one by one,
+ *  so a listener may still accept for a moment. */
 const LOOK_AGAIN_MS: readonly number[] = [0, 20, 100]
 
 export class BrokerSessions {
@@ -55,7 +55,7 @@ export class BrokerSessions {
   readonly #heard = new Map<BrokerId, number>()
   /** Brokers that have sent no request to this controller yet, but respond at their address. */
   readonly #reachable = new Set<BrokerId>()
-  /** Brokers whose registered process is dead, but which have to stay in their in-sync sets for now. */
+  /** Brokers whose registered process is dead, but which cannot be removed from their in-sync sets yet. */
   readonly #over = new Set<BrokerId>()
   /** The full disks that each broker reported in its last heartbeat. */
   readonly #full = new Map<BrokerId, (partition?: Partition) => boolean>()
@@ -90,7 +90,7 @@ export class BrokerSessions {
     for (const brokerId of this.#sessions.expired(Number.POSITIVE_INFINITY)) this.remove(brokerId)
   }
 
-  /** Called for each request that a broker has sent with its current epoch. */
+  /** Called for each request that a broker has sent with the current broker epoch. */
   touch(brokerId: BrokerId, metadataOffset: Offset, caller: Caller | null): void {
     this.#sessions.touch(brokerId, metadataOffset, this.#o.clock.monotonicMs())
     this.#heard.set(brokerId, ++this.#signs)
@@ -162,9 +162,9 @@ export class BrokerSessions {
     return caller === null || caller?.signal.aborted === false
   }
 
-  /** Called when another process wants to register as a broker whose session is valid. Returns true if the registered
-   *  process is certainly dead: its connection has ended, and either the new process has the same address or nothing
-   *  listens at the old address. */
+  /** Called when another process wants to register with the id of a broker that still has a valid session. Returns true
+   *  if the registered process is certainly dead: its connection has ended, and either the new process has the same
+   *  address or nothing listens at the old address. */
   async isSucceeded(brokerId: BrokerId, newcomer: Address | null): Promise<boolean> {
     if (this.isConnected(brokerId)) return false
     const address = this.#o.addressOf(brokerId)
@@ -240,8 +240,8 @@ export class BrokerSessions {
     if (totalMs > this.#stalledMs) this.#sessions.credit(totalMs - this.#stalledMs)
     this.#stalledMs = totalMs
     // A fenced broker is removed from its in-sync sets, except that the last member of a set stays in it. The brokers
-    // in `#over` may have restarted already, so they are the most likely to return. Fence them last, so that they are
-    // the ones that stay.
+    // in `#over` may have restarted already, so they are the most likely to return. Fence them last, so that these
+    // brokers stay in the in-sync sets.
     const expired = this.#sessions.expired(clock.monotonicMs())
     const isOver = expired.filter(id => this.#over.has(id))
     for (const brokerId of [...expired.filter(id => !isOver.includes(id)), ...isOver]) {

@@ -1,5 +1,6 @@
 // The addresses of the controllers. Most addresses come from the voter set. But a node whose log is behind may not know
-// the leader or may know an old address of it, so requests and responses also carry the leader's address (KIP-853).
+// the leader or may have an outdated address for the leader, so requests and responses also carry the leader's address
+// (KIP-853).
 
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
@@ -44,13 +45,13 @@ export class QuorumAddresses {
     const listed = this.among(voterSet.voters.find(each => each.nodeId === nodeId)?.endpoints ?? [])
     const leader = this.#leader
     if (leader?.leaderId !== nodeId) return listed
-    // With static voters, prefer the configured address to an unconfirmed one that another node has reported, because
-    // the configured address may be the only one that this node can reach.
+    // With static voters, prefer the configured address to an unconfirmed address that another node has reported,
+    // because the configured address may be the only address that this node can reach.
     const isBetter = leader.leaderEpoch >= epoch && (leader.isConfirmed || voterSet.kraftVersion === 1)
     return isBetter ? leader.address : (listed ?? leader.address)
   }
 
-  /** Chooses, from the endpoints of a controller, the one to which this node connects. */
+  /** Chooses which endpoint of a controller this node connects to. */
   among(endpoints: readonly VoterEndpoint[]): Address | null {
     const found = endpoints.find(each => each.name === this.#setup.listenerName) ?? endpoints[0]
     return found ? { host: found.host, port: found.port } : null
@@ -69,7 +70,7 @@ export class QuorumAddresses {
     const { voters } = this.#quorum.voterSet
     const { bootstrapServers, configuredVoters } = this.#setup
     const lists = [...voters, ...configuredVoters].map(each => each.endpoints)
-    // At kraft.version 0 the log does not name the voters, and the bootstrap servers may be only some of them.
+    // At kraft.version 0 the log does not name the voters, and the bootstrap servers may be only some of the voters.
     if (voters.length === 0) for (const { endPoints } of this.#registered()) lists.push(endPoints)
     const found = [...lists.map(each => this.among(each)), ...bootstrapServers, this.#leader?.address]
     const byText = new Map(found.flatMap(each => (each ? [[addressText(each), each] as const] : [])))
@@ -77,7 +78,7 @@ export class QuorumAddresses {
     return [...byText.values()]
   }
 
-  /** Notes the leader's address if the response of another node contains it. */
+  /** Records the leader's address if another node's response contains that address. */
   reportedIn(nodeEndpoints: readonly VoterAddress[], leadership: Leadership): void {
     this.note(leadership, nodeEndpoints.find(each => each.nodeId === leadership.leaderId) ?? null, false)
   }

@@ -1,5 +1,6 @@
 // Handles requests of other voters: checks them as KafkaRaftClient.java does, passes them to the quorum, and responds
-// when the quorum returns a response. The quorum does so only after this node's vote and epoch are on the disk.
+// when the quorum returns a response. The quorum returns a response only after this node's vote and epoch are on the
+// disk.
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoch.ts'
@@ -54,7 +55,7 @@ export class QuorumAnswers {
           ? this.#refusal(ErrorCode.INVALID_VOTER_KEY)
           : await this.#quorum(token => ({ kind: 'vote-requested', token, ...about }))
     // Refuse the pre-vote if the candidate has an empty log and does not know the cluster id that other voters have. If
-    // elected, it could start the cluster with a different id.
+    // elected, the candidate could start the cluster with a different id.
     const isIgnorant = isPreVote && lastOffset === 0 && request.clusterId === null && cluster.isNamed
     return this.#responseOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
   }
@@ -98,7 +99,7 @@ export class QuorumAnswers {
   /** Returns the request's only partition, or the error code if the request is invalid. */
   #only<P extends { readonly partitionIndex: number }>({ clusterId, topics }: Asked<P>): P | number {
     const { own } = this.#o.cluster
-    // The ids are compared only if both nodes have one: a new node does not know its cluster id yet.
+    // The cluster ids are compared only if both nodes have an id: a new node does not know its cluster id yet.
     if (own !== null && clusterId !== null && clusterId !== own) return ErrorCode.INCONSISTENT_CLUSTER_ID
     const [topic, ...otherTopics] = topics
     const [partition, ...others] = topic?.partitions ?? []

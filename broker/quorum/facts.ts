@@ -5,8 +5,8 @@ import type { VoterAddress } from '../config/config.ts'
 /** The state of the metadata quorum as this node sees it. */
 export interface QuorumFacts {
   readonly voters: readonly VoterAddress[]
-  /** True if the metadata directory is new. To start, such a node has to reach all voters, or a leader that already has
-   *  metadata. */
+  /** True if the metadata directory is new. To start, a node with a new directory has to reach all voters, or a leader
+   *  that already has metadata. */
   readonly isFresh: boolean
   /** Null if no leader is known. */
   readonly leader: VoterAddress | null

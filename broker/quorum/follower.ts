@@ -1,5 +1,6 @@
-// Follows the leader of the metadata quorum: fetches from the synced end of its own log, truncates the log where the
-// leader's differs, and fetches a snapshot if the leader's log begins later. Only one request is in flight at a time.
+// Follows the leader of the metadata quorum: fetches from the synced end of this node's log, truncates this log where
+// it diverges from the leader's log, and fetches a snapshot if the leader's log begins after the end of this log. Only
+// one request is in flight at a time.
 // Invariant: the log changes only in a job of the quorum's runner, and only while the quorum follows this leader in
 // this epoch. Otherwise this node could append records of its earlier leader after it has voted for another node.
 
@@ -105,8 +106,8 @@ export class QuorumFollower {
     const { log, peers, quorum, requestTimeoutMs } = this.#o
     const link = peers.fetching(following.leaderId)
     if (link === null) {
-      // The leader's address is unknown. Report the leader as gone, so that the quorum searches for a leader, which
-      // also yields its address.
+      // The leader's address is unknown. Report the leader as gone, so that the quorum searches for a leader, and
+      // learns the leader's address in that search.
       this.#o.runner.take({ kind: 'hinted', leaderId: following.leaderId })
       return false
     }
@@ -163,8 +164,8 @@ export class QuorumFollower {
     }
   }
 
-  /** Called when the leader did not respond. Reports to the quorum if the leader's process is certainly dead: its
-   *  address refuses connections. A broken connection alone does not prove that. */
+  /** Called when the leader did not respond. If the leader's address refuses connections, reports to the quorum that
+   *  the leader's process is dead. A broken connection alone does not prove that the process is dead. */
   async #unanswered(error: unknown, { leaderId }: Following): Promise<void> {
     if (!isFailure(error)) throw error
     const { logger, peers, runner } = this.#o
@@ -275,8 +276,8 @@ export class QuorumFollower {
     return true
   }
 
-  /** Returns null if the snapshot is damaged. It is then fetched again, because the leader may have a valid one by that
-   *  time. */
+  /** Returns null if the snapshot is damaged. The snapshot is then fetched again, because the leader may have a valid
+   *  snapshot by that time. */
   #recordsIn(bytes: Buffer, id: SnapshotId, leader: BrokerId): MetadataRecord[] | null {
     try {
       return snapshotRecords(bytes, snapshotName(id))

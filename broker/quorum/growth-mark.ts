@@ -1,4 +1,4 @@
-// A marker file beside meta.properties, which records that the cluster has had other voters than this node. The
+// A marker file beside meta.properties. The marker records that the cluster has had voters other than this node. The
 // settings of a cluster's first node need not list the other voters. Without the marker, that node would start a second
 // cluster with the same id after losing its metadata log.
 import path from 'node:path'

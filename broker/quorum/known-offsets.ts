@@ -1,6 +1,6 @@
-// Waits until the other nodes know a committed offset. Otherwise a client that has created a topic could reach a broker
-// that does not know the topic yet. Only nodes that have fetched recently are waited for, so a silent node does not
-// delay responses.
+// Waits until the other nodes know that an offset is committed. Otherwise a client that has created a topic could reach
+// a broker that does not know the topic yet. Only nodes that have fetched recently are waited for, so a silent node
+// does not delay responses.
 import type { Offset } from '../../protocol/types.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'

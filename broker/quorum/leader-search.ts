@@ -84,12 +84,12 @@ export class LeaderSearch {
     if (errorCode !== ErrorCode.NONE || !partition) return `it responds with ${errorName(errorCode)}`
     const { leaderId, leaderEpoch: epoch } = partition.currentLeader
     if (epoch < 0) return 'it is not a controller listener'
-    // Do not pass a newer epoch without a leader to the quorum: its election may fail, and the previous leader may then
-    // continue to lead.
+    // Do not tell the quorum about a newer epoch that has no leader: the election in that epoch may fail, and the
+    // previous leader may then continue to lead.
     if (leaderId < 0) return 'it knows no leader'
     if (leaderId === nodeId) return `its leader has this node's id, ${nodeId}`
     // Ignore this leader if a static voter has this node's id, because the leader would mistake this observer's fetches
-    // for that voter's.
+    // for the fetches of that voter.
     if (quorum.voterSet.kraftVersion === 0 && nodeEndpoints.some(each => each.nodeId === nodeId)) {
       return `it knows a voter with this node's id, ${nodeId}: change node.id, or set controller.quorum.voters`
     }

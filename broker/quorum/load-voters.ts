@@ -25,8 +25,8 @@ export interface LoadOptions {
   readonly log: Log
   readonly files: Files
   readonly setup: QuorumSetup
-  /** Files that may contain the first records of a new cluster. The first file that has records is used. Only the first
-   *  file of the list can contain voters. */
+  /** Files that may contain the first records of a new cluster. The first file that has records is used. Voters can
+   *  only be in `bootstrapFiles[0]`. */
   readonly bootstrapFiles: readonly string[]
   /** True if the directory has a meta.properties file, written by an operator or by this node earlier. */
   readonly isFormatted: boolean
@@ -37,7 +37,8 @@ export interface LoadOptions {
 
 export interface LoadedVote {
   readonly stored: StoredVote | null
-  /** False if an earlier process of this voter may have voted or acknowledged records that are lost now. */
+  /** False if an earlier process of this voter may have cast a vote or acknowledged records, and that vote or those
+   *  records are now lost. */
   readonly isFormatted: boolean
 }
 
@@ -56,8 +57,8 @@ export async function loadVoters(
 ): Promise<LoadedVoters> {
   const { files, log, setup } = o
   const { directory } = log.state
-  // True if the cluster has had other voters, and this node has lost its quorum-state file or its log. What remains may
-  // date from when this node was the only voter, and must not be taken as proof that it still is.
+  // True if the cluster has had other voters, and this node has lost its quorum-state file or its log. The remaining
+  // files may date from when this node was the only voter, so they do not prove that it is still the only voter.
   const hasLostPast = (state === null || log.logEndOffset === 0) && (await hasGrowthMark(files, directory))
   const isStatic = batches.length > 0 && batches.every(batch => batch.voters === null)
   const formatted = snapshot || isStatic ? null : await formattedVoters(o)
@@ -109,7 +110,7 @@ function configuredVoters({ configuredVoters, self }: QuorumSetup, state: Quorum
 }
 
 /**
- * Throws if the configured static voters differ from those in the quorum-state file, because voters with different
+ * Throws if the configured static voters differ from the voters in the quorum-state file, because voters with different
  * lists could elect two leaders. On an observer, the list may change.
  */
 function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumState, set: VoterSet): void {
@@ -117,8 +118,8 @@ function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumS
   const known = state.currentVoters
   const isSame = known.length === configured.length && configured.every(id => known.includes(id))
   const isObserver = ![...known, ...configured].includes(self.nodeId)
-  // A quorum-state file of version 1 lists no voters. It can occur with static voters if the records that upgraded to
-  // kraft.version 1 were truncated from the log.
+  // A quorum-state file of version 1 lists no voters. A node with static voters can have this file version if the
+  // records that upgraded to kraft.version 1 were truncated from the log.
   if (state.version === 0 ? isSame || isObserver : !isOnlyVoter(set, self)) return
   const named = state.version === 0 ? `the voters [${known}]` : 'voters that change at run time'
   throw new MoldauError(
@@ -127,10 +128,10 @@ function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumS
   )
 }
 
-/** If this node has lost its vote or all of its records and is not the only voter, it counts as a node with an empty
- *  directory, even if meta.properties exists. Otherwise this node could vote for a leader that lacks records which this
- *  node had acknowledged. If the records are lost, the vote is deleted too, because the next start may find some of the
- *  records again. */
+/** If this node is not the only voter and has lost its vote or all of its records, the node counts as a node with an
+ *  empty directory, even if meta.properties exists. Otherwise this node could vote for a leader that lacks records
+ *  which this node had acknowledged. If the records are lost, the vote is deleted too, because the next start may find
+ *  some of the records again. */
 export async function loadVote(
   o: LoadOptions,
   stored: StoredVote | null,

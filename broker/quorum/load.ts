@@ -1,6 +1,6 @@
 // Loads the metadata from the disk: the newest valid snapshot and the log after it. On a single voter, the whole log is
 // committed. With several voters, the log may end with uncommitted records, and this node learns only from a leader
-// which of them are committed.
+// which records are committed.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { checkFeatures } from '../../replication/controller/features.ts'
@@ -68,8 +68,8 @@ export async function loadBootstrap(files: Files, paths: readonly string[]): Pro
   return records
 }
 
-/** Called if the log ends before the snapshot does. With several voters, this happens if the node dies after it has
- *  received the snapshot from a leader, and before it has emptied the log to continue at the end of the snapshot
+/** Called if the log ends before the snapshot does. With several voters, this happens if the node dies after receiving
+ *  the snapshot from a leader, but before emptying the log to continue at the end of the snapshot
  *  (KafkaMetadataLog.scala). A single voter receives no snapshots, so in that case the log is damaged. */
 async function beginAtSnapshot(log: Log, endOffset: Offset, isAlone: boolean): Promise<void> {
   if (isAlone) {
@@ -97,7 +97,7 @@ async function* batchesFrom(log: Log, from: Offset): AsyncGenerator<MetadataBatc
   }
 }
 
-/** Validates the batches. After a clean stop, the metadata log is opened without reading it, so its batches have not
+/** Validates the batches. After a clean stop, the metadata log is opened without being read, so its batches have not
  *  been validated yet. */
 function* soundBatches(log: Log, bytes: Buffer): Generator<MetadataBatch> {
   try {

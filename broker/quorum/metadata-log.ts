@@ -1,6 +1,6 @@
 // The metadata log of this node, and its membership in the quorum. Loads the snapshot and the log, leads or follows as
-// the quorum decides, and deletes records that a snapshot contains. Invariants: the cache contains only committed
-// records. An epoch is on the disk before this node leads, follows or votes in it. This node acknowledges only synced
+// the quorum decides, and deletes records covered by a snapshot. Invariants: the cache contains only committed records.
+// An epoch is on the disk before this node leads, follows or votes in that epoch. This node acknowledges only synced
 // records.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
@@ -151,14 +151,14 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#participant.facts
   }
 
-  /** The cluster id from meta.properties or committed records; null if neither has one. */
+  /** The cluster id from meta.properties or committed records; null if neither contains a cluster id. */
   get clusterId(): Uuid | null {
     return this.#o.clusterId() ?? clusterIdOf(this.cache.image)
   }
 
   /**
-   * The cluster id that a new cluster has to use, because one of the voters already has that id. Null if no voter has
-   * one.
+   * The cluster id that a new cluster has to use, because one of the voters already has that id. Null if no voter has a
+   * cluster id.
    */
   get namedClusterId(): Uuid | null {
     return this.#participant.cluster.forNewCluster
@@ -260,7 +260,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return loadBootstrap(this.#o.files, this.#o.bootstrapFiles)
   }
 
-  /** Writes a snapshot if enough records or time have passed since the last one. */
+  /** Writes a snapshot if enough records were added, or enough time has passed, since the last snapshot. */
   maybeSnapshot(): Promise<void> {
     return this.#snapshots.maybe()
   }

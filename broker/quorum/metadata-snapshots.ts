@@ -1,6 +1,6 @@
-// Snapshots of the metadata log (KIP-630): `<offset>-<epoch>.checkpoint` files beside it. The log may only begin at an
-// offset that a valid snapshot covers. The two newest snapshots are kept, together with all log records that the older
-// one does not contain. A damaged snapshot is renamed at once, so that it is not found again.
+// Snapshots of the metadata log (KIP-630): `<offset>-<epoch>.checkpoint` files in the log's directory. The log may only
+// begin at an offset that a valid snapshot covers. The two newest snapshots are kept, together with all log records
+// that the older snapshot does not cover. A damaged snapshot is renamed at once, so that it is not found again.
 
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -49,13 +49,13 @@ export class MetadataSnapshots {
     this.#logger = logger
   }
 
-  /** The newest valid snapshot; null if there is none. A damaged one is skipped if the log still contains its
-   *  records. */
+  /** The newest valid snapshot; null if there is none. A damaged snapshot is skipped if the log still contains the
+   *  records that the snapshot covers. */
   async newest(logStartOffset: Offset): Promise<LoadedSnapshot | null> {
     this.#ids = await this.#list()
     for (const id of this.#ids) {
       const name = snapshotName(id)
-      // An older snapshot cannot be used, because the log no longer contains the records that follow it.
+      // An older snapshot cannot be used, because the log no longer contains the records that follow that snapshot.
       if (id.endOffset < logStartOffset) break
       const bytes = await this.#files.readFile(path.join(this.#directory, name))
       if (bytes === null) continue
@@ -97,7 +97,8 @@ export class MetadataSnapshots {
     return this.#ids[1]?.endOffset ?? 0
   }
 
-  /** Stores a complete snapshot of this node or of the leader. The snapshot is durable when the promise resolves. */
+  /** Stores a complete snapshot, created by this node or fetched from the leader. The snapshot is durable when the
+   *  promise resolves. */
   async keep(id: SnapshotId, bytes: Uint8Array): Promise<void> {
     await this.#files.writeFileAtomically(this.#file(id), bytes)
     this.#ids = await this.#list()
@@ -116,7 +117,7 @@ export class MetadataSnapshots {
     return this.#ids.at(-1)
   }
 
-  /** `listener` is called when a snapshot is found to be damaged, so that a new one can be written. */
+  /** `listener` is called when a snapshot is found to be damaged, so that a new snapshot can be written. */
   onDamaged(listener: () => void): void {
     this.#onDamaged = listener
   }

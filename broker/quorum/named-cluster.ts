@@ -1,7 +1,7 @@
 // Collects the cluster ids that voters report before any metadata is committed. An operator may have set the cluster id
 // on some nodes only, by formatting their directories or in their configuration. The other nodes have to accept that
-// id, because the nodes that have an id refuse any other. Invariant: a new cluster gets the id that one of its voters
-// has, and does not start if voters have different ids.
+// id, because the nodes that have an id refuse any other id. Invariant: a new cluster gets the id that one of its
+// voters has, and does not start if voters have different ids.
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Logger } from '../runtime/logger.ts'
 
@@ -27,7 +27,8 @@ export class NamedCluster {
     return this.#o.own()
   }
 
-  /** The id that this node reports to others. Null if this node knows no id, or if the voters report different ones. */
+  /** The id that this node reports to other nodes. Null if this node knows no id, or if the voters report different
+   *  ids. */
   get clusterId(): Uuid | null {
     return this.own ?? this.#heard
   }
@@ -51,8 +52,8 @@ export class NamedCluster {
   hear(voter: BrokerId, clusterId: Uuid | null): void {
     const { voters } = this.#o
     if (this.own !== null || !voters.includes(voter)) return
-    // A voter that reported a cluster id before may now report none: its directory was replaced, or it knew the id only
-    // from other voters, which now disagree.
+    // A voter that reported a cluster id before may now report none: either its directory was replaced, or it had only
+    // learned the id from other voters and those voters now disagree.
     if (clusterId === null) this.#named.delete(voter)
     else this.#named.set(voter, clusterId)
     this.#agreed = this.#named.size === 0 ? null : (this.#heard ?? this.#agreed)

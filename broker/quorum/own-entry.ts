@@ -1,7 +1,7 @@
 // Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader.
-// With controller.quorum.auto.join.enable, an observer removes the voter with its own node id and an earlier directory,
-// and then adds itself. A process joins only once, so that it does not add itself again after an operator has removed
-// it.
+// With controller.quorum.auto.join.enable, an observer removes any voter that has the observer's node id but an earlier
+// directory id, and then adds itself. A process joins only once, so that the node does not rejoin after an operator has
+// removed it from the voters.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
@@ -50,7 +50,7 @@ export class OwnEntry {
   /** The last voter set in which this node's entry needed no change. */
   #accepted: VoterSet | null = null
   #hasJoined = false
-  /** True during a request and the pause after it. */
+  /** True during a request and during the pause that follows the request. */
   #isBusy = false
   #isStopped = false
   #timer: Timer | null = null

@@ -91,9 +91,9 @@ export class Participant {
   readonly #ownEntry: OwnEntry
   readonly #o: ParticipantOptions
   readonly #follower: QuorumFollower
-  /** Voters that last reported a different cluster id. Cleared when this node is elected or a leader accepts its fetch,
-   *  because a majority of the voters then belongs to this node's cluster. Otherwise a report would still count after
-   *  weeks, although the voter's directory may have been corrected since then. */
+  /** The voters whose latest report had a different cluster id. Cleared when this node is elected or a leader accepts
+   *  its fetch, because a majority of the voters then belongs to this node's cluster. Otherwise a report would still
+   *  count after weeks, although the voter's directory may have been corrected since then. */
   readonly #foreign = new Set<BrokerId>()
   #view: QuorumView
   #loggedVoters: VoterSet
@@ -127,8 +127,8 @@ export class Participant {
     this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests })
     this.#search = new LeaderSearch({
       ...parts,
-      // If most controllers report another cluster id, only an observer fails here. A voter detects a wrong cluster id
-      // from its Vote responses.
+      // If most controllers report another cluster id, this callback stops the node only if it is an observer. A voter
+      // detects a wrong cluster id from its Vote responses.
       onForeign: address => isSelfVoter(quorum) || this.#fail(this.#foreignTo(`the controller at ${address}`))
     })
     this.#follower = new QuorumFollower({
@@ -217,8 +217,8 @@ export class Participant {
   #markGrowth(): void {
     const { files, log } = this.#o
     const { isController, voterSet } = this.quorum
-    // End offset 0 means that the voter set comes from the settings or from `format`, not from the log. Such a set
-    // needs no marker.
+    // End offset 0 means that the voter set comes from the settings or from `format`, not from the log. That voter set
+    // needs no marker file (growth-mark.ts).
     if (this.#isGrowthMarked || !isController || voterSet.endOffset === 0 || isOnlyVoter(voterSet, this.quorum)) return
     this.#isGrowthMarked = true
     this.runner.run(() => writeGrowthMark(files, log.directory).then(() => []))
@@ -313,17 +313,17 @@ export class Participant {
   }
 
   /**
-   * Called when a voter has reported another cluster id. If most voters have done so, this node has the wrong directory
-   * and stops. A report by a single voter proves nothing, because the voter itself may have the wrong directory. That
-   * is true even if the reporting voter was the last leader.
+   * Called when a voter has reported another cluster id. If most voters have reported another id, this node has the
+   * wrong directory and stops. A report by a single voter proves nothing, because the voter itself may have the wrong
+   * directory. A single report is not enough even if the reporting voter was the last leader.
    */
   #isForeignTo(voter: BrokerId): void {
     const { logger } = this.#o
     if (this.#foreign.has(voter)) return
     this.#foreign.add(voter)
     logger.warn({ voter, clusterId: this.cluster.clusterId }, 'voter-of-another-cluster')
-    // A new node has no cluster id of its own (`own` is null). It does not fail, but adopts the cluster id of the other
-    // voters.
+    // A new node has no cluster id of its own (`own` is null). The node does not fail, but adopts the cluster id of the
+    // other voters.
     const isAlone = isSelfVoter(this.quorum) && this.#foreign.size > this.voters.length / 2
     if (isAlone && this.cluster.own !== null) this.#fail(this.#foreignTo(`voter ${voter}`))
   }

@@ -1,6 +1,6 @@
 // Connections to the other controllers. Each address has one connection for fetches, whose responses may be delayed,
-// and another connection for requests that must not wait for fetches.
-// Responses become inputs of the quorum. If a request gets no response, the quorum decides whether to repeat it.
+// and another connection for requests that must not wait for fetches. Responses become inputs of the quorum. If a
+// request gets no response, the quorum decides whether to repeat the request.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
@@ -98,7 +98,7 @@ export class QuorumPeers {
   }
 
   /** Returns true if the voter's process is certainly dead, because its address refuses connections. A missing response
-   *  does not prove that. */
+   *  does not prove that the process is dead. */
   async isGone(nodeId: BrokerId): Promise<boolean> {
     const address = this.#o.addresses.of(nodeId)
     return address !== null && (await probe(this.#o.network, this.#o.clock, address, PROBE_MS)) === 'refused'
@@ -152,7 +152,7 @@ export class QuorumPeers {
     }
   }
 
-  /** Resolves when the request was answered, or failed. */
+  /** Resolves when the request has been answered or has failed. */
   async end({ to, epoch, preferredSuccessors }: Send<'send-end'>): Promise<void> {
     const { nodeId, cluster } = this.#o
     const preferredCandidates = preferredSuccessors.map(candidateId => ({

@@ -1,6 +1,6 @@
-// The metadata log, with the functions that the quorum needs to compare it with other logs: its end, its epochs, and
-// whether it contains a given offset and epoch (raft/.../ReplicatedLog.java, core/.../KafkaMetadataLog.scala). The
-// epoch at the start of the log comes from a snapshot.
+// The metadata log, with the functions that the quorum needs to compare this log with other logs: the log's end, its
+// epochs, and whether it contains a given offset and epoch (raft/.../ReplicatedLog.java,
+// core/.../KafkaMetadataLog.scala). The epoch at the start of the log comes from a snapshot.
 
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
@@ -17,7 +17,7 @@ export type Verdict =
   /** The log no longer contains the records that the follower needs next, so the follower has to fetch this
    *  snapshot. */
   | { readonly kind: 'snapshot'; readonly id: SnapshotId }
-  /** The follower needs a snapshot, but there is no valid one yet. It has to ask again later. */
+  /** The follower needs a snapshot, but there is no valid snapshot yet. The follower has to ask again later. */
   | { readonly kind: 'later' }
 
 export class QuorumLog {
@@ -72,7 +72,7 @@ export class QuorumLog {
     const { leaderEpoch, endOffset } = log.epochs.endOffsetFor(epoch, log.logEndOffset)
     if (leaderEpoch < 0) return { epoch: this.lastEpoch, endOffset: log.logEndOffset }
     const { earliest } = snapshots
-    // The epoch ends where the earliest snapshot ends, so its records are in that snapshot.
+    // The epoch ends where the earliest snapshot ends, so the epoch's records are in that snapshot.
     if (earliest && endOffset === earliest.endOffset && leaderEpoch === epoch) return earliest
     return { epoch: leaderEpoch, endOffset }
   }

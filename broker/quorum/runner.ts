@@ -1,6 +1,6 @@
 // Runs the pure quorum logic in order. All inputs of a job are handled before the next job begins, and all effects of
 // an input are performed before the next input. Slow work, such as writing the quorum-state file or truncating the log,
-// delays everything after it. So no decision is based on a log or a vote that is about to change.
+// delays all later work. So no decision is based on a log or a vote that is about to change.
 import { type Effect, type Input, nextDeadlineMs, type Quorum, step } from '../../replication/quorum/step.ts'
 import type { Clock, Random, Timer } from '../runtime/clock.ts'
 import type { Stalls } from '../runtime/stalls.ts'
@@ -57,7 +57,7 @@ export class QuorumRunner {
     return new Promise(resolve => this.#waiting.push(resolve))
   }
 
-  /** Drops all waiting jobs, inputs and effects. The one in progress is finished. */
+  /** Drops all waiting jobs, inputs and effects. Work that is already in progress runs to completion. */
   stop(): void {
     this.#isStopped = true
     this.#jobs = []
@@ -129,7 +129,7 @@ export class QuorumRunner {
 
   /**
    * Sets the timer for the next deadline. A deadline usually only moves to a later time. In that case the old timer
-   * stays and is set again when it fires, because that is cheaper than replacing the timer at each change.
+   * stays and is set again when it fires, which is cheaper than replacing the timer at each change.
    */
   #arm(): void {
     const { clock, quorum } = this.#o

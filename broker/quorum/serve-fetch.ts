@@ -37,7 +37,7 @@ export interface ServedQuorum {
   readonly clock: Clock
   readonly clusterId: () => Uuid | null
   readonly view: () => QuorumView
-  /** Called when the request of a voter has this cluster's id. */
+  /** Called when a voter's request contains this cluster's id. */
   readonly onOwn: (voter: BrokerId) => void
 }
 
@@ -62,7 +62,7 @@ export class QuorumServer {
     this.#o = o
   }
 
-  /** Answers the waiting fetches of all replicas for which there is something new. */
+  /** Answers each waiting fetch for which there is something new to send. */
   wake(): void {
     for (const wake of [...this.#parked]) wake()
   }
@@ -132,7 +132,7 @@ export class QuorumServer {
       const unalignedRecords = await log.snapshots.read(snapshotId, position, wanted)
       return answer({ errorCode: ErrorCode.NONE, size, position, unalignedRecords })
     } catch (error) {
-      // The snapshot was deleted between two reads, because there is a newer one.
+      // The snapshot was deleted between two reads, because there is a newer snapshot.
       if (!isFailure(error, 'ERR_STORAGE')) throw error
       return answer({ errorCode: ErrorCode.SNAPSHOT_NOT_FOUND })
     }
@@ -148,8 +148,8 @@ export class QuorumServer {
   }
 
   /**
-   * The endpoints of the leader and of all static voters. They let a node that has no list of static voters detect that
-   * a voter already uses its node id.
+   * The endpoints of the leader and of all static voters. With these endpoints, a node that has no list of static
+   * voters can detect that its node id is already taken by a voter.
    */
   #nodeEndpoints() {
     const { addresses, quorum, view } = this.#o
@@ -199,7 +199,7 @@ export class QuorumServer {
 
   /**
    * Returns true if the replica does not know the leader's current high watermark. Always false for a replica that does
-   * not support KIP-1166, because such a replica does not send its high watermark.
+   * not support KIP-1166, because that replica does not send its high watermark.
    */
   #hasNews({ highWatermark }: FetchPartition): boolean {
     return highWatermark < toldHighWatermark(this.#o.quorum)

@@ -7,7 +7,7 @@ import type { Address } from '../net/network.ts'
 export interface QuorumSetup {
   /** The entry that this node has, or would have, in a set of voters. */
   readonly self: Voter
-  /** The listeners without a configured host. In `self`, they have this machine's host name. */
+  /** The listeners without a configured host. In `self`, these listeners have this machine's host name. */
   readonly hostlessListeners: readonly string[]
   readonly isController: boolean
   /** The name of the listener on which this node connects to other controllers. */
@@ -26,7 +26,8 @@ export function quorumSetupOf(
   advertised: readonly VoterEndpoint[]
 ): QuorumSetup {
   const { bootstrapServers, controllerListener: name, hasOtherNodes, isController, nodeId, voters } = config
-  // Prefer this node's address in controller.quorum.voters: the other voters use it, and it may be a forwarded port.
+  // Prefer this node's address in controller.quorum.voters: the other voters use that address, and its port may be a
+  // forwarded port.
   const listed = hasOtherNodes ? voters.find(each => each.nodeId === nodeId) : undefined
   const endpoints = advertised.map(each => (listed && each.name === name ? { ...listed, name } : each))
   return {

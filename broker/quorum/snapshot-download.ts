@@ -1,5 +1,5 @@
 // Fetches a snapshot from the leader in parts (KIP-630), until all bytes that the leader announced have arrived. The
-// caller checks the whole snapshot before it creates the file.
+// caller checks the whole snapshot before creating the file.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'

@@ -1,6 +1,6 @@
 // Decides when this node writes a snapshot of its committed metadata: after a number of bytes, or after some time with
-// new records (KIP-630). Every node does this. The two newest snapshots are kept, and log records that the older of
-// them contains are deleted.
+// new records (KIP-630). Every node writes snapshots. The two newest snapshots are kept, and the log records covered by
+// the older snapshot are deleted.
 import type { Offset } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../storage/log/retention.ts'
@@ -32,7 +32,8 @@ export class SnapshotSchedule {
   #lastTimestamp = 0
   #writing: Promise<void> | null = null
   #isHeld = false
-  /** True if a snapshot was found to be damaged. A new one is then written before the limits are reached. */
+  /** True if a snapshot was found to be damaged. A new snapshot is then written without waiting for the size or time
+   *  limit. */
   #isNeeded = false
   #timer: Timer | null = null
 
@@ -82,7 +83,7 @@ export class SnapshotSchedule {
     const covered = this.#isNeeded ? log.log.logStartOffset : this.#endOffset
     if (this.#writing || this.#isHeld || cache.endOffset <= covered) return
     // Write no snapshot during a metadata transaction: the image does not contain the transaction's records yet, so the
-    // snapshot would lack them.
+    // snapshot would lack these records.
     if (cache.image.isInTransaction) return
     const isDue = this.#isNeeded || clock.monotonicMs() - this.#lastMs >= snapshotIntervalMs()
     if (!isDue && this.#bytesSince < snapshotBytesMax()) return

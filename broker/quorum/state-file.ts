@@ -1,6 +1,6 @@
 // The file quorum-state: epoch, leader and vote of this node in Kafka's format. The file's format version equals
-// kraft.version. A vote is on the disk before it is sent, so that this node never votes for two candidates in one
-// epoch.
+// kraft.version. A vote is written to the disk before being sent, so that this node never votes for two candidates in
+// one epoch.
 import path from 'node:path'
 import { formatQuorumState, parseQuorumState, type QuorumState } from '../../protocol/cluster/quorum-state.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'

@@ -1,5 +1,5 @@
-// The batches of this node's log that are not committed yet. Each batch is decoded once, when it is appended, fetched
-// or loaded. It is removed when the high watermark passes it, or when the log is truncated.
+// The uncommitted batches in this node's log. Each batch is decoded once, when it is appended, fetched or loaded. A
+// batch is removed when the high watermark passes it, or when the log is truncated.
 
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'

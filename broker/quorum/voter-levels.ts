@@ -1,4 +1,4 @@
-// Asks the other voters for the highest metadata.version that each of them supports. A new cluster needs to know this
+// Asks the other voters for the highest metadata.version that each of them supports. A new cluster needs these versions
 // before it writes its first record, because a voter of an earlier release could not read a higher version.
 import { isFailure } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'

@@ -1,6 +1,6 @@
 // The leader's side of AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter and the upgrade of kraft.version (KIP-853). A
 // request waits until the quorum allows its change, and then until the change is committed. Invariant: the decision,
-// the append and the switch to the new set are one job of the runner, so no other change comes between them.
+// the append and the switch to the new set are one job of the runner, so no other change comes between these steps.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
@@ -36,8 +36,8 @@ export interface VoterRequestsOptions {
 }
 
 /**
- * The maximum time that a request may wait. It is short, because the forwarding broker's other requests are queued
- * behind this one on the same connection.
+ * The maximum time that a request may wait. The limit is short, because the forwarding broker's other requests are
+ * queued behind this request on the same connection.
  */
 export const CHANGE_LIMIT_MS = 5000
 const LISTENERS_MAX = 16

@@ -8,8 +8,8 @@ import { SampledRate, type Window } from './rates.ts'
 import { CREATION_RATE, type ThrottleCounts } from './throttle-counts.ts'
 
 /**
- * A waiting connection uses a file descriptor. So at most this many wait to be accepted on each listener, and at most
- * this many wait to be closed. Further connections are closed at once.
+ * A waiting connection uses a file descriptor. So at most this many connections wait to be accepted on each listener,
+ * and at most this many connections wait to be closed. Further connections are closed at once.
  */
 export const WAITING_MAX = 256
 
@@ -28,7 +28,7 @@ type Decide = (isAdmitted: boolean) => void
 interface Queue {
   readonly listener: string
   readonly rate: SampledRate
-  /** The connections that wait to be accepted. Only the first of them has been counted in the rates. */
+  /** The connections that wait to be accepted. Only the first connection has been counted in the rates. */
   readonly waiting: Decide[]
 }
 
@@ -51,7 +51,8 @@ export class ConnectionRates {
   }
 
   admit(address: string, listener: string): boolean | Promise<boolean> {
-    // Check the per-address limit first, so that connections which it refuses do not count against the broker's limit.
+    // Check the per-address limit first, so that connections refused by that limit do not count against the broker's
+    // limit.
     const refusalMs = this.#chargeAddress(address, listener)
     if (refusalMs > 0) return this.#refuseAfter(refusalMs)
     const queue = this.#queueOf(listener)

@@ -1,5 +1,6 @@
-// Recognises the requests that brokers send to each other. They are never throttled, because delayed replication or
-// elections would affect all clients. Any client can send such a request, so the sender also needs ClusterAction.
+// Recognises the requests that brokers send to each other. These requests are never throttled, because delayed
+// replication or elections would affect all clients. Any client can send the same requests, so a request is exempt only
+// if its sender has ClusterAction.
 
 import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { addPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'

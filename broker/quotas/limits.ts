@@ -1,5 +1,5 @@
-// Finds the quota that applies to a client or an address, and the clients that share it (KIP-55). Each kind of quota is
-// looked up separately, so the limits of one client may come from different entities.
+// Finds the quota that applies to a client or an address, and the clients that share this quota (KIP-55). Each kind of
+// quota is looked up separately, so the limits of one client may come from different entities.
 import { addressOf } from '../../protocol/address-ranges.ts'
 import { ADDRESS_QUOTA, type ClientQuota, type QuotaEntity } from '../../replication/controller/client-quotas.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -44,7 +44,8 @@ export class Limits {
 
   /**
    * Finds a client's limit by Kafka's eight levels of precedence. The user is matched first, then the client id. For
-   * each of them, an exact name takes precedence over the default, and the default over an entity without that part.
+   * both the user and the client id, the order of precedence is: an exact name, the default, an entity without that
+   * part.
    */
   ofClient(quota: ClientQuota, client: Client): Limit | null {
     const byUser = this.#ofClients.get(quota)

@@ -15,8 +15,8 @@ const PERCENT_PER_MS = 0.1
 
 export interface MeteredContext extends RequestContext {
   /**
-   * Set for a Fetch request whose client has a consumer_byte_rate. If it returns true, the response must contain no
-   * records.
+   * Set for a Fetch request whose client has a consumer_byte_rate. If this function returns true, the response must
+   * contain no records.
    */
   isOverQuota?: () => boolean
 }
@@ -32,7 +32,8 @@ export class MeteredRequest {
   #isTimed = true
   /** True if the records of a Fetch response were left out. */
   #isWithheld = false
-  /** The quotas that have throttled this request. Each is counted once, although time is charged in several parts. */
+  /** The quotas that have throttled this request. Each quota is counted once, although time is charged in several
+   *  parts. */
   readonly #exceeded: RateQuota[] = []
 
   constructor(
@@ -81,7 +82,8 @@ export class MeteredRequest {
     this.#charge('request_percentage', (this.#clock.monotonicMs() - sinceMs) * PERCENT_PER_MS)
   }
 
-  /** Returns the response with its throttle time. The next call of `chargeTime` charges the time for encoding it. */
+  /** Returns the response with its throttle time. The next call of `chargeTime` charges the time for encoding the
+   *  response. */
   withThrottleTime(body: { readonly throttleTimeMs?: number }): object {
     const { mutes } = this.#quotas
     this.chargeTime()
@@ -89,7 +91,7 @@ export class MeteredRequest {
     const hasRecords = this.#api.key === fetch.key || this.#api.key === shareFetch.key
     if (hasRecords) this.#charge('consumer_byte_rate', recordBytesOf(body))
     // A throttle time that is already in the response comes from the controller. The controller cannot mute the
-    // client's connection, so it is muted here.
+    // client's connection, so this broker mutes the connection.
     mutes.mute(this.#connection, this.#context, body.throttleTimeMs ?? 0)
     // If the records were withheld, the throttle time must be at least 1 ms: the Java consumer accepts a response
     // without its partitions only if the response is throttled.

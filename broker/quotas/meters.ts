@@ -2,7 +2,8 @@
 // are limited. A client whose measurement was dropped starts again with an unused quota.
 import { createHash } from 'node:crypto'
 
-/** A measurement is kept until at least this many other keys were used after it. At most twice as many are kept. */
+/** A measurement is kept until at least this many other keys have been used since its last use. At most twice this
+ *  number of measurements are kept. */
 export const GENERATION_SIZE = 10_000
 const KEY_LENGTH_MAX = 200
 

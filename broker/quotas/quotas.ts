@@ -91,19 +91,19 @@ export class Quotas {
     if (amount > 0) rate.add(amount, nowMs)
     const throttleMs = rate.throttleMs(limit.value, nowMs)
     // Cap the throttle time for request_percentage at one sample (KIP-124). A pause of this process counts as request
-    // time, and would otherwise block a client for long.
+    // time, and would otherwise block a client for a long time.
     return quota === 'request_percentage' ? Math.min(throttleMs, this.#window.sampleMs) : throttleMs
   }
 
-  /** What the client can use now without being throttled; null if it has no such quota. */
+  /** What the client can use now without being throttled; null if the client has no quota of this kind. */
   remaining(quota: RateQuota, client: Client): number | null {
     const limit = this.#limits.ofClient(quota, client)
     return limit && this.#rates[quota].of(limit.sharingKey).remaining(limit.value, this.#o.clock.monotonicMs())
   }
 
   /**
-   * A strict quota refuses topics while it is exceeded, and throttles only if it has refused a topic. A permissive
-   * quota accepts all topics, and throttles afterwards (KIP-599).
+   * While a strict quota is exceeded, topics are refused; the client is throttled only if a topic was refused. A
+   * permissive quota accepts all topics, and throttles afterwards (KIP-599).
    */
   mutationsOf(client: Client, mode: 'strict' | 'permissive'): Mutations {
     const limit = this.#limits.ofClient('controller_mutation_rate', client)
@@ -164,8 +164,8 @@ export class Quotas {
       addressLimit: (address, listener) => (ofControllers.has(listener) ? null : this.#limits.ofAddress(address)),
       brokerLimit: listener => (exempt.has(listener) ? null : limitOf(config.get(CREATION_RATE))),
       listenerLimit: listener => {
-        // A listener's limit applies in addition to the broker-wide limit, so it does not inherit the broker-wide
-        // value.
+        // A listener's limit applies in addition to the broker-wide limit, so a listener does not inherit the
+        // broker-wide value.
         const [ownKey = ''] = namesFor(listener, CREATION_RATE)
         return limitOf(Number(config.textOf(ownKey) ?? UNLIMITED_RATE))
       }

@@ -50,7 +50,7 @@ export class SampledRate {
     return (perSecond * this.#spanMs(nowMs)) / 1000 - used
   }
 
-  /** How long the client has to pause, assuming that it uses the amount `planned` in addition to what was measured. */
+  /** How long the client has to pause, if `planned` is added to its measured usage. */
   throttleMs(perSecond: number, nowMs: number, planned = 0): number {
     return throttleMsOf(planned - this.remaining(perSecond, nowMs), perSecond)
   }

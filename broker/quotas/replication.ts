@@ -1,7 +1,8 @@
 // Limits the rate at which replicas catch up (KIP-73). A broker has one throttle for what it sends as a leader, and one
-// for what it fetches as a follower. Each throttle has two limits. One is set by the operator, for the replicas that
-// topics list as throttled. The other is set by `moldau cluster balance`, for the replicas that this command is adding.
-// In-sync replicas are neither limited nor counted, so the traffic of clients cannot use up a limit.
+// for what it fetches as a follower. Each throttle has two limits. The operator sets the first limit, which applies to
+// the replicas that topic settings list as throttled. The second limit is set by `moldau cluster balance`, and applies
+// to the replicas that this command is adding. In-sync replicas are neither limited nor counted, so the traffic of
+// clients cannot use up a limit.
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -28,7 +29,7 @@ export class ByteLimit {
     this.#bucket = new TokenBucket({ samples: 1, sampleMs: burstMs })
   }
 
-  /** The time after which `reserve` should be tried again; 0 if it succeeds now. */
+  /** The time after which `reserve` should be tried again; 0 if `reserve` would succeed now. */
   get waitMs(): number {
     if (this.perSecond === 0) return WAIT_MS_MAX
     return Math.min(WAIT_MS_MAX, this.#bucket.throttleMs(this.perSecond, this.#clock.monotonicMs()))
@@ -81,7 +82,7 @@ export class ReplicationThrottle {
 
   /**
    * The limit that applies to this follower's replica, or null if it is not throttled. If both limits apply, the lower
-   * one is returned.
+   * limit is returned.
    */
   limitOf({ topic, partition }: TopicPartition, followerId: BrokerId): ByteLimit | null {
     if (!this.isActive) return null

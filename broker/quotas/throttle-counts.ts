@@ -1,5 +1,5 @@
-// Counts for /metrics how often and how long each kind of quota has throttled, and logs the throttled client. The counters
-// have no client names, because clients could then create any number of time series.
+// Counts how often and for how long each kind of quota has throttled clients (for /metrics), and logs each throttled
+// client. The counters have no client names, because clients could then create any number of time series.
 import { ADDRESS_QUOTA, CLIENT_QUOTAS } from '../../replication/controller/client-quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'

@@ -94,7 +94,7 @@ export function securedNetwork(plain: Network, { tls, credentials, onRefused }: 
       return {
         async run(send) {
           // Without SASL, send ApiVersions to test the connection: in TLS 1.3, a client learns that its certificate was
-          // refused only when it reads a response.
+          // refused only when the client reads a response.
           if (credentials === null) return void (await send(apiVersions, 0, {}))
           const startMs = clock.monotonicMs()
           dueMs = startMs + ((await logIn(credentials(), send)) || Number.POSITIVE_INFINITY) * SESSION_PART
@@ -134,7 +134,7 @@ export function actingFor(network: Network, caller: Caller): Network {
   return { listen: (...all) => network.listen(...all), connect: (host, port) => network.connect(host, port), loginAt }
 }
 
-/** Returns the lifetime of the session. 0 means that it does not end. */
+/** Returns the lifetime of the session. 0 means that the session never expires. */
 async function logIn({ mechanism, client }: Credentials, send: Send): Promise<number> {
   const { errorCode, mechanisms } = await send(saslHandshake, 1, { mechanism })
   if (errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM) {

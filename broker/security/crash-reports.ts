@@ -1,5 +1,5 @@
-// Node's diagnostic reports (--report-uncaught-exception and others) contain the command line and the environment. They
-// are switched off if either contains a secret setting.
+// Node's diagnostic reports (--report-uncaught-exception and others) contain the command line and the environment. The
+// reports are switched off if the command line or the environment contains a secret setting.
 import type { BrokerConfig } from '../config/config.ts'
 import { mayBeSecret } from '../config/sources.ts'
 import { brokerSettings } from '../config/table.ts'
@@ -12,8 +12,8 @@ export function keepSecretsOutOfReports(config: BrokerConfig, logger: Logger): v
   const secrets = [...Object.keys(brokerSettings), ...config.prefixedKeys].filter(
     key => mayBeSecret(key) && config.isGiven(key)
   )
-  // With config providers, even a secret in the settings file counts as exposed, because a provider may have read its
-  // value from the environment.
+  // With config providers, even a secret in the settings file counts as exposed, because a provider may have read the
+  // secret from the environment.
   const exposed = secrets.find(key => !isInFile(key) || config.get('config.providers').length > 0)
   if (exposed === undefined) return
   report.reportOnFatalError = report.reportOnSignal = report.reportOnUncaughtException = false

@@ -1,6 +1,6 @@
 // Reads the users with which a cluster begins: the arguments of `moldau format --add-scram`, and the setting
-// moldau.first.users. The form is that of Kafka's storage tool: `SCRAM-SHA-512=[name=admin,password=secret]`. Errors never
-// quote the text, because it contains passwords.
+// moldau.first.users. The form is that of Kafka's storage tool: `SCRAM-SHA-512=[name=admin,password=secret]`. Errors
+// never quote the text, because the text contains passwords.
 import { randomBytes } from 'node:crypto'
 import { credentialOf, isScram, MIN_ITERATIONS, SCRAM, SCRAM_MECHANISMS, saltPassword } from '../../protocol/scram.ts'
 import { credentialFault } from '../../replication/controller/scram-users.ts'

@@ -1,4 +1,4 @@
-// The SASL mechanisms of one listener, with the users and token validators that its settings name.
+// The SASL mechanisms of one listener, with the users and token validators that are configured for the listener.
 import { randomBytes } from 'node:crypto'
 import { credentialOfPassword, isScram, type ScramMechanism } from '../../protocol/scram.ts'
 import type { BrokerConfig, Listener } from '../config/config.ts'
@@ -65,8 +65,8 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
 }
 
 /**
- * The SASL setup for a controller listener that this node connects to but does not serve. It has this node's own login,
- * and accepts no user.
+ * The SASL setup for a controller listener that this node connects to but does not serve. The setup contains this
+ * node's own login, and accepts no incoming logins.
  */
 async function outgoingSasl({ name }: Listener, parts: SaslParts): Promise<ListenerSasl> {
   const key = 'sasl.mechanism.controller.protocol'
@@ -79,7 +79,7 @@ async function outgoingSasl({ name }: Listener, parts: SaslParts): Promise<Liste
 
 /**
  * Returns the account lookup for a listener. Controllers must log in to each other before they can read the users from
- * the metadata. So a controller listener also accepts the account with which this node logs in, which `own` contains.
+ * the metadata. So a controller listener also accepts this node's own login account, which is passed in `own`.
  */
 async function accountsOf(
   mechanism: ScramMechanism,

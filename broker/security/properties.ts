@@ -1,4 +1,4 @@
-// The security settings of a client or of one listener, and the files that they name.
+// The security settings of a client or of one listener, and the files that these settings refer to.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { parseSetting } from '../config/setting.ts'
@@ -27,7 +27,7 @@ export function failSetting(message: string): never {
   throw new MoldauError('ERR_CONFIG', message)
 }
 
-/** Refuses a Java plug-in. Running without it could admit clients that the plug-in would refuse. */
+/** Refuses a Java plug-in. Running without the plug-in could admit clients that the plug-in would refuse. */
 export function checkBuiltIn(properties: Properties, key: BrokerKey): void {
   const name = properties.get(key) ?? ''
   if (name === '' || name.startsWith('org.apache.kafka.common.security.')) return

@@ -1,5 +1,5 @@
-// One listener with TLS, SASL or both: how it authenticates clients, and how this node connects to the listener of the
-// same name on other nodes.
+// One listener with TLS, SASL or both: how the listener authenticates clients, and how this node connects to the
+// listener of the same name on other nodes.
 import type { X509Certificate } from 'node:crypto'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { BrokerConfig, Listener } from '../config/config.ts'
@@ -51,7 +51,8 @@ export class SecureListener {
     this.sasl?.validator?.close()
   }
 
-  /** Applies changed settings and certificate files. If they are unusable, the listener keeps the previous ones. */
+  /** Applies changed settings and certificate files. If the new settings or files are unusable, the listener keeps its
+   *  previous configuration. */
   async refresh(isServing: boolean): Promise<void> {
     const { logger } = this.#o
     const refreshTls = async (): Promise<void> => {
@@ -169,7 +170,7 @@ export class SecureListener {
     this.#credentials = null
   }
 
-  /** Returns null if `config` has the SASL settings that are in use. */
+  /** Returns null if the SASL settings in `config` are the same as the settings in use. */
   async #changedSasl(config: BrokerConfig): Promise<ListenerSasl | null> {
     const { name, protocol } = this.listener
     if (!usesSasl(protocol) || dynamicSaslSettings(config) === this.#saslSettings) return null

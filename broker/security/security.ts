@@ -1,5 +1,5 @@
 // The authentication of one broker: its secure listeners, its own logins at other nodes, and the users that its HTTP
-// server accepts. It follows changes of settings and of certificate files.
+// server accepts. Changed settings and certificate files are applied while the broker runs.
 import { isFailure } from '../../protocol/failure.ts'
 import { SCRAM_MECHANISMS } from '../../protocol/scram.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -78,7 +78,7 @@ export class Security {
 
   /**
    * Applies the dynamic settings once the metadata is loaded. From then on, a new certificate is checked against the
-   * one in use before it may replace it.
+   * current certificate before replacing it.
    */
   async loaded(): Promise<void> {
     await this.refresh()
@@ -128,7 +128,7 @@ export class Security {
     return this.#listeners.get(listenerName.toUpperCase())?.tls ?? null
   }
 
-  /** The listeners for users that need neither a login nor a certificate. */
+  /** The listeners on which users need neither a login nor a certificate. */
   get openListeners(): Listener[] {
     return this.#o.config.listeners.filter(listener => {
       const secure = this.#listeners.get(listener.name)
@@ -184,7 +184,7 @@ export class Security {
     return !controller || !this.#o.config.isBroker
   }
 
-  /** Schedules the next poll, and warns once a day of certificates that expire soon. */
+  /** Schedules the next poll, and warns once a day about certificates that expire soon. */
   #afterRefresh(): void {
     const { clock, logger } = this.#o
     this.#timer?.cancel()

@@ -1,5 +1,5 @@
 // Combines the state batches of a share partition. The result does not depend on the order of the writes, so a write
-// that is retried or arrives late cannot undo a newer one (PersisterStateBatchCombiner.java).
+// that is retried or arrives late cannot undo a newer write (PersisterStateBatchCombiner.java).
 import type { Offset } from '../../protocol/types.ts'
 import type { StateBatch } from './persister.ts'
 
@@ -11,7 +11,7 @@ export function combine(
   startOffset: Offset
 ): StateBatch[] {
   const sorted = inOrder(changes)
-  // A state may have thousands of batches. Only those that overlap or adjoin the changes are examined.
+  // A state may have thousands of batches. Only the batches that overlap or adjoin the changes are examined.
   const start = indexAt(stored, startOffset)
   const from = Math.max(start, indexAt(stored, (sorted[0]?.firstOffset ?? 0) - 1))
   const to = Math.max(from, indexAt(stored, (sorted.at(-1)?.lastOffset ?? 0) + 1) + 1)
@@ -67,7 +67,7 @@ function overlay(left: readonly StateBatch[], right: readonly StateBatch[], star
   return result
 }
 
-/** The end of the batch if it contains `offset`, otherwise the offset before the batch. */
+/** The end of the batch if the batch contains `offset`, otherwise the offset before the batch. */
 function unchangedUntil({ firstOffset, lastOffset }: StateBatch, offset: Offset): Offset {
   return firstOffset > offset ? firstOffset - 1 : lastOffset
 }

@@ -1,5 +1,5 @@
-// The share coordinator of this broker. Each partition of __share_group_state has a shard (shard.ts). For each operation,
-// this class checks the share partition and finds its shard.
+// The share coordinator of this broker. Each partition of __share_group_state has a shard (shard.ts). For each
+// operation, this class validates the share partition and finds the responsible shard.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { Coordinator } from '../coordination/coordinator.ts'

@@ -45,8 +45,8 @@ function initialize(
   if (stateEpoch < 0) return invalid('the state epoch is negative')
   if (!isStartOffset(startOffset)) return invalid(`the start offset ${startOffset} is invalid`)
   if (state && stateEpoch < state.stateEpoch) return refused(ErrorCode.FENCED_STATE_EPOCH)
-  // The same state epoch means a retried or delayed request. Ignore it, so that it does not discard what was written
-  // since the original request.
+  // A request with the current state epoch is a retry or was delayed. Ignore the request, so that it does not discard
+  // what was written since the original request.
   if (stateEpoch === state?.stateEpoch) return { records: [], response: DONE }
   const next: ShareState = {
     key,
@@ -73,7 +73,7 @@ function write(state: ShareState, request: StateWrite, facts: Facts): Decided {
   const { leaderEpoch, stateEpoch, startOffset, stateBatches } = request
   if (leaderEpoch < 0 || stateEpoch < 0) return invalid('the leader epoch or the state epoch is negative')
   if (leaderEpoch < state.leaderEpoch) return refused(ErrorCode.FENCED_LEADER_EPOCH)
-  // A higher state epoch is fenced too, because it can only belong to a deleted group of the same name.
+  // A higher state epoch is fenced too, because a higher epoch can only belong to a deleted group of the same name.
   if (stateEpoch !== state.stateEpoch) return refused(ErrorCode.FENCED_STATE_EPOCH)
   if (!isStartOffset(startOffset)) return invalid(`the start offset ${startOffset} is invalid`)
   if (!stateBatches.every(isValid)) return invalid('a state batch has an invalid range, state or delivery count')

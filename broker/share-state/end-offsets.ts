@@ -19,7 +19,7 @@ export class EndOffsets {
     this.#calls = new BrokerCalls(options, ask)
   }
 
-  /** Returns null if the partition has no leader that responds. */
+  /** Returns null if the partition has no leader, or if the leader does not respond. */
   of(topic: Topic, partition: number): Offset | null | Promise<Offset | null> {
     const local = this.#partitions.get(topic.topicId, partition)
     if (local?.isLeader) return local.highWatermark

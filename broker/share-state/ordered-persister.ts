@@ -18,8 +18,8 @@ export interface PersisterOptions {
 }
 
 /**
- * How long after the call an operation is still retried. That is enough for an unresponsive coordinator to be replaced,
- * and the last attempt still ends within the 30 s that clients wait for a response.
+ * How long an operation is retried, counted from the call. This time is enough for an unresponsive coordinator to be
+ * replaced, and the last attempt still ends within the 30 s that clients wait for a response.
  */
 export const RETRY_LIMIT_MS = 15_000
 /** The backoff between attempts starts at PAUSE_MS and doubles up to PAUSE_MS_MAX. */
@@ -40,7 +40,7 @@ const RETRIED: ReadonlySet<number> = new Set([
 export class OrderedPersister implements Persister {
   readonly #o: PersisterOptions
   readonly #quiet: QuietPeriods
-  /** For each share partition with an operation in progress: the result of its last call. */
+  /** For each share partition with an operation in progress: the result of the last call for that share partition. */
   readonly #lastCalls = new Map<string, Promise<OperationResult>>()
   /** One function for each backoff in progress. Calling the function ends that backoff early. */
   readonly #pauses = new Set<() => void>()

@@ -34,7 +34,7 @@ export interface StateBatches {
   readonly stateBatches: readonly StateBatch[]
 }
 
-/** Contains only the batches that have changed. They must not be modified afterwards. */
+/** Contains only the batches that have changed. The batches must not be modified afterwards. */
 export interface StateWrite extends StateSummary, StateBatches {}
 
 export interface StateResult {
@@ -48,8 +48,8 @@ export interface ReadResult extends StateResult, StateStart, StateBatches {}
 export interface SummaryResult extends StateResult, StateSummary {}
 
 /** The promises never reject, and resolve when the result is committed. Calls for one share partition take effect in
- *  their order, so a caller may write again before its last write has ended. If no coordinator responds in time, the
- *  error is COORDINATOR_NOT_AVAILABLE, and the change may or may not be stored. */
+ *  the order in which they were made, so a caller may write again before its last write has ended. If no coordinator
+ *  responds in time, the error is COORDINATOR_NOT_AVAILABLE, and the change may or may not be stored. */
 export interface Persister {
   /** Replaces the state. From then on, writes with another state epoch get FENCED_STATE_EPOCH. Has no effect
    *  if the state already has this epoch. */

@@ -13,7 +13,7 @@ export interface ShareState extends StateWrite {
   readonly updates: number
 }
 
-/** Describes the newest snapshot record of a share partition. The log must be kept from its offset on. */
+/** Describes the newest snapshot record of a share partition. The log must be kept from that record's offset on. */
 export interface SnapshotRecord {
   readonly epoch: number
   readonly offset: Offset
@@ -46,7 +46,7 @@ export function updated(state: ShareState, update: Omit<StateWrite, 'stateEpoch'
 type Progress = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount'>
 
 /**
- * Merges two values of `deliveryCompleteCount`. The count is relative to its start offset, so the one with the higher
+ * Merges two values of `deliveryCompleteCount`. Each count is relative to a start offset, so the count with the higher
  * start offset wins. For equal start offsets, the higher count wins, because the count only grows.
  */
 function completeCountAfter(a: Progress, b: Progress): number {
@@ -78,7 +78,7 @@ export function decodeRecord(key: Buffer, value: Buffer | null): ShareRecord | n
 
 /**
  * Returns the state after the record at `offset`. An update record for a share partition that has no state is ignored:
- * its snapshot record was pruned, so a newer snapshot record or a tombstone follows.
+ * the share partition's snapshot record was pruned, so a newer snapshot record or a tombstone follows.
  */
 export function replayed(state: ShareState | null, record: ShareRecord, offset: Offset): ShareState | null {
   if (record.value === null) return null

@@ -1,4 +1,5 @@
-// Makes one attempt to run an operation on the coordinator of its share partition, on this broker or on another one.
+// Makes one attempt to run an operation on the share partition's coordinator, which may be on this broker or on another
+// broker.
 import { deleteShareGroupState } from '../../protocol/messages/delete-share-group-state.ts'
 import { initializeShareGroupState } from '../../protocol/messages/initialize-share-group-state.ts'
 import { readShareGroupState } from '../../protocol/messages/read-share-group-state.ts'
@@ -65,7 +66,8 @@ export class Routing {
     return this.#creation
   }
 
-  /** Sends one request for each group and kind of operation, because a request cannot mix them. */
+  /** Sends one request for each group and kind of operation, because a request cannot mix groups or kinds of
+   *  operations. */
   async #send(link: Link, items: readonly Item[]): Promise<(OperationResult | null)[]> {
     const results = new Map<Item, OperationResult>()
     const request = async (alike: Item[]): Promise<void> => {

@@ -20,8 +20,8 @@ import type { Persister, SharePartitionKey } from './persister.ts'
 import { Routing } from './routing.ts'
 
 /**
- * A request to a share coordinator times out this much later than share.coordinator.write.timeout.ms, within which a
- * running coordinator responds.
+ * A request to a share coordinator times out after share.coordinator.write.timeout.ms plus this margin. A running
+ * coordinator responds within share.coordinator.write.timeout.ms.
  */
 const LINK_MARGIN_MS = 2_000
 

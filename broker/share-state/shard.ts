@@ -49,16 +49,16 @@ export class ShareStateShard extends Shard<Change> {
     return this.#changeEach(({ key }) => (topicIds.has(key.topicId) ? { key, next: null } : null))
   }
 
-  /** Deletes the records that are not needed any more. An idle share partition first gets a new snapshot record, because
-   *  its old one prevents the deletion of all later records. */
+  /** Deletes the records that are not needed any more. An idle share partition first gets a new snapshot record,
+   *  because its old snapshot record prevents the deletion of all later records. */
   async expire(): Promise<void> {
     const { leadership, log } = this
     const { clock, settings, exists, index, deleteRecordsBefore } = this.#parts
     const hasOnlySnapshots = log.logEndOffset - this.#states.oldestNeededOffset <= this.#states.size()
     await this.#changeEach(state => {
       if (Math.abs(clock.nowMs() - state.snapshot.writtenMs) < settings.coldSnapshotMs) return null
-      // Write a tombstone if the topic no longer exists. It was then deleted while this partition had no active
-      // coordinator.
+      // Write a tombstone if the topic no longer exists. That happens if the topic was deleted while this partition had
+      // no active coordinator.
       if (!exists(state.key)) return { key: state.key, next: null }
       return hasOnlySnapshots ? null : snapshotOf(state, this.#facts())
     })

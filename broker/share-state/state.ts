@@ -1,5 +1,5 @@
-// The state of one partition of __share_group_state: the newest state of each share partition in it. Changes that are
-// not committed yet can be reverted.
+// The state of one partition of __share_group_state: the newest state of each share partition that is stored there.
+// Changes that are not committed yet can be reverted.
 import { isControl } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -83,7 +83,7 @@ export class ShareStates implements StoredState {
 
   /**
    * The states may change between chunks, so replay after loading may apply an update record to a state that already
-   * contains it. That is harmless.
+   * includes the update. Applying an update twice is harmless.
    */
   *pack(): Iterable<Packed[]> {
     let chunk: Packed[] = []

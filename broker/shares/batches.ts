@@ -1,5 +1,5 @@
-// Offers the batches of one read to an acquisition, and selects those that the response has to contain. Markers, empty
-// batches and, with read_committed, aborted batches are finished without a delivery.
+// Offers the batches of one read to an acquisition, and selects the batches that the response has to contain. Markers,
+// empty batches and, with read_committed, aborted batches are finished without a delivery.
 import {
   baseOffset,
   isControl,
@@ -15,8 +15,8 @@ import type { Acquisition, OfferedBatch } from './window/acquire.ts'
 import { notBeforeHeaders } from './window/not-before.ts'
 
 /**
- * The maximum number of decompressed bytes that one selection searches for not-before headers, so that other requests
- * do not wait long.
+ * The maximum number of decompressed bytes that one selection scans for not-before headers. The limit ensures that
+ * other requests do not wait long.
  */
 const EXAMINED_BYTES_MAX = 1024 * 1024
 /** The size of a read if the size of the records is unknown, or if the previous read had nothing to deliver. */
@@ -43,8 +43,8 @@ export class BatchSelector {
   }
 
   /**
-   * Estimates how many bytes to read for this many records. The client's byte limit is no guide, because it is far
-   * larger than the records that the client asks for.
+   * Estimates how many bytes to read for this many records. The client's byte limit is no guide, because that limit is
+   * far larger than the size of the requested records.
    */
   bytesFor(records: number): number {
     return Math.ceil(records * this.#bytesPerOffset + 1.5 * this.#bytesPerBatch) || SEARCH_BYTES

@@ -7,7 +7,7 @@ import { positionsIn } from '../../storage/log/scan.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Archiving } from './window/status.ts'
 
-/** Limits one read, and the keys and values that are copied from it. */
+/** The maximum size of one read, and of the keys and values that are copied from that read. */
 const COPY_BYTES = 512 * 1024
 /** Kafka's exact texts for the header that gives the cause, because consumers of dead letters may compare them. */
 const MESSAGES: Readonly<Record<Archiving['cause'], string>> = {
@@ -27,8 +27,8 @@ export interface Source extends TopicPartition {
 }
 
 /**
- * Reads the original records for as many of the first dead letters as one read covers. Returns these letters, always at
- * least one.
+ * Reads the original records of the first dead letters, as many as one read covers. Returns the letters that were
+ * covered, always at least one.
  */
 export async function withOriginals({ log, highWatermark }: Partition, letters: readonly Letter[]): Promise<Letter[]> {
   const from = (letters[0] as Letter).offset
@@ -65,7 +65,8 @@ function copyOriginals(piece: Buffer, at: number, letters: ReadonlyMap<Offset, L
   return bytes
 }
 
-/** Builds a batch of the first `count` letters. It exceeds `maxBytes` only if the first letter alone is too large. */
+/** Builds a batch of the first `count` letters. The batch exceeds `maxBytes` only if the first letter alone is too
+ *  large. */
 export function batchOfLetters(
   letters: readonly Letter[],
   source: Source,
@@ -78,8 +79,8 @@ export function batchOfLetters(
     records.length = Math.max(1, Math.floor(records.length * Math.min(0.5, maxBytes / batch.length)))
     batch = buildBatch({ records })
   }
-  // Compress the batch if it is too large: the original record may have fit into its own topic only because it was
-  // compressed.
+  // Compress the batch if it is too large: the original record may have fit into its own topic only because the record
+  // was compressed.
   if (batch.length > maxBytes) batch = buildBatch({ records, compression: 'gzip' })
   return { batch, count: records.length }
 }

@@ -1,4 +1,5 @@
-// Finds, checks and creates dead-letter topics (KIP-1191), and appends to them with acks=all, on this broker or another.
+// Finds, checks and creates dead-letter topics (KIP-1191), and appends to them with acks=all. The partition's leader
+// may be this broker or another broker.
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { recordCount } from '../../protocol/records/batch.ts'

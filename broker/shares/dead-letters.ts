@@ -38,7 +38,7 @@ export class DeadLetters {
     this.#o = options
   }
 
-  /** Starts an attempt to write dead letters if any records are waiting for theirs. */
+  /** Starts an attempt to write dead letters if any records are waiting for their dead letter. */
   send(window: Window): void {
     if (this.#isSending || this.#pause !== null) return
     if (window.summary.archiving === 0) window.deadLetterFault = null
@@ -112,7 +112,8 @@ export class DeadLetters {
 
   /**
    * Returns the pending dead letters from `from` up to the high watermark. On a new leader, the high watermark can
-   * still be below records that were already delivered, and these cannot be read until it advances.
+   * still be below records that were already delivered, and these records cannot be read until the high watermark
+   * advances.
    */
   #lettersFrom(window: Window, from: Offset): Letter[] {
     const letters: Letter[] = []

@@ -1,5 +1,5 @@
-// Share sessions (KIP-932): the partitions that a member fetches from this broker, and the order of its requests. A
-// session ends with the connection that has opened it.
+// Share sessions (KIP-932): the partitions that a member fetches from this broker, and the order of the member's
+// requests. A session ends when the connection that opened it is closed.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { type Outcome, refused } from '../../replication/controller/decision.ts'
@@ -32,7 +32,7 @@ export interface Target extends PartitionId {
 }
 
 export interface Session extends Member {
-  /** The partitions of the session. The one that has delivered records most recently comes last. */
+  /** The partitions of the session. The partition that has delivered records most recently comes last. */
   readonly targets: Map<string, Target>
   readonly signal: AbortSignal
   nextEpoch: number
@@ -92,8 +92,8 @@ export class ShareSessions {
   }
 
   /**
-   * Finds the session for a subsequent request. If a fetch of this session is still waiting, it is answered now,
-   * because it would delay the response to the new request.
+   * Finds the session for a subsequent request. If a fetch of this session is still waiting, that fetch is answered
+   * now, because it would otherwise delay the response to the new request.
    */
   resume(member: Member, epoch: number): Session | Outcome {
     if (epoch === OPENING_EPOCH) return refused(ErrorCode.INVALID_SHARE_SESSION_EPOCH)

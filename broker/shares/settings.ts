@@ -1,4 +1,4 @@
-// The settings of a share group that apply on a partition leader, and the offset at which a new group starts.
+// The share group settings that a partition leader applies, and the offset at which a new group starts.
 import type { Offset } from '../../protocol/types.ts'
 import { offsetForTimestamp } from '../../storage/log/reader.ts'
 import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
@@ -22,7 +22,7 @@ export function shareVersion({ metadata }: Pick<ShareParts, 'metadata'>): number
   return metadata.image.features.get('share.version') ?? 0
 }
 
-/** The returned function returns the same object until the metadata or the broker's settings change. */
+/** Returns a lookup function. The lookup gives the same object until the metadata or the broker's settings change. */
 export function shareSettings(parts: ShareParts): (groupId: string) => ShareSettings {
   const configOf = groupConfigs(parts.config, parts.metadata)
   const cache = new WeakMap<GroupConfig, ShareSettings>()

@@ -33,8 +33,8 @@ export interface ReadDemand extends Demand {
   readonly maxBytes: number
   readonly context: Pick<RequestContext, 'holds' | 'responseMemory'>
   /**
-   * Whether the records are still wanted. It is called after the read, because the session may have ended during the
-   * read.
+   * Whether the records are still wanted. This function is called after the read, because the session may have ended
+   * during the read.
    */
   readonly isWanted: () => boolean
 }
@@ -52,11 +52,11 @@ export class SharePartition implements Waiting {
   readonly stored: StoredWindow
   readonly deadLetters: DeadLetters
   readonly createdMs: TimestampMs
-  /** The fetches that wait, the oldest first. They get records in this order. */
+  /** The fetches that wait, the oldest first. The fetches get records in this order. */
   readonly fetches = new Set<Waiting>()
   /** Incremented by the periodic check, and reset to 0 whenever the share partition is used. */
   idleChecks = 0
-  /** Only one fetch reads from the disk at a time, because a second one would read the same records. */
+  /** Only one fetch reads from the disk at a time, because a second fetch would read the same records. */
   isReading = false
   readonly #o: SharePartitionOptions
   readonly #leaderEpoch: LeaderEpoch
@@ -67,7 +67,7 @@ export class SharePartition implements Waiting {
   #timerEndMs = NEVER
   #isWoken = false
   #readsWithoutDelivery = 0
-  /** A range of offsets in which the last read found no batch. It is read again only when the log has grown. */
+  /** A range of offsets in which the last read found no batch. The range is read again only when the log has grown. */
   #empty: { readonly from: Offset; readonly upto: Offset } | null = null
 
   constructor(o: SharePartitionOptions) {
@@ -244,7 +244,7 @@ export class SharePartition implements Waiting {
     return acquisition.count === 0 ? null : { records, bytes, acquisition }
   }
 
-  /** Sets the timer, unless it is already due to fire earlier. So most requests do not have to replace it. */
+  /** Sets the timer, unless it is already due to fire earlier. So most requests do not have to replace the timer. */
   #setTimer(afterMs: number): void {
     const { dataClock } = this.#o.parts
     const endMs = dataClock.monotonicMs() + afterMs

@@ -1,5 +1,5 @@
-// The share partitions that this broker has in memory. Each is loaded at its first use, and removed when its leader
-// epoch ends, its stored state is reset or deleted, or it is idle.
+// The share partitions that this broker has in memory. A share partition is loaded at its first use. It is removed when
+// its leader epoch ends, when its stored state is reset or deleted, or when it is idle.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DONE } from '../../replication/controller/decision.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -54,14 +54,14 @@ export class SharePartitions {
     return this.#create(groupId, partition)
   }
 
-  /** Releases a member's locks in all partitions, including those that were removed from its session. */
+  /** Releases a member's locks in all partitions, including partitions that were removed from the member's session. */
   release(groupId: string, memberId: string): void {
     for (const each of this.#groups.get(groupId)?.values() ?? []) each.release(memberId)
   }
 
   async describe(groupId: string, partition: Partition): Promise<Description> {
-    // Read the summary first. Loading a share partition that has no start offset would choose one, and only a fetch may
-    // do that.
+    // Read the summary first. Loading a share partition that has no start offset would choose a start offset, and only
+    // a fetch may choose it.
     const key = { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition }
     const { errorCode, startOffset } = await this.#parts.persister.summary(key)
     if (errorCode !== ErrorCode.NONE || startOffset < 0) return { errorCode }
@@ -106,8 +106,8 @@ export class SharePartitions {
   }
 
   /**
-   * Re-examines all share partitions, because new settings, topics or leaders may end a delay, or let a failed dead
-   * letter write succeed.
+   * Re-examines all share partitions, because new settings, topics or leaders may end a delay, or allow a dead letter
+   * to be written after an earlier failure.
    */
   #reconfigure(): void {
     for (const each of this.all()) {
@@ -126,8 +126,9 @@ export class SharePartitions {
 }
 
 /**
- * The periodic check: closes an idle share partition, and otherwise compares it with its stored state. The comparison
- * is needed because the group coordinator does not tell partition leaders when offsets are reset or deleted.
+ * The periodic check: closes the share partition if it is idle, and otherwise compares the share partition with its
+ * stored state. The comparison is needed because the group coordinator does not tell partition leaders when offsets are
+ * reset or deleted.
  */
 function check(share: SharePartition): void {
   const { acquired = 0, changing = 0, archiving = 0 } = share.stored.window?.summary ?? {}

@@ -1,5 +1,5 @@
-// Acquires the records for one ShareFetch request, and waits if there are none. Partitions take turns: the one that has
-// delivered to this member most recently is read last.
+// Acquires the records for one ShareFetch request, and waits if there are none. Partitions take turns: the partition
+// that has delivered to this member most recently is read last.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -19,8 +19,8 @@ export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
  */
 const PREPARATION_MS = 1000
 /**
- * A member that has not fetched for this long may have left its group, so that the offsets could be reset, while it
- * kept its share session. Its partitions are then compared with their stored state again.
+ * A member that has not fetched for this long may have left its group without closing its share session. The group's
+ * offsets may then have been reset, so the session's partitions are compared with their stored state again.
  */
 const ABSENCE_MS = 1000
 
@@ -61,7 +61,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
 
   begin(hasAcknowledged: boolean): this {
     const { session, arrivedMs } = this.#plan
-    // No comparison is needed if the request had acknowledgements, because storing them would have detected a reset.
+    // No comparison is needed if the request had acknowledgements, because storing the acknowledgements would have
+    // detected a reset.
     if (!hasAcknowledged && arrivedMs - session.fetchedMs >= ABSENCE_MS) {
       for (const target of session.targets.values()) if (target.verification === DONE) target.share = null
     }
@@ -100,7 +101,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     return this.#plan.parts.clock.monotonicMs() - this.#plan.arrivedMs
   }
 
-  /** Returns the partitions that may have records, and notes the errors of the others. */
+  /** Returns the partitions that may have records, and notes the errors of the other partitions. */
   #readyTargets(): [Target, SharePartition][] {
     const ready: [Target, SharePartition][] = []
     this.#isVerifying = false
@@ -112,8 +113,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
         this.#watched.add(found)
         if (found.hasRecords) ready.push([target, found])
       } else {
-        // Hide COORDINATOR_NOT_AVAILABLE: the Java consumer would pass it to the application, although the next fetch
-        // may succeed.
+        // Hide COORDINATOR_NOT_AVAILABLE: the Java consumer would pass this error to the application, although the next
+        // fetch may succeed.
         const outcome = found === UNAVAILABLE ? DONE : found
         this.#fetched.set(target, outcome)
         // An error that the previous response already reported does not end the wait. Otherwise the client would fetch
@@ -125,9 +126,9 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   }
 
   /**
-   * Returns the share partition once this session has compared it with its stored state, or null while the comparison
-   * is in progress. Offsets are reset or deleted only while a group has no members, so a comparison before a session's
-   * first delivery detects every reset.
+   * Returns the share partition once this session has compared the share partition with the stored state, or null while
+   * the comparison is in progress. Offsets are reset or deleted only while a group has no members, so a comparison
+   * before a session's first delivery detects every reset.
    */
   #verified(target: Target): SharePartition | Outcome | null {
     const { verification } = target
@@ -233,8 +234,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   #end(): void {
     const { parts, context, session } = this.#plan
     this.#isAnswered = true
-    // If a comparison with the stored state is still running, make sure that the next fetch does not start another one.
-    // Otherwise a member that fetches rarely would never get a record.
+    // If a comparison with the stored state is still running, make sure that the next fetch does not start another
+    // comparison. Otherwise a member that fetches rarely would never get a record.
     session.fetchedMs = this.#isVerifying ? Number.POSITIVE_INFINITY : parts.clock.monotonicMs()
     if (session.fetch === this) session.fetch = null
     if (this.#deadline !== null) parts.partitions.deadlines.cancel(this.#deadline)

@@ -1,5 +1,5 @@
-// Loads the window of one share partition from the share coordinator, and stores its changes there. One call is in
-// progress at a time, and all changes that are made meanwhile go into the next write.
+// Loads the window of one share partition from the share coordinator, and stores the window's changes at the
+// coordinator. One call is in progress at a time, and all changes that are made meanwhile go into the next write.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
@@ -38,10 +38,10 @@ export class StoredWindow {
   readonly #o: StoredWindowOptions
   #closedWith: Outcome | null = null
   #stateEpoch = -1
-  /** The start offset and the end of the batches that the coordinator has confirmed. */
+  /** The start offset and the end offset of the stored batches, as confirmed by the coordinator. */
   #storedStart: Offset = -1
   #storedEnd: Offset = -1
-  /** The highest start offset that was sent to the coordinator. It may be stored even if the write failed. */
+  /** The highest start offset that was sent to the coordinator. This offset may be stored even if the write failed. */
   #sentStart: Offset = -1
   #awaitingRead: Callback[] = []
   #awaitingWrite: Callback[] = []
@@ -52,7 +52,8 @@ export class StoredWindow {
   }
 
   /**
-   * Whether the window's start offset is stored. If not, the next leader could redeliver records that are before it.
+   * Whether the window's start offset is stored. If not, the next leader could redeliver records below the start
+   * offset.
    */
   get isStartStored(): boolean {
     return this.window?.startOffset === this.#storedStart
@@ -140,7 +141,7 @@ export class StoredWindow {
     try {
       const isNew = startOffset < 0
       const window = restore(isNew ? await this.#o.initialOffset() : startOffset, stateBatches, this.#o.rules())
-      // The initial offset is stored before any delivery. Otherwise the next leader could choose a later one.
+      // The initial offset is stored before any delivery. Otherwise the next leader could choose a later offset.
       const outcome = this.#closedWith ?? (isNew ? await this.#write(window) : DONE)
       if (outcome === DONE && this.#closedWith === null) this.window = window
       return outcome

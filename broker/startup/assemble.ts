@@ -67,8 +67,8 @@ export interface Running {
 }
 
 /**
- * A broker id to which no replica is assigned. A controller-only node uses it, so that it does not open the replicas
- * that it had when it was also a broker.
+ * A broker id to which no replica is assigned. A controller-only node uses this id, so that the node does not open
+ * replicas left over from an earlier broker role.
  */
 const NO_BROKER = -2
 

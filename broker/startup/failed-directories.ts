@@ -1,5 +1,5 @@
 // Reports a failed log directory to the controller. If the controller does not record the failure within
-// log.dir.failure.timeout.ms, the broker shuts down, because otherwise no other broker would take over its offline
+// log.dir.failure.timeout.ms, the broker shuts down, because otherwise no other broker would take over the offline
 // partitions.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Services } from '../handlers/services.ts'

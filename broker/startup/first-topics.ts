@@ -1,5 +1,5 @@
 // Creates the topics of `moldau.topics` and `moldau.topics.file` when a broker has started. A topic that exists is not
-// changed; if it differs from the setting, the differences are logged.
+// changed; if the topic differs from its entry in the setting, the differences are logged.
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'
@@ -38,8 +38,8 @@ export interface FirstTopicsOptions {
   readonly isAwaited: boolean
 }
 
-/** Creates the topics. If a topic needs more brokers than the cluster has, it is created when enough brokers have
- *  joined. */
+/** Creates the topics. If a topic needs more brokers than the cluster has, the topic is created when enough brokers
+ *  have joined. */
 export async function createFirstTopics(o: FirstTopicsOptions): Promise<void> {
   const { topics, metadata, logger } = o
   const missing: FirstTopic[] = []
@@ -86,7 +86,7 @@ async function create(o: FirstTopicsOptions, topics: readonly FirstTopic[]): Pro
     )
 }
 
-/** The differences between an existing topic and the setting, as texts. */
+/** Describes how an existing topic differs from its entry in the setting. Returns one string for each difference. */
 export function differencesOf(image: MetadataImage, topic: FirstTopic): readonly string[] {
   const partitions = image.topicsByName.get(topic.name)?.partitions ?? []
   const replicas = partitions[0]?.replicas.length ?? 0

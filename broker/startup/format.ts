@@ -1,6 +1,6 @@
 // `moldau format`: prepares a node's directory before its first start, as Kafka's storage tool does
-// (StorageTool.scala). moldau also starts without this command. It is only needed to choose the cluster id, the first
-// users or the first voters, or to start Apache Kafka on the directory.
+// (StorageTool.scala). moldau also starts without this command. The command is only needed to choose the cluster id,
+// the first users or the first voters, or to start Apache Kafka on the directory.
 
 import { MoldauError } from '../../protocol/failure.ts'
 import { formatDirectories } from '../../storage/catalog/directory-set.ts'
@@ -28,7 +28,7 @@ interface System {
 
 const CLUSTER_ID = /^[\w-]{1,64}$/
 
-/** Returns one line for each directory that says what was done. Throws MoldauError. */
+/** Returns one line for each directory, saying what was done there. Throws MoldauError. */
 export async function format(
   options: FormatOptions,
   system: System = { files: new NodeFiles(), random: systemRandom, clock: systemClock }

@@ -68,8 +68,8 @@ export function firstSteps(
   )
 }
 
-/** In a container: the address that clients get, and the setting to change if they cannot reach it. Empty if the
- *  settings already name an address for clients. */
+/** In a container: the address that clients get, and the setting to change if clients cannot reach that address. Empty
+ *  if the settings already name an address for clients. */
 export function addressHelp({ advertisedListeners, listeners, hasOtherNodes }: BrokerConfig): string {
   const [first] = advertisedListeners
   if (first === undefined || first.host !== null || hasOtherNodes) return ''

@@ -1,5 +1,5 @@
-// Checks whether this node can start on directories that Apache Kafka has written. Only reads, and names all obstacles
-// at once. It runs as `moldau check-data`, and at a start before anything is written.
+// Checks whether this node can start on directories that Apache Kafka has written. The check writes nothing, and
+// reports all obstacles at once. It runs as `moldau check-data`, and at a start before anything is written.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { FEATURES, featureFault } from '../../replication/controller/features.ts'
@@ -105,7 +105,7 @@ async function checkDirectory(files: Files, { directory, names }: SurveyedDirect
   }
 }
 
-/** The format version of the first batch of a partition; null if it has none. */
+/** The format version of the first batch of a partition; null if the partition has no batches. */
 async function oldestFormat(files: Files, directory: string): Promise<number | null> {
   for (const name of (await files.readdir(directory)).filter(each => each.endsWith('.log')).sort()) {
     const head = Buffer.alloc(MAGIC_AT + 1)

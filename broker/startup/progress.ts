@@ -6,8 +6,8 @@ import type { Registration } from '../membership/registration.ts'
 import type { QuorumFacts } from '../quorum/facts.ts'
 import { type Stage, waitingFor } from './waiting.ts'
 
-/** `ready` means registered, unfenced, and in contact with a controller within the session timeout. A node that is
- *  only a controller is ready while it leads the quorum or its leader responds. */
+/** `ready` means registered, unfenced, and in contact with a controller within the session timeout. A node that is only
+ *  a controller is ready while it leads the quorum or while the quorum's leader responds. */
 export type Readiness = 'ready' | 'starting' | 'fenced' | 'no-controller' | 'storage-failed' | 'stopping'
 
 interface Assembled {

@@ -23,7 +23,7 @@ interface SocketParts {
 }
 
 /** Holds requests back until the broker can handle them. Requests of other controllers have a gate of their own, which
- *  opens earlier because the quorum needs them. */
+ *  opens earlier because the quorum needs these requests. */
 export class Gate {
   #next: OnFrame | null = null
   #opened = (_: OnFrame): void => {}

@@ -52,12 +52,13 @@ export async function openCatalog({
     settings: catalogSettings(config),
     tailCacheBytes: config.get('moldau.tail.cache.bytes'),
     // After a failed sync, storage writes a file that marks the failure. The failing disk may not accept this file. So
-    // it is also written to the parent directory, which may be on another disk, and to the temporary directory.
+    // the file is also written to the parent directory, which may be on another disk, and to the temporary directory.
     markPlaces: [path.dirname(path.resolve(config.dataDirectory)), tmpdir()],
     bootstrapCheckpoint: () => bootstrapCheckpoint(clock.nowMs()),
     onEvent: (level, event, data) => {
-      // Suppress `unclean-start` on data from Kafka. It can be a false alarm, because Kafka writes no clean-shutdown
-      // file in a directory without partitions, and checkData has already reported real unclean shutdowns.
+      // Suppress `unclean-start` on data from Kafka. The event can be a false alarm, because Kafka writes no
+      // clean-shutdown file in a directory without partitions, and checkData has already reported real unclean
+      // shutdowns.
       if (!isMovingIn || event !== 'unclean-start') logger[level](data, event)
     },
     onOffline

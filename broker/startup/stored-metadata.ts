@@ -1,5 +1,5 @@
-// Reads the metadata of a stopped node without changing any file. Unlike a start, it continues after a record that it
-// does not know, so that all such records can be named.
+// Reads the metadata of a stopped node without changing any file. Unlike a broker start, this reader continues after an
+// unknown record, so that all unknown records can be reported.
 import path from 'node:path'
 import { decodeControlRecord } from '../../protocol/cluster/control.ts'
 import { decodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
@@ -78,8 +78,8 @@ function applyBatch({ image, unknown }: StoredMetadata, bytes: Buffer, at: numbe
       image.apply(decodeMetadataRecord(value))
     } catch (error) {
       if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) unknown.add(error.message)
-      // Ignore other failures after an unknown record, because this record may refer to something that the unknown
-      // record has created.
+      // Ignore other failures after an unknown record, because the failing record may refer to something that the
+      // unknown record has created.
       else if (unknown.size === 0 || !isFailure(error)) throw error
     }
   }

@@ -1,5 +1,5 @@
 // Logs what the start of a broker is waiting for, first after some seconds and then repeatedly. A node of a cluster
-// cannot start without other nodes. If the address of one is mistyped, these lines are the only output.
+// cannot start without other nodes. If another node's address is mistyped, these log lines are the only output.
 
 import type { VoterAddress } from '../config/config.ts'
 import { addressText } from '../config/endpoints.ts'
@@ -50,7 +50,7 @@ function shown(voter: VoterAddress): string {
 }
 
 /** The time until the first message. An ordinary start of three nodes takes one or two seconds, and requests time out
- *  after two seconds. So the message only comes if something is wrong. */
+ *  after two seconds. So the message appears only if something is wrong. */
 const FIRST_MS = 3000
 const AGAIN_MS = 30_000
 

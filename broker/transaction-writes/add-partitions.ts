@@ -1,5 +1,5 @@
-// The coordinator's side of AddPartitionsToTxn for one transaction. The request comes from a producer, from a partition
-// leader on another broker, or from one on this broker (KafkaApis.handleAddPartitionsToTxnRequest).
+// The coordinator's side of AddPartitionsToTxn for one transaction. The request comes from a producer, or from a
+// partition leader on this broker or another broker (KafkaApis.handleAddPartitionsToTxnRequest).
 import { EPOCH_PER_TRANSACTION } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { addPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
@@ -44,7 +44,7 @@ export async function addPartitions(
   }
   // Check the coordinator against the metadata, because the shard resigns only some time after the metadata names a new
   // leader. In that gap, the shard could add a topic that was created after the leader change. The new coordinator
-  // might not know that topic yet, would treat it as deleted, and would write no marker to it.
+  // might not know that topic yet, would treat the topic as deleted, and would write no marker to its partitions.
   if (id !== '' && coordinatorOf(id, parts) !== config.nodeId)
     return resultOf(addition, () => ErrorCode.NOT_COORDINATOR)
   // A request from a partition leader waits at most this long for the markers of the previous transaction. The limit is

@@ -1,7 +1,7 @@
 // Recognises markers that arrive late. After a timeout, a coordinator closes its connection and sends the marker again
-// on a new one. The first request may still arrive after that. Before transaction version 2, consecutive transactions
-// have the same producer epoch, so the late marker would commit or abort the records that the producer's next
-// transaction has written so far.
+// on a new connection. The first request may still arrive after that. Before transaction version 2, consecutive
+// transactions have the same producer epoch, so the late marker would commit or abort the records that the producer's
+// next transaction has written so far.
 import type { RequestContext } from '../net/request-context.ts'
 
 /** The client id of the connections on which a coordinator sends markers (controller/links.ts). */

@@ -54,7 +54,7 @@ export class MarkerSender {
     this.#calls.close()
   }
 
-  /** Groups the partitions by leader, and leaves out those of deleted topics. */
+  /** Groups the partitions by leader, and leaves out the partitions of deleted topics. */
   #byLeader(partitions: PartitionSet): Map<BrokerId, MarkerTopics> {
     const byLeader = new Map<BrokerId, { name: string; partitionIndexes: number[] }[]>()
     for (const [name, indexes] of partitions) {

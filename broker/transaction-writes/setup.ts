@@ -1,4 +1,5 @@
-// Creates the transaction coordinator and connects it with the partition leaders on this broker and on the others.
+// Creates the transaction coordinator and connects it with the partition leaders on this broker and on the other
+// brokers.
 
 import type { BrokerId } from '../../protocol/types.ts'
 import { linkTo } from '../controller/links.ts'

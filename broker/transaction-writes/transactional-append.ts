@@ -1,5 +1,5 @@
-// Appends a transactional batch of a Produce request once it is verified, and converts the errors of the verification to
-// those that producers of this version understand (ReplicaManager.handleProduceAppend).
+// Appends a transactional batch of a Produce request once the transaction is verified. Converts verification errors to
+// error codes that are valid in the request's version (ReplicaManager.handleProduceAppend).
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { baseSequence, producerEpoch, producerId } from '../../protocol/records/batch.ts'
 import type { AppendResult } from '../../storage/log/log.ts'

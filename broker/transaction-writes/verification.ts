@@ -11,12 +11,13 @@ import type { Producer } from '../transactions/transaction.ts'
 
 export interface Writer extends Producer {
   readonly transactionalId: string
-  /** True if the producer has added the partition itself. False if the leader has to add it (transaction version 2). */
+  /** True if the producer has added the partition itself. False if the leader has to add the partition (transaction
+   *  version 2). */
   readonly verifyOnly: boolean
 }
 
 /**
- * Receives the result of a verification. With NONE, the write is allowed, and the callback must append it before
+ * Receives the result of a verification. With NONE, the write is allowed, and the callback must append the batch before
  * returning. Otherwise a marker could be appended first.
  */
 export type Verdict = (errorCode: number) => void
@@ -27,7 +28,7 @@ export interface VerificationOptions {
   ask(writer: Writer, partition: TopicPartition, done: Verdict): void
 }
 
-/** A request to the coordinator, and the writes that wait for its response in the order of their arrival. */
+/** A request to the coordinator, and the writes that wait for the response. The writes are in arrival order. */
 interface Pending {
   readonly writer: Writer
   readonly leaderEpoch: LeaderEpoch
@@ -44,8 +45,8 @@ export class Verification {
   readonly #o: VerificationOptions
   readonly #pending = new WeakMap<Partition, Map<number, Pending>>()
   /** For each producer that has no state in the log: the lowest sequence number of its refused batches. The log accepts
-   *  any sequence number from such a producer, so a later batch could be appended before the retry of the refused one
-   *  (VerificationStateEntry.java). */
+   *  any sequence number from a producer without state, so a later batch could be appended before the retry of the
+   *  refused batch (VerificationStateEntry.java). */
   readonly #refused = new Map<string, number>()
 
   constructor(options: VerificationOptions) {
@@ -62,8 +63,8 @@ export class Verification {
     if (asked !== undefined) return null
     const isOpen = state?.producerEpoch === writer.producerEpoch && state.currentTxnFirstOffset >= 0
     if (isOpen || (writer.verifyOnly && !this.#o.isEnabled())) return ErrorCode.NONE
-    // Refuse an id that is too long to encode here. Otherwise it would fail the whole request to the coordinator,
-    // including the other producers in it.
+    // If the transactional id is too long to encode, refuse it here. Otherwise the whole request to the coordinator
+    // would fail, for the other producers in that request too.
     return isIdTooLong(writer.transactionalId) ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : null
   }
 

@@ -69,8 +69,8 @@ export class TransactionCoordinator extends Coordinator<TransactionShard> {
   ): Promise<number> {
     const shards = this.activeShards()
     if (typeof shards === 'number') return shards
-    // Return an error instead of an incomplete list, because admin tools treat a transaction that no coordinator lists
-    // as hanging.
+    // Return an error instead of an incomplete list, because admin tools consider a transaction to be hanging if no
+    // coordinator lists it.
     const isComplete = this.#parts.ledPartitions().every(index => this.shards.get(index)?.status === 'active')
     if (!isComplete) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     const nowMs = this.#parts.clock.nowMs()

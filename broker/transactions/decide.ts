@@ -15,7 +15,7 @@ export interface Facts {
   readonly nowMs: TimestampMs
   /** The finalised transaction.version. */
   readonly level: number
-  /** An unused producer id. It is null unless the previous decision for this request was 'needs-producer-id'. */
+  /** An unused producer id. Null unless the previous decision for this request was 'needs-producer-id'. */
   readonly freshProducerId: number | null
 }
 
@@ -23,7 +23,7 @@ export type Decision =
   /** The request succeeds when `next` is committed. If `next` is the current state, nothing is written. */
   | { readonly kind: 'accept'; readonly next: Transaction }
   | { readonly kind: 'refuse'; readonly errorCode: number }
-  /** `next` is a prepared transaction. The request is decided again when its markers are written. */
+  /** `next` is a prepared transaction. The request is decided again when that transaction's markers are written. */
   | { readonly kind: 'wait'; readonly next: Transaction }
   | { readonly kind: 'needs-producer-id' }
 
@@ -98,7 +98,7 @@ export function decideFence(current: Transaction, facts: Facts): Decision {
   return accept({ ...prepare(current, false, facts), producerEpoch: current.producerEpoch + 1, lastEpoch: -1 })
 }
 
-/** Accepts a producer that may write now. The caller checks whether its partitions are in the transaction. */
+/** Accepts a producer that may write now. The caller checks whether the requested partitions are in the transaction. */
 export function decideVerify(current: Transaction | undefined, producer: Producer): Decision {
   if (current === undefined) return UNKNOWN_PRODUCER
   if (isPrepared(current) && isSame(nextProducerOf(current), producer)) return wait(current)
@@ -141,8 +141,8 @@ export function decideEnd(current: Transaction | undefined, request: EndRequest,
 function decideEndWithNextEpoch(current: Transaction, request: EndRequest, facts: Facts): Decision {
   const { state } = current
   const isRotated = isBeforeRotation(current, request) && current.producerEpoch === 0
-  // EndTxn is answered before the markers are written, so the producer may already be ending its next transaction. That
-  // request waits until the previous transaction is complete.
+  // EndTxn is answered before the markers are written, so the producer may already be ending its next transaction. The
+  // EndTxn request for the next transaction waits until the previous transaction is complete.
   if (isPrepared(current) && isSame(nextProducerOf(current), request)) return wait(current)
   if (request.producerId !== current.producerId && !isRotated) return UNKNOWN_PRODUCER
   if (isRotated || request.producerEpoch === current.producerEpoch - 1) {
@@ -208,14 +208,14 @@ function isSame(one: Producer, other: Producer): boolean {
 }
 
 /**
- * Whether the request uses the previous producer id with its last epoch, that is, the id and epoch from before the
- * epochs ran out.
+ * Whether the request uses the previous producer id and that id's last epoch. A producer id is replaced when its epochs
+ * run out.
  */
 function isBeforeRotation({ previousProducerId }: Transaction, { producerId, producerEpoch }: Producer): boolean {
   return producerId >= 0 && producerId === previousProducerId && producerEpoch >= LAST_EPOCH
 }
 
-/** Returns `before` itself if it contains all partitions. */
+/** Returns `before` itself if `before` already contains all the partitions. */
 function withPartitions(before: PartitionSet, topics: AddRequest['topics']): PartitionSet {
   const changed = new Map<string, Set<number>>()
   for (const { name, partitions } of topics) {

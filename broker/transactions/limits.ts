@@ -10,8 +10,8 @@ const ID_BYTES = 240
 const TOPIC_BYTES = 400
 const PARTITION_BYTES = 24
 /**
- * New transactional ids may use up to this fraction of the memory limit. The rest is reserved for the transactions of
- * existing ids.
+ * New transactional ids may use up to this fraction of the memory limit. The remaining memory is reserved for the
+ * transactions of existing ids.
  */
 const SHARE_OF_IDS = 0.9
 
@@ -26,7 +26,8 @@ export interface Limits {
   readonly maxPartitions: number
 }
 
-/** An id that fits into a request can be too long, because invalid UTF-8 becomes longer when it is decoded. */
+/** An id that fits into a request can still be too long for a record, because invalid UTF-8 becomes longer when it is
+ *  decoded. */
 export function isIdTooLong(id: string): boolean {
   return Buffer.byteLength(id) > ID_BYTES_MAX
 }

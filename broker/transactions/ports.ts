@@ -17,12 +17,12 @@ export interface TransactionParts extends Omit<ShardParts, keyof ShardPlace> {
   readonly settings: TransactionSettings
   /** The number of partitions of __transaction_state; 0 while the topic does not exist. */
   numPartitions(): number
-  /** The partitions of __transaction_state that this broker leads according to the metadata. */
+  /** The partitions of __transaction_state for which the metadata names this broker as the leader. */
   ledPartitions(): readonly number[]
   /** The finalised transaction.version. */
   level(): number
   nextProducerId(): Promise<{ readonly errorCode: number; readonly producerId: number }>
-  /** Makes one attempt to write the marker. Resolves with the partitions in which it may still be missing. */
+  /** Makes one attempt to write the marker. Resolves with the partitions in which the marker may still be missing. */
   writeMarkers(marker: Marker, partitions: PartitionSet): Promise<PartitionSet>
   /** Called when a request exceeds a limit, so that the reason can be logged. The response has only an error code. */
   onRefused(id: string, reason: string): void
@@ -30,7 +30,7 @@ export interface TransactionParts extends Omit<ShardParts, keyof ShardPlace> {
 
 /** Totals of one broker, for /metrics. */
 export interface TransactionCounts {
-  /** The memory of all transactional ids, including those of partitions that this broker follows. */
+  /** The memory of all transactional ids, including the ids in partitions that this broker follows. */
   bytes: number
   committed: number
   /** Includes the transactions that have timed out. */

@@ -1,4 +1,4 @@
-// Logs why a transactional producer is refused, because its client shows only an error code. The number of lines is
+// Logs why a transactional producer is refused, because the client shows only an error code. The number of lines is
 // limited, because clients try again many times.
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'

@@ -9,7 +9,8 @@ import type { Partitions } from '../partitions/partitions.ts'
 import { TransactionCoordinator } from './coordinator.ts'
 import type { TransactionParts, TransactionSettings } from './ports.ts'
 
-/** How long a request waits until a record of the coordinator or a marker is committed. The sender then tries again. */
+/** How long a request waits for a coordinator record or a marker to be committed. After a timeout, the sender tries
+ *  again. */
 export const COMMIT_TIMEOUT_MS = 5_000
 
 export interface TransactionSetup

@@ -19,7 +19,7 @@ export type Decide = (current: Transaction | undefined, facts: Facts) => Decisio
 const RETRY_MS = 10
 const RETRY_MS_MAX = 250
 /**
- * Requests stop waiting for a transaction's markers once the markers have been pending for this long. Such a delay
+ * Requests stop waiting for a transaction's markers once the markers have been pending for this long. A delay this long
  * means that a partition is unavailable, and a waiting request would only delay the later responses on its connection.
  */
 export const HOLD_MS_MAX = 2_000
@@ -63,7 +63,8 @@ export class TransactionShard extends Shard<TransactionRecord> {
       const decision = decide(current, { nowMs: parts.clock.nowMs(), level: parts.level(), freshProducerId })
       if (decision.kind === 'accept') return await this.#store(id, decision.next)
       if (decision.kind === 'refuse') {
-        // Wait until all appended records are committed before refusing, because the refusal may depend on one of them.
+        // Wait until all appended records are committed before refusing, because the refusal may depend on one of these
+        // records.
         const { errorCode } = await this.submit(() => ({ records: [], response: null }))
         return refuse(errorCode === ErrorCode.NONE ? decision.errorCode : errorCode)
       }
@@ -80,7 +81,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
     return refuse(ErrorCode.NOT_COORDINATOR)
   }
 
-  /** Removes the ids without an open transaction that were not used for transactional.id.expiration.ms. */
+  /** Removes the ids that have no open transaction and have not been used for transactional.id.expiration.ms. */
   async expire(): Promise<void> {
     if (this.status !== 'active') return
     const { clock, settings } = this.#parts
@@ -127,7 +128,8 @@ export class TransactionShard extends Shard<TransactionRecord> {
     }
   }
 
-  /** Writes the markers until every partition has one, or until the next leader of this partition takes over. */
+  /** Writes the markers until every partition of the transaction has a marker, or until another broker becomes the
+   *  coordinator. */
   async #end(id: string, prepared: Transaction): Promise<void> {
     const { clock } = this.#parts
     const { leadership } = this

@@ -1,12 +1,12 @@
 // What the coordinator knows about one transactional id (TransactionMetadata.java), and its record in
-// __transaction_state (TransactionLog.java). A value never changes; each decision creates a new one.
+// __transaction_state (TransactionLog.java). A value never changes; each decision creates a new value.
 import { decodeTransactionRecord, encodeTransactionRecord } from '../../protocol/cluster/transaction-log.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
 
 /**
- * The transaction states, indexed by their number in the log. The last two are never stored: Kafka uses them only in
- * memory, and moldau does not use them.
+ * The transaction states, indexed by their number in the log. The last two are never stored: Kafka uses these two
+ * states only in memory, and moldau does not use them at all.
  */
 export const STATES = [
   'Empty',
@@ -31,13 +31,14 @@ export interface Producer {
 
 export interface Transaction extends Producer {
   readonly state: TransactionState
-  /** The producer id whose epochs ran out, or -1. It is kept to recognise a retried request that still has this id. */
+  /** The producer id whose epochs ran out, or -1. The id is kept to recognise a retried request that still has this
+   *  id. */
   readonly previousProducerId: number
-  /** The producer id that replaces the current one when the markers are written, or -1. */
+  /** The producer id that replaces the current id when the markers are written, or -1. */
   readonly nextProducerId: number
   /**
-   * The producer's previous epoch, or -1. An InitProducerId request with this epoch is a retry. It is not stored in the
-   * log.
+   * The producer's previous epoch, or -1. An InitProducerId request with this epoch is a retry. This field is not
+   * stored in the log.
    */
   readonly lastEpoch: number
   readonly timeoutMs: number

@@ -16,7 +16,7 @@ export function checkMemberCommit(group: AssignedGroup, request: CommitRequest, 
   const { generationIdOrMemberEpoch: epoch, memberId } = request
   if (epoch < 0 && group.size === 0) return ErrorCode.NONE
   const current = group.currents.get(memberId)
-  // A member that a seek has fenced gets UNKNOWN_MEMBER_ID. With STALE_MEMBER_EPOCH, its client might retry the commit
+  // A member that a seek has fenced gets UNKNOWN_MEMBER_ID. With STALE_MEMBER_EPOCH, the client might retry the commit
   // in the next epoch, and overwrite the offsets that the seek has set.
   if (!current || current.state === MemberState.MUST_REJOIN) return ErrorCode.UNKNOWN_MEMBER_ID
   if (apiVersion < MEMBER_EPOCHS_SINCE && group.classicSessionMs(memberId) === null)
@@ -49,7 +49,8 @@ function staleCode(group: AssignedGroup, memberId: string): number {
 }
 
 /** Stores offsets and fences all members in one batch. Each member joins again with its id, gets the same partitions in
- *  a later epoch, and fetches their offsets. Classic members are removed, because they join again with a new id. */
+ *  a later epoch, and fetches the offsets of these partitions. Classic members are removed, because they join again
+ *  with a new id. */
 export function seek(group: CommittingGroup, context: Context, offsets: readonly GroupRecord[]): void {
   for (const record of offsets) context.records.push(record)
   const wasAssigning = group.epoch > group.assignmentEpoch

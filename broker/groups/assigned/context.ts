@@ -1,4 +1,5 @@
-// The context that an operation on a group gets from the broker, and the Refusal with which it rejects a request.
+// The context that an operation on a group gets from the broker, and the Refusal with which an operation rejects a
+// request.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -32,8 +33,8 @@ export class Refusal {
 
   constructor(errorCode: number, errorMessage: string | null = null) {
     this.errorCode = errorCode
-    // Truncate the message: it may quote strings from the request, and so exceed the maximum length of a protocol
-    // string.
+    // Truncate the message: the message may quote strings from the request, and could then exceed the maximum length of
+    // a protocol string.
     this.errorMessage = errorMessage?.slice(0, MESSAGE_MAX) ?? null
   }
 }
@@ -65,7 +66,7 @@ export interface Context {
 }
 
 /**
- * The handle through which a background job runs operations on its group. These operations are refused if the group has
+ * The handle through which a background job runs operations on its group. The operations are refused if the group has
  * been deleted, or if this broker has lost the leadership.
  */
 export interface Job {

@@ -18,8 +18,8 @@ export const MemberState = { STABLE: 0, UNREVOKED: 1, UNRELEASED: 2, MUST_REJOIN
 
 export const JOIN_EPOCH = 0
 /**
- * The epoch of a static member that has left temporarily. Its partitions are kept for the next member that joins with
- * the same instance id.
+ * The epoch of a static member that has left temporarily. The member's partitions are kept for the next member that
+ * joins with the same instance id.
  */
 export const AWAY_EPOCH = -2
 /**
@@ -40,7 +40,8 @@ export interface Progress {
 }
 
 /**
- * An action that a member must complete within its rebalance timeout. It is cancelled if the member's epoch changes.
+ * An action that a member must complete within its rebalance timeout. The duty is cancelled if the member's epoch
+ * changes.
  */
 export interface Duty {
   readonly what: 'revoke' | 'rejoin' | 'sync'
@@ -79,12 +80,13 @@ export abstract class AssignedGroup {
   /** The log end offset after the group's last record. */
   endOffset: Offset = 0
   /**
-   * The `Topics.version` from which the metadata hash was computed. It is reset to -1 when the subscribed topics
-   * change.
+   * The `Topics.version` from which the metadata hash was computed. This field is reset to -1 when the subscribed
+   * topics change.
    */
   topicsVersion = -1
   readonly #tables = new Map<RecordType, Table<unknown>>()
-  /** Member epoch -> the number of members in that epoch that have reached their whole target assignment. */
+  /** Member epoch -> the number of members in that epoch whose state is STABLE, because they have their whole target
+   *  assignment. */
   readonly #stableCounts = new Map<number, number>()
 
   constructor(groupId: string) {
@@ -167,8 +169,8 @@ export abstract class AssignedGroup {
   beforeDeletion?(job: Job): Promise<number>
 
   /**
-   * Creates a table. Subclasses must create theirs in the order head, members, targetHead, targets, currents, because
-   * `erase` depends on this order.
+   * Creates a table. Subclasses must create their tables in the order head, members, targetHead, targets, currents,
+   * because `erase` depends on this order.
    */
   protected table<T extends RecordType>(type: T, ...watchers: Watcher<ValueOf<T>>[]): Table<ValueOf<T>> {
     const table = createTable(type, this.journal, watchers)

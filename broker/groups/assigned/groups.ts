@@ -1,5 +1,6 @@
-// The consumer, share and streams groups of one partition while this broker leads it. An operation changes the tables
-// of one group. This class appends the changes as one batch, or reverts them if the operation or the append fails.
+// The consumer, share and streams groups in one partition of __consumer_offsets that this broker leads. An operation
+// changes the tables of one group. This class appends the changes as one batch, or reverts them if the operation or the
+// append fails.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { GroupConfigs } from '../../config/group-config.ts'
@@ -39,7 +40,8 @@ export interface AssignedGroupsOwner {
 
 export type Operation<G, T> = (group: G, context: Context) => T
 
-/** If the tombstones of expired members could not be appended, their removal is retried after this delay. */
+/** If the tombstones of expired members could not be appended, the removal of these members is retried after this
+ *  delay. */
 const RETRY_MS = 1_000
 const STATE_REASONS: Readonly<Record<string, string>> = {
   Empty: 'the last member has left',
@@ -66,8 +68,8 @@ export class AssignedGroups {
   }
 
   /**
-   * Restores a group from records below `endOffset`, which may not be committed yet. The group is inactive until
-   * `start` is called.
+   * Restores a group from records below `endOffset`. These records may not be committed yet. The group is inactive
+   * until `start` is called.
    */
   add(group: AssignedGroup, records: ReadonlyMap<string, string>, endOffset: Offset): void {
     for (const [key, value] of records) {

@@ -33,8 +33,8 @@ export function heartbeatFault({ groupId, memberId, memberEpoch, rackId, instanc
 }
 
 /**
- * Throws unless the sender is a member or may become one. A heartbeat with the member's previous epoch means that the
- * last response was lost. Such a heartbeat is accepted if `ownsOnlyAssigned` returns true.
+ * Throws unless the sender is a member or may become a member. A heartbeat with the member's previous epoch means that
+ * the last response was lost. That heartbeat is accepted if `ownsOnlyAssigned` returns true.
  */
 export function admit(
   group: AssignedGroup,
@@ -51,7 +51,7 @@ export function admit(
   if (current.state === MemberState.MUST_REJOIN) throw fenced("the group's offsets were set from outside")
   if (memberEpoch === current.memberEpoch) return
   if (memberEpoch < current.memberEpoch && memberEpoch === current.previousMemberEpoch && ownsOnlyAssigned()) return
-  throw fenced(`the request has the member epoch ${memberEpoch}, and the coordinator has ${current.memberEpoch}`)
+  throw fenced(`the request has member epoch ${memberEpoch}, but the coordinator expects ${current.memberEpoch}`)
 }
 
 function fenced(why: string): Refusal {
@@ -62,7 +62,7 @@ function join(group: AssignedGroup, context: Context, memberId: string, instance
   const holder = group.instances.get(instanceId ?? '')
   if (holder === undefined) checkRoom(group, context, memberId)
   else if (holder !== memberId) {
-    // The instance id can be taken over if its holder has left, or if the holder uses the classic protocol, whose
+    // The instance id can be taken over if its holder has left, or if the holder uses the classic protocol. Classic
     // static members shut down without sending a leave request.
     if (group.currents.get(holder)?.memberEpoch !== AWAY_EPOCH && group.classicSessionMs(holder) === null) {
       const message = `the instance id ${instanceId} belongs to member ${holder}, which has not left`
@@ -129,7 +129,8 @@ export function leave(
   return { memberId, memberEpoch }
 }
 
-/** Handles LeaveGroup, which classic members send, and with which administrators remove members of any protocol. */
+/** Handles LeaveGroup. Classic members send it to leave, and administrators send it to remove members of any
+ *  protocol. */
 export function leaveGroup(group: AssignedGroup, context: Context, leaving: readonly LeavingMember[]): LeaveResponse {
   const reasons = new Map<string, string>()
   const members = leaving.map(({ memberId, groupInstanceId, reason }) => {
@@ -159,7 +160,8 @@ export function removeMembers(group: AssignedGroup, context: Context, reasons: R
 }
 
 /**
- * Names a member in messages. Member ids of these protocols are random, so the instance id or the client id is added.
+ * Returns a member's name for messages. The member id is random, so the name also contains the instance id or the
+ * client id.
  */
 export function nameOf(group: AssignedGroup, memberId: string): string {
   const member = group.members.get(memberId)

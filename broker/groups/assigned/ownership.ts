@@ -81,7 +81,7 @@ interface Owner {
   readonly since: number
 }
 
-/** The members that have each partition or task, including members that still have to revoke it. */
+/** The members that have each partition or task, including members that are still revoking that partition or task. */
 export class Owners {
   readonly #owners = new Map<string, Map<number, readonly Owner[]>>()
 

@@ -11,7 +11,8 @@ import { untilAssignmentMs } from './target.ts'
 const AFTER_REMOVAL_MS = 60_000
 const AFTER_REMOVAL_FACTOR = 5
 /**
- * Limits the size of the tombstone batch for expired members. Members that do not fit are removed by the next check.
+ * Limits the size of the tombstone batch for expired members. Members whose tombstones do not fit are removed by the
+ * next check.
  */
 const REMOVAL_BYTES_MAX = 256 * 1024
 const TOMBSTONES_PER_MEMBER = 3
@@ -33,7 +34,8 @@ export function renewSession(group: AssignedGroup, context: Context, memberId: s
   else group.duties.delete(memberId)
 }
 
-/** Starts the member's rebalance timeout for the action `what`, unless it is already running for that action. */
+/** Starts the member's rebalance timeout for the action `what`, unless the timeout is already running for that
+ *  action. */
 export function expect(group: AssignedGroup, { now }: Context, memberId: string, what: Duty['what']): void {
   const { memberEpoch } = group.currents.get(memberId) as Progress
   const running = group.duties.get(memberId)

@@ -22,7 +22,7 @@ export class Subscriptions {
   readonly #byMember = new Map<string, Subscription>()
   readonly #onChange: () => void
 
-  /** `onChange` is called when a subscription gets its first member or loses its last one. */
+  /** `onChange` is called when a subscription gets its first member or loses its last member. */
   constructor(onChange: () => void) {
     this.#onChange = onChange
   }
@@ -61,7 +61,7 @@ export function sortedNames(names: Iterable<string>): string[] {
   return [...new Set(names)].sort()
 }
 
-/** Adds the names of the topics, and leaves out deleted topics. */
+/** Adds the topic name to each entry, and leaves out the entries of deleted topics. */
 export function withNames(
   entries: readonly TopicPartitions[],
   topics: Topics

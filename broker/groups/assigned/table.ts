@@ -1,6 +1,6 @@
 // A table holds a group's records of one type, keyed by member id or regular expression. If a group has only one record
-// of a type, its key is ''. Each change is noted in a journal, which is later either appended to the log or used to
-// revert the changes.
+// of a type, that record's key is ''. Each change is noted in a journal, which is later either appended to the log or
+// used to revert the changes.
 import type { OffsetsRecord } from '../../../protocol/cluster/offsets.ts'
 
 export type RecordType = OffsetsRecord['type']
@@ -13,7 +13,7 @@ export interface Change {
   revert(): void
 }
 
-/** Keeps an index up to date. It is also called when a record is loaded and when a change is reverted. */
+/** Keeps an index up to date. The watcher is also called when a record is loaded and when a change is reverted. */
 export type Watcher<V> = (id: string, before: V | undefined, after: V | undefined) => void
 
 /** Values are replaced, never changed in place. */

@@ -1,6 +1,6 @@
-// Decides when a group needs a new target assignment, and computes and stores it. For a small group, this is done while
-// the heartbeat is handled. For a large group, a background job continues the work in slices, and members keep their
-// old target meanwhile.
+// Decides when a group needs a new target assignment, and computes and stores the assignment. For a small group, this
+// is done while the heartbeat is handled. For a large group, a background job continues the work in slices, and members
+// keep their old target meanwhile.
 import { type Context, Refusal } from './context.ts'
 import type { AssignedGroup } from './group.ts'
 import type { Table } from './table.ts'
@@ -13,12 +13,12 @@ export type Work<T> = Generator<number, T>
 
 export const ASSIGNING = 'assigning'
 const WORK_PER_SLICE = 20_000
-/** The cost, in work units, of comparing one member's target and of writing it. */
+/** The cost, in work units, of comparing one member's target, and the cost of writing one target. */
 const WORK_TO_COMPARE = 30
 const WORK_TO_WRITE = 130
 /**
- * Writing a record costs one work unit per this many characters of its JSON, which is about as long as the encoded
- * record. This keeps the batch of one slice far below max.message.bytes.
+ * Writing a record costs one work unit per this many characters of the record's JSON. The JSON is about as long as the
+ * encoded record. This cost keeps the batch of one slice far below max.message.bytes.
  */
 const CHARACTERS_PER_WORK = 10
 
@@ -60,8 +60,8 @@ export function untilAssignmentMs(group: AssignedGroup, { now, config }: Context
 }
 
 /**
- * `assign` must copy what it needs from the group before it returns, because the group changes between slices. It must
- * also cope with previous targets that overlap, because a coordinator may have stored only a part of the last
+ * `assign` must copy what it needs from the group before it returns, because the group changes between slices. `assign`
+ * must also cope with previous targets that overlap, because a coordinator may have stored only a part of the last
  * assignment.
  */
 export function assignIfDue<T>(

@@ -1,24 +1,24 @@
-// Ends the waiting fetches of members that a seek (seek.ts) has removed and that have not joined again. A kafkajs client
-// sends heartbeats only between fetches. With its default settings, an idle client would learn of its removal after up
-// to 5 seconds. The early response, which is empty, makes it send the heartbeat.
+// Ends the waiting fetches of members that a seek (seek.ts) has removed and that have not joined again. A kafkajs
+// client sends heartbeats only between fetches. With its default settings, an idle client would learn of its removal
+// after up to 5 seconds. An early, empty fetch response makes the client send its heartbeat sooner.
 //
-// Each broker with a replica of the group's partition of __consumer_offsets does this for the fetches that it has
-// received, because the members may fetch from any broker. Other consumers of the same partitions also get one early
-// empty response.
+// Each broker with a replica of the group's partition of __consumer_offsets ends the fetches that it has received,
+// because the members may fetch from any broker. Other consumers of the same partitions also get one early empty
+// response.
 import type { CoordinatorClock } from '../../coordination/ports.ts'
 import { type GroupMetadata, isSeekGeneration } from '../records.ts'
 import type { GroupsState } from '../state.ts'
 
 /**
- * How long after a seek the fetches are ended. It is slightly more than the default heartbeat interval of kafkajs and
- * other clients (3 seconds), because kafkajs sends no heartbeat before that interval has passed. kafkajs measures the
- * interval from the previous heartbeat response, which may arrive shortly after the seek.
+ * The delay between a seek and the end of the fetches. The delay is slightly more than the default heartbeat interval
+ * of kafkajs and other clients (3 seconds), because kafkajs sends no heartbeat before that interval has passed. kafkajs
+ * measures the interval from the previous heartbeat response, which may arrive shortly after the seek.
  */
 const AFTER_MS = 3_250
 
 export interface AfterSeekParts {
   readonly clock: CoordinatorClock
-  /** Answers all waiting fetches of consumers for this partition. */
+  /** Answers all consumer fetches that are waiting on this partition. */
   endFetches(topic: string, partition: number): void
 }
 

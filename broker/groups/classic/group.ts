@@ -36,8 +36,8 @@ export interface Member {
   readonly protocolType: string
   protocols: readonly Protocol[]
   assignment: Buffer
-  /** True until the member's first JoinGroup request is answered. The member can expire while this request is waiting.
-   *  Later, the member cannot expire while one of its requests is waiting. */
+  /** True until the member's first JoinGroup request is answered. A member can expire while that first request is
+   *  waiting, but not while any later request is waiting. */
   isNew: boolean
   join: Token | null
   sync: Token | null
@@ -45,7 +45,7 @@ export interface Member {
   deadlineMs: number
 }
 
-/** The purpose of a record that is being written. It determines what happens when the record is committed. */
+/** The purpose of a record that is being written. The purpose determines what happens when the record is committed. */
 export type Store =
   | { readonly purpose: 'assignment'; readonly generationId: number; readonly assignments: ReadonlyMap<string, Buffer> }
   | {
@@ -62,7 +62,8 @@ export type Store =
  *  removed its members. */
 export interface Returning {
   readonly count: number
-  /** When one of these members has joined again, the group waits for the others until this monotonic time. */
+  /** Once the first removed member has joined again, the group waits for the remaining members until this monotonic
+   *  time. */
   readonly untilMs: number
 }
 
@@ -80,15 +81,15 @@ export interface ClassicGroup {
   /** groupInstanceId -> memberId. */
   readonly instances: Map<string, string>
   /**
-   * Member ids that were handed out with MEMBER_ID_REQUIRED and have not joined yet, each with the time at which it
-   * expires (KIP-394).
+   * Member ids that were handed out with MEMBER_ID_REQUIRED to clients that have not joined yet, each with its expiry
+   * time (KIP-394).
    */
   readonly pendingJoins: Map<string, number>
   /** Members of this generation whose SyncGroup has not arrived yet. */
   readonly pendingSyncs: Set<string>
   readonly supportCounts: Map<string, number>
   joinedCount: number
-  /** Whether a member has joined during the delay of the first rebalance. Each such member extends the delay
+  /** Whether a member has joined during the delay of the first rebalance. Each new member extends the delay
    *  (group.initial.rebalance.delay.ms). */
   newMemberAdded: boolean
   /** How much longer the first rebalance can be delayed; null if no first rebalance is in progress. */
@@ -99,7 +100,7 @@ export interface ClassicGroup {
   removedIds: ReadonlySet<string>
   joinDeadlineMs: number
   syncDeadlineMs: number
-  /** No deadline in this group is earlier than this time, so the group does not have to be checked before. */
+  /** No deadline in this group is earlier than this time, so the group does not have to be checked until then. */
   checkAtMs: number
   /** The topics to which the current generation subscribes; null if they are unknown (not a consumer group, or
    *  unreadable metadata). */
@@ -228,8 +229,8 @@ export function supportsProtocols(group: ClassicGroup, protocolType: string, pro
 }
 
 /**
- * Each member votes for the first of its protocols that all members support. The protocol with the most votes wins. If
- * several have the same number of votes, the one that comes first in the leader's list wins.
+ * Each member votes for the first of its protocols that all members support. The protocol with the most votes wins. A
+ * tie goes to the protocol that comes first in the leader's list.
  */
 export function selectProtocol(group: ClassicGroup): string {
   const votes = new Map<string, number>()
@@ -270,8 +271,8 @@ export function computeSubscribedTopics(group: ClassicGroup): ReadonlySet<string
   return all
 }
 
-/** Whether a member subscribes to the topic. As in ClassicGroup.isSubscribedToTopic, a consumer group with unknown
- *  topics counts as subscribed to all topics. */
+/** Whether a member subscribes to the topic. As in ClassicGroup.isSubscribedToTopic, a consumer group whose
+ *  subscriptions are unknown counts as subscribed to all topics. */
 export function isSubscribedTo(group: ClassicGroup, topic: string): boolean {
   return group.subscribedTopics?.has(topic) ?? group.protocolType === 'consumer'
 }

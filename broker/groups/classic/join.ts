@@ -97,8 +97,8 @@ function joinWithoutId(context: StepContext, input: Join): void {
 function joinWithId(context: StepContext, input: Join): void {
   const { group } = context
   const { request, token } = input
-  // Pending member ids were assigned to clients without an instance id. If the request has an instance id, the client
-  // has changed from dynamic to static membership. Its member id is then refused below.
+  // Only clients without an instance id get pending member ids. If the request has an instance id, the client has
+  // changed from dynamic to static membership. The pending member id is then refused below.
   if (group.pendingJoins.has(request.memberId) && request.groupInstanceId === null) {
     addAndRebalance(context, input, request.memberId)
     return
@@ -143,8 +143,8 @@ function joinWithId(context: StepContext, input: Join): void {
 
 /**
  * Returns NONE if the group has this member. If another member uses the instance id, returns FENCED_INSTANCE_ID, which
- * is fatal for the client. A member that a seek (seek.ts) has removed gets UNKNOWN_MEMBER_ID instead. Its client must
- * not get a fatal error, because it may already have joined again with a new id.
+ * is fatal for the client. A member that a seek (seek.ts) has removed gets UNKNOWN_MEMBER_ID instead. The removed
+ * member must not get a fatal error, because its client may already have joined again with a new id.
  */
 export function checkMember(group: ClassicGroup, memberId: string, groupInstanceId: string | null): number {
   if (groupInstanceId !== null) {
@@ -208,7 +208,7 @@ function updateAndPark(context: StepContext, input: Join, member: Member): void 
 }
 
 /** Called when a static member has returned with a new member id. The old id can no longer be used. A stable group
- *  needs no rebalance for this. */
+ *  needs no rebalance for the change of id. */
 function replaceStaticMember(context: StepContext, input: Join, oldMemberId: string): void {
   const { group } = context
   const { request, token, newMemberId } = input
@@ -266,8 +266,8 @@ function sameProtocols(one: readonly Protocol[], other: readonly Protocol[]): bo
   })
 }
 
-/** Copies the protocols, because they are parts of the request's frame. Without a copy, the whole frame would stay in
- *  memory as long as the member. */
+/** Copies the protocols, because their bytes are slices of the request's frame. Without a copy, the whole frame would
+ *  stay in memory as long as the member exists. */
 function kept(protocols: readonly Protocol[]): Protocol[] {
   return protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) }))
 }

@@ -20,8 +20,8 @@ export function onLeave(context: StepContext, input: Extract<Input, { kind: 'lea
   if (gone.length > 0 && (state === 'Stable' || state === 'CompletingRebalance')) {
     rebalanceOrCompleteJoin(context, `left the group: ${gone.join(', ')}`)
   } else completeJoinIfReady(context)
-  // The response must be the last effect, because a response waits only for the records that precede it in the list. If
-  // the last member has left, the response must wait until the record of the empty group is committed.
+  // The response must be the last effect, because a response waits only for the records that precede it in the list of
+  // effects. If the last member has left, the response must wait until the record of the empty group is committed.
   answer(context, input.token, { errorCode: ErrorCode.NONE, members })
 }
 

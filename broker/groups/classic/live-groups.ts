@@ -1,6 +1,6 @@
-// The groups of one partition while this broker leads it. This class runs the steps of each group, resolves the
-// promises of delayed responses, and knows the next deadline of each group. Its owner (shard.ts) stores the records of
-// a step. When they are committed, the next step of the group runs.
+// The classic groups in one partition of __consumer_offsets that this broker leads. This class runs the steps of each
+// group, resolves the promises of delayed responses, and knows the next deadline of each group. The shard (shard.ts)
+// stores the records of a step. When the records are committed, the next step of the group runs.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { CoordinatorLogger } from '../../coordination/ports.ts'
 import { Deadlines } from '../deadlines.ts'
@@ -14,10 +14,10 @@ export interface LiveGroupsOwner {
   readonly logger: CoordinatorLogger
   readonly settings: StepSettings
   now(): Now
-  /** The last stored generation of a group, even if it is not committed yet. */
+  /** The last stored generation of a group, even if that generation is not committed yet. */
   stored(groupId: string): GroupMetadata | undefined
-  /** Stores a generation, together with offsets in one batch. Resolves with NONE when the batch is committed, or with
-   *  an error code for the client. */
+  /** Stores a generation and `offsets` in one batch. Resolves with NONE when the batch is committed, or with an error
+   *  code for the client. */
   store(groupId: string, value: GroupMetadata, offsets: readonly GroupRecord[]): Promise<number>
   /** Called when `earliestMs` may have changed. */
   reschedule(): void
@@ -51,7 +51,7 @@ export class LiveGroups {
     return this.#groups.get(groupId)
   }
 
-  /** Restores a group from its last stored generation. It stays inactive until `start`. */
+  /** Restores a group from its last stored generation. The group stays inactive until `start`. */
   add(groupId: string, stored: GroupMetadata): void {
     this.#groups.set(groupId, groupFrom(groupId, stored))
   }
@@ -73,8 +73,8 @@ export class LiveGroups {
     if (this.#owner.stored(groupId)) this.#start(this.#make(groupId))
   }
 
-  /** Runs a step of a group, and creates the group if necessary. If this step produces the response, returns the
-   *  response itself, for example for most heartbeats. Otherwise returns a promise that a later step resolves. */
+  /** Runs a step of a group, and creates the group if necessary. Returns the response directly if this step produces
+   *  it, as happens for most heartbeats. Otherwise returns a promise that a later step resolves. */
   ask<T extends object>(groupId: string, makeInput: (token: Token) => Input): T | Promise<T> {
     const token = ++this.#lastToken
     let answered: T | null = null
@@ -136,8 +136,8 @@ export class LiveGroups {
     return group
   }
 
-  /** Performs effects in order. If a response comes after a record in the list, it is sent when the record has been
-   *  committed. If the record cannot be committed, the response contains the error. */
+  /** Performs effects in order. If a response comes after a record in the list, the response is sent when the record
+   *  has been committed. If the record cannot be committed, the response contains the error. */
   #perform(group: ClassicGroup, effects: readonly Effect[]): void {
     let before: Promise<number> | null = null
     for (const effect of effects) {

@@ -14,7 +14,7 @@ import {
   store
 } from './step-context.ts'
 
-/** Starts a rebalance, or continues the one that is in progress if all members have joined. */
+/** Starts a rebalance. If a rebalance is already in progress and all members have joined, completes its join phase. */
 export function rebalanceOrCompleteJoin(context: StepContext, reason: string): void {
   const { state } = context.group
   if (state === 'Empty' || state === 'CompletingRebalance' || state === 'Stable') prepareRebalance(context, reason)
@@ -31,7 +31,7 @@ export function prepareRebalance(context: StepContext, reason: string): void {
     completeJoinOrWait(context)
     return
   }
-  // The first member of an empty group waits for others. Otherwise each new member would cause another rebalance.
+  // The first member of an empty group waits for more members. Otherwise each new member would cause another rebalance.
   const delayMs = settings.initialRebalanceDelayMs
   group.newMemberAdded = false
   group.initialRemainingMs = Math.max(rebalanceTimeoutMs(group) - delayMs, 0)
@@ -77,8 +77,8 @@ export function onJoinDeadline(context: StepContext): void {
   waitForJoins(context, delayMs)
 }
 
-/** Removes members that have joined this generation but have not requested their assignment in time, because the other
- *  members wait for them. */
+/** Removes members that have joined this generation but have not requested their assignment in time. They would
+ *  otherwise keep the other members waiting. */
 export function onSyncDeadline(context: StepContext): void {
   const { group } = context
   group.syncDeadlineMs = Infinity

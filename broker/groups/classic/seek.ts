@@ -12,15 +12,15 @@ import { completeJoinIfReady, stopSyncWait } from './rebalance.ts'
 import { answer, changeState, evict, type Input, type StepContext, store } from './step-context.ts'
 
 /**
- * How long the group waits after a seek for the removed members to join again. If none of them has joined by then, the
- * group waits for the first one. A member that joins later causes another rebalance. Members learn of their removal
- * from their next heartbeat, by default after at most 3 seconds, or a little later in an idle kafkajs client
- * (after-seek.ts). In a cluster, a kafkajs client often joins only after 5 seconds: it pauses for 5 seconds for each
- * broker that has none of its partitions, and joins only when the last pause has ended.
+ * How long the group waits after a seek for the removed members to join again. If no member has joined by then, the
+ * group keeps waiting until one member joins. Any member that joins later causes another rebalance. Members learn of
+ * their removal from their next heartbeat, by default after at most 3 seconds, or a little later in an idle kafkajs
+ * client (after-seek.ts). In a cluster, a kafkajs client often joins only after 5 seconds: it pauses for 5 seconds for
+ * each broker that has none of its partitions, and joins only when the last pause has ended.
  */
 const RETURN_MS = 6_000
-/** How long a group without members stays in PreparingRebalance after a seek: the default session timeout of Java
- *  consumers. */
+/** How long a group without members stays in PreparingRebalance after a seek. The value is the default session timeout
+ *  of Java consumers. */
 const EMPTY_AFTER_MS = 45_000
 
 export function onSeek(context: StepContext, { token, offsets }: Extract<Input, { kind: 'seek' }>): void {
@@ -38,15 +38,15 @@ export function onSeek(context: StepContext, { token, offsets }: Extract<Input, 
   awaitReturn(context, Math.max(memberIds.length, returning?.count ?? 0), EMPTY_AFTER_MS)
 }
 
-/** Whether the last stored generation of a loaded group was stored by a seek. Only a seek stores a generation that has
- *  a protocol but no members. */
+/** Whether a loaded group's last generation was written by a seek. Only a seek stores a generation that has a protocol
+ *  but no members. */
 export function endsWithSeek(group: ClassicGroup): boolean {
   return group.state === 'Empty' && group.protocolName !== null
 }
 
 /**
  * Called for a group that was loaded after a seek. The number of removed members is not stored, so the group cannot
- * tell when all have joined again, and waits for the full timeout.
+ * tell when all members have joined again, and waits for the full timeout.
  */
 export function onLoadedAfterSeek(context: StepContext): void {
   const { group, now } = context
@@ -56,7 +56,8 @@ export function onLoadedAfterSeek(context: StepContext): void {
   awaitReturn(context, Infinity, EMPTY_AFTER_MS - ageMs)
 }
 
-/** Called when a removed member leaves the group instead of joining again. The group then waits for one member less. */
+/** Called when a removed member leaves the group instead of joining again. The group then waits for one member
+ *  fewer. */
 export function onRemovedMemberLeft(context: StepContext, memberId: string): void {
   const { group } = context
   const { returning } = group

@@ -63,7 +63,7 @@ export interface LeaveResponse {
 }
 
 export type Input =
-  /** `newMemberId` is the id that the member gets if it has none. */
+  /** `newMemberId` is the id that the member gets if the request has no member id. */
   | {
       readonly kind: 'join'
       readonly token: Token
@@ -92,8 +92,8 @@ export type Effect =
       readonly token: Token
       readonly response: JoinResponse | SyncResponse | HeartbeatResponse | LeaveResponse
     }
-  /** The shard must append this record. When the record is committed, the group gets the input `stored`. If that fails,
-   *  the group gets `store-failed`. */
+  /** The shard must append this record. When the record is committed, the group gets the input `stored`. If the write
+   *  fails, the group gets `store-failed`. */
   | {
       readonly kind: 'store'
       readonly ticket: number
@@ -180,8 +180,8 @@ export function failJoin(context: StepContext, member: Member, memberId: string,
   context.group.joinedCount--
 }
 
-/** Makes a JoinGroup request wait. If an earlier request of this member is still waiting, the client has abandoned it,
- *  and it is answered with `abandonedCode`. */
+/** Makes a JoinGroup request wait. If an earlier request of this member is still waiting, the client has abandoned that
+ *  request, which is answered with `abandonedCode`. */
 export function parkJoin(context: StepContext, member: Member, token: Token, abandonedCode: number): void {
   failJoin(context, member, member.memberId, abandonedCode)
   member.join = token

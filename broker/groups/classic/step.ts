@@ -1,6 +1,6 @@
 // The step function of a classic consumer group. It handles one input, changes the group, and returns effects. It uses
-// no clock, random numbers or I/O. The shard carries out the effects: it sends responses and appends records. It also
-// runs a step when `checkAtMs` is reached.
+// no clock, random numbers or I/O. The shard carries out the effects: it sends responses and appends records. The shard
+// also runs a step when `checkAtMs` is reached.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type ClassicGroup, earliestDeadline, NO_ASSIGNMENT, type Now } from './group.ts'
 import { onJoin } from './join.ts'

@@ -1,6 +1,6 @@
-// Finds the topics to which a member of a 'consumer' group subscribes. They are in the metadata that the member sends
-// when it joins (Kafka's ConsumerProtocolSubscription). Only the fields of version 0 are read, because all later
-// versions begin with them. If the client has sent invalid bytes, the result is null ("unknown"), as in
+// Finds the topics to which a member of a 'consumer' group subscribes. The topics are in the metadata that the member
+// sends when it joins (Kafka's ConsumerProtocolSubscription). Only the fields of version 0 are read, because all later
+// versions begin with the same fields. If the client has sent invalid bytes, the result is null ("unknown"), as in
 // ClassicGroup.computeSubscribedTopics.
 
 export function subscribedTopicsOf(metadata: Buffer): string[] | null {

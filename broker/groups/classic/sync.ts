@@ -1,5 +1,5 @@
-// SyncGroup and Heartbeat. The leader sends the assignment for all members, and the other members wait for it. The
-// assignment is stored before any member receives it. The error codes for each state follow
+// SyncGroup and Heartbeat. The leader sends the assignment for all members, and the other members wait for the
+// assignment. The assignment is stored before any member receives it. The error codes for each state follow
 // GroupMetadataManager.classicGroupSync and classicGroupHeartbeat.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type ClassicGroup, isLeader, type Member, NO_ASSIGNMENT } from './group.ts'
@@ -53,8 +53,8 @@ export function onHeartbeat(context: StepContext, input: Extract<Input, { kind: 
   answer(context, input.token, { errorCode: beat(context, input.request) })
 }
 
-/** Called when the assignment of this generation is committed. All members then receive it. If another rebalance has
- *  begun in the meantime, the assignment is ignored. */
+/** Called when the assignment of this generation is committed. All members then receive their assignments. If another
+ *  rebalance has begun in the meantime, the assignment is ignored. */
 export function onAssignmentStored(
   context: StepContext,
   generationId: number,
@@ -83,8 +83,8 @@ export function onAssignmentFailed(context: StepContext, generationId: number, e
   )
 }
 
-/** Called when the new id of a static member is committed, or could not be stored. Answers the member's JoinGroup
- *  request. If a rebalance has begun in the meantime, that rebalance answers the request instead. */
+/** Called when the new id of a static member has been committed, and also when the id could not be stored. Answers the
+ *  member's JoinGroup request. If a rebalance has begun in the meantime, that rebalance answers the request instead. */
 export function onStaticStored(
   context: StepContext,
   kept: { memberId: string; join: number; skipAssignment: boolean; leader: string },
@@ -99,7 +99,7 @@ export function onStaticStored(
   }
   member.isNew = false
   const response = joinResponse(group, member, kept.leader, kept.skipAssignment)
-  // The response contains the members of the group only if it names this member as the leader.
+  // The response lists the group's members only if this member is named as the leader.
   const tellsMembers = kept.leader === member.memberId
   completeJoin(context, member, tellsMembers ? response : { ...response, members: [] })
 }

@@ -31,8 +31,8 @@ export interface Pool {
 export const NO_OWNER = -1
 
 export function cohortsOf(group: ConsumerState, { byName }: Topics): Cohort[] {
-  // Topics are looked up lazily, during the assignment. If a topic changes before it is looked up, the group epoch is
-  // raised anyway, and another assignment follows.
+  // Topics are looked up lazily, during the assignment. If a topic changes before its lookup, the group epoch is raised
+  // anyway, and another assignment follows.
   function* existing(subscription: Subscription): Cohort['topics'] {
     for (const name of group.topicsOf(subscription)) {
       const topic = byName.get(name)

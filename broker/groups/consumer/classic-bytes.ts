@@ -22,7 +22,7 @@ export function readMember(joined: Joined, topics: Topics): { member: Member; ow
   const names = bytes && subscribedTopicsOf(bytes)
   if (!names) return null
   // Decoding may fail for a valid member: some kafkajs assignors write only the fields of version 0 under a higher
-  // version number. Such a member has no rack and claims no partitions.
+  // version number. The member is then treated as having no rack and no partitions.
   const subscription = orNull(() => decodeSubscription(bytes).subscription)
   const supportedProtocols = protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) }))
   return {

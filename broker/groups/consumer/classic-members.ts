@@ -40,8 +40,9 @@ export function classicJoin(
   const holder = group.instances.get(instanceId ?? '')
   if (holder === undefined) checkRoom(group, context, memberId)
   if (request.memberId !== '') {
-    // An unknown member id is usually one that was handed out with MEMBER_ID_REQUIRED, and may join. But a sender that
-    // claims partitions is a removed member. `memberOf` refuses it, so that it learns that it has lost the partitions.
+    // An unknown member id was usually handed out with MEMBER_ID_REQUIRED, and its sender may join. But if the sender
+    // claims partitions, it is a removed member. `memberOf` refuses the request, so that the client learns that it has
+    // lost the partitions.
     if (instanceId !== null || read.owned.length > 0) memberOf(group, memberId, instanceId)
   } else if (holder !== undefined) takeOver(group, holder, memberId)
   else if (instanceId === null && client.apiVersion >= REQUIRES_MEMBER_ID_SINCE) {
@@ -82,8 +83,8 @@ export function classicSync(group: ConsumerState, context: Context, request: Syn
     throw new Refusal(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   }
   renewSession(group, context, memberId)
-  // A member with an outdated epoch must join again, unless it has partitions to revoke: it needs this response to
-  // learn which ones.
+  // A member with an outdated epoch must join again, unless it has partitions to revoke: the member needs this response
+  // to learn which partitions to revoke.
   if (current.memberEpoch < group.assignmentEpoch && current.state !== MemberState.UNREVOKED) {
     expect(group, context, memberId, 'rejoin')
     throw new Refusal(ErrorCode.REBALANCE_IN_PROGRESS)

@@ -64,8 +64,8 @@ function isComplete(request: ConsumerRequest): boolean {
 
 function memberFrom(request: ConsumerRequest, { clientId, clientHost }: Client, stored: Member | undefined): Member {
   const { subscribedTopicNames: names, rebalanceTimeoutMs } = request
-  // A joining member starts from the defaults, so a static member that restarts does not inherit the fields of its
-  // previous member record.
+  // A joining member starts from the defaults. So a restarted static member inherits no fields from its previous member
+  // record.
   const old = request.memberEpoch === JOIN_EPOCH ? undefined : stored
   return {
     instanceId: request.instanceId ?? old?.instanceId ?? null,

@@ -1,6 +1,6 @@
-// Converts a running classic group to a consumer group when the first member of the consumer protocol joins, and back
-// when the last one is gone. The tombstones of the old group and the records of the new one are written in one batch,
-// and the members keep their partitions.
+// Converts a running classic group to a consumer group when the first member of the consumer protocol joins. Converts
+// the group back when the last member of that protocol is gone. The tombstones of the old group and the records of the
+// new group are written in one batch, and the members keep their partitions.
 import { decodeAssignment } from '../../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type Context, Refusal } from '../assigned/context.ts'
@@ -96,7 +96,7 @@ export function downgradeIfDue(group: ConsumerState, context: Context): boolean 
     return false
   }
   // The highest member epoch becomes the generation, so that members can commit offsets before they join again. The
-  // generation is stored without a leader, which makes any coordinator that loads it begin a rebalance.
+  // generation is stored without a leader, so any coordinator that loads the generation begins a rebalance.
   const generation = [...group.currents.all.values()].reduce((most, each) => Math.max(most, each.memberEpoch), 1)
   const value = {
     protocolType: 'consumer',

@@ -50,8 +50,8 @@ export function updateTarget(group: ConsumerState, context: Context): void {
 export interface Report {
   readonly memberId: string
   /**
-   * The epoch in the member's request. It is stored as the previous epoch, so it is still accepted however many
-   * responses are lost.
+   * The epoch in the member's request. This epoch is stored as the previous epoch, so that the member can keep using it
+   * no matter how many responses are lost.
    */
   readonly memberEpoch: number
   /** The partitions that the member owns; null if the request does not report them. */
@@ -84,7 +84,7 @@ export function reconcile(
         partitionsPendingRevocation: []
       }
   if (isSame(current, next)) return current
-  // Cancel the running rebalance timeout, so that the next revocation starts a new one.
+  // Cancel the running rebalance timeout, so that the next revocation starts a new timeout.
   group.duties.delete(memberId)
   group.currents.set(memberId, { ...next, previousMemberEpoch })
   return group.currents.get(memberId) as Current

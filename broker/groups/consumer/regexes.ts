@@ -23,7 +23,7 @@ export function resolveIfDue(group: ConsumerState, context: Context, memberId: s
   const regex = group.subscriptions.of(memberId)?.regex
   if (!regex) return false
   if (!isDue(group, context, regex)) return false
-  // One job at a time limits the work that a single group can cause.
+  // Run only one job at a time, to limit the work that a single group can cause.
   const name = 'resolving'
   if (group.runningJobs.has(name)) return true
   const { namesVersion } = context.topics
@@ -41,7 +41,8 @@ export function resolveIfDue(group: ConsumerState, context: Context, memberId: s
         }
         group.resolutions.set(regex, { atMs: later.now.monotonicMs, namesVersion })
       })
-      // The result could not be stored. Record the attempt, so that it is retried only after the minimum delay.
+      // The result could not be stored. Record the attempt, so that the resolution is retried only after the minimum
+      // delay.
       if (result instanceof Refusal) group.resolutions.set(regex, { atMs: context.now.monotonicMs, namesVersion: -1 })
     }
   })

@@ -13,7 +13,7 @@ export abstract class ConsumerState extends CommittingGroup {
   readonly type = 'consumer'
   readonly owners = new Owners()
   readonly subscriptions = new Subscriptions(() => this.#topicsChanged())
-  /** The number of classic members, and how many of them support each protocol. */
+  /** The number of classic members, and the number of classic members that support each protocol. */
   classicCount = 0
   readonly protocolCounts = new Map<string, number>()
   /** For each regular expression: when this coordinator last resolved it, and `Topics.namesVersion` at that time. */
@@ -66,7 +66,8 @@ export abstract class ConsumerState extends CommittingGroup {
   }
 
   /**
-   * The assignor that most members have requested. A tie goes to the one that comes first in group.consumer.assignors.
+   * The assignor that most members have requested. A tie goes to the assignor that comes first in
+   * group.consumer.assignors.
    */
   assignorName({ broker }: Context): string {
     const votesOf = (name: string): number => this.#votes.get(name) ?? 0

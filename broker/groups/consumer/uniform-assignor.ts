@@ -1,6 +1,6 @@
 // The assignor "uniform": members get equal numbers of partitions, as far as their subscriptions allow, and keep as
-// many of their partitions as possible. It first computes how many partitions each member gets (its quota), and then
-// moves each partition at most once.
+// many of their partitions as possible. The assignor first computes how many partitions each member gets (its quota),
+// and then moves each partition at most once.
 import { evenLoads } from '../assigned/even-loads.ts'
 import type { Work } from '../assigned/target.ts'
 import { type Assignee, type Cohort, NO_OWNER, type Pool, poolsOf, targetsOf } from './assignor.ts'
@@ -92,7 +92,7 @@ function balance({ topics }: Pool, shares: readonly Share[]): boolean {
 
 /**
  * Takes partitions from members that are above their quota. A member gives up the same fraction of each topic, not
- * whole topics. As in Kafka, it keeps its lowest-numbered partitions.
+ * whole topics. As in Kafka, the member keeps its lowest-numbered partitions.
  */
 function* revokeExcess({ topics }: Pool, shares: readonly Share[]): Work<void> {
   for (const { owners } of topics) {

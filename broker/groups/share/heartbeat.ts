@@ -22,7 +22,7 @@ export const MEMBER_ID_MAX = 36
 /** Validates the heartbeat as far as is possible without looking at the group. */
 export function shareFault(request: Request): Refusal | null {
   const { memberId, memberEpoch, subscribedTopicNames } = request
-  if (memberId.length > MEMBER_ID_MAX) return invalid(`the member id has more than ${MEMBER_ID_MAX} characters`)
+  if (memberId.length > MEMBER_ID_MAX) return invalid(`the member id is longer than ${MEMBER_ID_MAX} characters`)
   if (memberEpoch === JOIN_EPOCH && !subscribedTopicNames?.length)
     return invalid('to join, a member must subscribe to a topic')
   return heartbeatFault(request)
@@ -77,7 +77,8 @@ function takeTarget(group: ShareGroupState, { topics }: Context, { memberId, mem
   const target = group.targets.get(memberId)?.topicPartitions ?? []
   const current = {
     memberEpoch: group.assignmentEpoch,
-    // Store the epoch in the member's request, so that it is still accepted however many responses are lost.
+    // Store the epoch that the member has sent, so that the member can keep using it no matter how many responses are
+    // lost.
     previousMemberEpoch: memberEpoch,
     state: MemberState.STABLE,
     // The target may be older than the subscription, so leave out topics that the member no longer subscribes to.

@@ -1,4 +1,4 @@
-// Creates and deletes the states of a group's partitions at the share coordinator. Before each call, the group
+// Asks the share coordinator to create and delete the states of a group's partitions. Before each call, the group
 // coordinator commits a record that lists the affected partitions. So after a failure, the group still lists every
 // state that may exist, and assigns no partition that lacks a state.
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -24,7 +24,8 @@ export const BY_RESET_POLICY = -1
  */
 const CALLS_AT_ONCE = 256
 
-/** Starts to initialize the subscribed partitions that have no state. Returns true while there are such partitions. */
+/** Starts to initialize the subscribed partitions that have no state. Returns true while any subscribed partition has
+ *  no state. */
 export function initializeIfDue(group: ShareGroupState, context: Context): boolean {
   const { topics, jobs } = context
   if (group.initializedVersion === topics.version) return false
@@ -90,7 +91,8 @@ export async function initialize(
   if (remaining().length === 0) return failures
   const stateEpoch = await job.run(() => {
     if (cause === 'reset') requireEmpty(group)
-    // The share coordinator ignores an initialization unless its epoch is higher than those of all earlier ones.
+    // The share coordinator ignores an initialization unless its epoch is higher than the epoch of every earlier
+    // initialization.
     if (cause === 'reset') raiseEpoch(group, 'its offsets were set', storedEpoch)
     else if (group.epoch <= storedEpoch) raiseEpoch(group, 'an initialization is repeated', storedEpoch)
     group.listAs('initializingTopics', remaining())
@@ -119,7 +121,7 @@ function raiseEpoch(group: ShareGroupState, reason: string, floor = 0): void {
   group.targetHead.set('', { assignmentEpoch, assignmentTimestamp: 0 })
 }
 
-/** Deletes the states of an empty group in these topics. */
+/** Deletes an empty group's share partition states for these topics. */
 export async function deleteStates(
   group: ShareGroupState,
   job: Job,

@@ -1,7 +1,6 @@
-// The assignor "simple" of share groups. Topics with the same subscribers are assigned together. Each of their
-// partitions gets the same number of members: the smallest number with which every member has a partition. The
-// partition counts of any two members differ by at most one, and members keep their partitions where this balance
-// allows it.
+// The assignor "simple" of share groups. Topics with the same subscribers are assigned together. Each partition of
+// these topics gets the same number of members: the smallest number that gives every member a partition. The partition
+// counts of any two members differ by at most one, and members keep their partitions where this balance allows it.
 import type { Uuid } from '../../../protocol/types.ts'
 import type { Topics } from '../assigned/context.ts'
 import { entriesOf, type Owned, put } from '../assigned/ownership.ts'
@@ -86,11 +85,12 @@ function memberOf(
   return member
 }
 
-/** Gives each member one partition. A partition that then has fewer members than another one gets a further member. */
+/** Gives each member one partition. A partition that then has fewer members than some other partition gets one more
+ *  member. */
 function sharePartitions(members: readonly Member[], partitions: readonly Partition[]): Pair[] {
   const wanted = Math.ceil(members.length / partitions.length)
   const withOnePartition = new Set(members)
-  // Members with fewer previous partitions choose first, because they have fewer ways to keep one.
+  // Members with fewer previous partitions choose first, because they have fewer chances to keep a partition.
   const ordered = members.toSorted((a, b) => a.previous.length - b.previous.length)
   return [...spread(ordered, partitions)].flatMap(([partition, own]) => {
     if (own.length < wanted) {

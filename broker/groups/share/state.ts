@@ -1,5 +1,5 @@
 // The records of a share group (KIP-932). In addition to its members, the group lists the partitions for which the
-// share coordinator has a state, or may have one.
+// share coordinator has or may have a state.
 import type { Uuid } from '../../../protocol/types.ts'
 import { AssignedGroup } from '../assigned/group.ts'
 import { Subscriptions } from '../assigned/subscriptions.ts'
@@ -57,10 +57,7 @@ export abstract class ShareGroupState extends AssignedGroup {
     return new Set([...this.subscriptions.all].flatMap(({ names }) => [...names]))
   }
 
-  /**
-   * Moves partitions to the initializing list or the initialized list, and removes them from the other of these two
-   * lists.
-   */
+  /** Adds partitions to the initializing list and removes them from the initialized list, or vice versa. */
   listAs(list: 'initializingTopics' | 'initializedTopics', topics: readonly ListedTopic[]): void {
     const { lists } = this
     this.#lists.set('', {

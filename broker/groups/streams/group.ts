@@ -1,5 +1,5 @@
 // The records of a streams group (KIP-1071), and the indexes derived from them. A task is one partition of all inputs
-// of a subtopology. One member runs it (active), and others may keep a copy of its state (standby).
+// of a subtopology. One member runs the task (active), and other members may keep a copy of the task's state (standby).
 import type { Context, Topic, Topics } from '../assigned/context.ts'
 import { CommittingGroup, MemberState, type Progress } from '../assigned/group.ts'
 import { entriesOf, Owners, ownedOf } from '../assigned/ownership.ts'
@@ -43,9 +43,9 @@ export class StreamsGroup extends CommittingGroup {
   readonly holders = new Owners()
   /** The task offsets by member id. Each member that has sent a heartbeat to this coordinator has an entry. */
   readonly offsets = new Map<string, Offsets>()
-  /** Incremented when an endpoint for interactive queries changes, or the tasks behind it. */
+  /** Incremented when an endpoint for interactive queries changes, or when the tasks served at an endpoint change. */
   endpointEpoch = 0
-  /** The member that has asked all members to shut down. It is forgotten when all members have left. */
+  /** The member that has asked all members to shut down. Reset to null when all members have left. */
   shutdownBy: string | null = null
   /** When the creation of internal topics was last attempted, on the monotonic clock, and the error if it failed. */
   creation: { readonly atMs: number; readonly failure: string | null } = { atMs: -Infinity, failure: null }
@@ -97,8 +97,8 @@ export class StreamsGroup extends CommittingGroup {
   }
 
   /**
-   * A streams group may replace a classic group only if that group is empty. So an application switches protocols while
-   * it is stopped, and keeps its offsets.
+   * A streams group may replace a classic group only if the classic group is empty. So an application switches
+   * protocols while it is stopped, and keeps its offsets.
    */
   override replace(classic: ClassicGroup | null, context: Context): void {
     if (classic && classic.members.size > 0) super.replace(classic, context)

@@ -64,8 +64,8 @@ export function streamsHeartbeat(
   const isCreating = createMissingTopics(group, context, createTopics)
   const current = reconcile(group, request)
   renewSession(group, context, memberId)
-  // Also send the tasks if the member reports different ones than it was assigned, because it may have missed a
-  // response.
+  // Also send the tasks if the member reports tasks that differ from its assignment, because the member may have missed
+  // a response.
   const needsTasks =
     request.memberEpoch === JOIN_EPOCH ||
     ROLES.some(role => !isSame(before[role], current[role]) || differs(request[role], current[role]))
@@ -94,8 +94,8 @@ export function streamsHeartbeat(
 }
 
 /**
- * Throws if the request names a task that the topology does not have. Such a task is tolerated while a member still
- * holds it, which happens after a topic is recreated with fewer partitions.
+ * Throws if the request names a task that the topology does not have. An unknown task is tolerated while a member still
+ * holds that task, which happens after a topic is recreated with fewer partitions.
  */
 function checkTasks(group: StreamsGroup, { topics }: Context, request: StreamsRequest): void {
   const { problem, subtopologies } = group.layout(topics)
@@ -139,7 +139,7 @@ function acceptTopology(group: StreamsGroup, { now, config }: Context, { epoch, 
     )
   }
   // Forget the shutdown request once every member has shut down. Static members stay in the group after they have shut
-  // down, so their epochs are checked instead of the group's size.
+  // down, so the members' epochs are checked instead of the group's size.
   if (group.shutdownBy !== null && [...group.currents.all.values()].every(each => each.memberEpoch <= JOIN_EPOCH)) {
     group.shutdownBy = null
   }

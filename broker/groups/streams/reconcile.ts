@@ -1,6 +1,6 @@
 // Moves a member of a streams group towards its target. The member first revokes the tasks that are not in its target.
-// It gets an active task only when no other member runs it, and any task only when no other member of its process has
-// it, because the members of a process share the state directory.
+// The member gets an active task only when no other member runs that task. The member gets no task, active or standby,
+// while another member of the same process has that task, because the members of a process share the state directory.
 import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
 import { type Entry, entriesOf, mayOwnAny, ownedOf, stepTowards } from '../assigned/ownership.ts'
 import { isSame } from '../assigned/table.ts'
@@ -46,7 +46,7 @@ export function reconcile(group: StreamsGroup, report: Report): Current {
   }
   if (isSame(current, next)) return current
   next.previousMemberEpoch = report.memberEpoch
-  // Cancel the running rebalance timeout, so that the next revocation starts a new one.
+  // Cancel the running rebalance timeout, so that the next revocation starts a new timeout.
   group.duties.delete(memberId)
   group.currents.set(memberId, next)
   return next

@@ -10,7 +10,7 @@ const CREATING = 'creating topics'
 const CREATE_AGAIN_MS = 2_000
 const CLIENT_TAGS_SINCE = 1
 
-/** Starts to create the missing internal topics. Returns true if they can be expected to exist soon. */
+/** Starts to create the missing internal topics. Returns true if the topics are likely to exist soon. */
 export function createMissingTopics(group: StreamsGroup, context: Context, create: TopicCreator): boolean {
   const { missing } = group.layout(context.topics)
   if (missing.length === 0) return false
@@ -34,7 +34,7 @@ export function statusesOf(
   const add = (statusCode: number, statusDetail: string): number => statuses.push({ statusCode, statusDetail })
   const { epoch } = group.topology
   if (member.topologyEpoch < epoch) {
-    add(StatusCode.STALE_TOPOLOGY, `The member has topology epoch ${member.topologyEpoch}, and the group has ${epoch}.`)
+    add(StatusCode.STALE_TOPOLOGY, `The member has topology epoch ${member.topologyEpoch}, but the group has ${epoch}.`)
   }
   if (now.monotonicMs < group.assignFromMs) {
     add(

@@ -168,8 +168,8 @@ function* assignStandbys(
 }
 
 /**
- * The members that have local state for the task, most up to date first. Each is followed by the other members of its
- * process.
+ * The members that have local state for the task, most up to date first. Each of these members is followed by the other
+ * members of its process.
  */
 function nearState({ states }: Task): Runner[] {
   return states.sort((a, b) => b.offset - a.offset).flatMap(({ runner }) => [runner, ...runner.process])

@@ -1,5 +1,5 @@
-// Compares the topology of a Kafka Streams application with the topics of the cluster. It derives the number of tasks
-// and the partitions of the internal topics (InternalTopicManager.java, KIP-1071).
+// Compares the topology of a Kafka Streams application with the topics of the cluster. Derives the number of tasks and
+// the partition counts of the internal topics (InternalTopicManager.java, KIP-1071).
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { invalid, Refusal, type Topics } from '../assigned/context.ts'
 import type { ValueOf } from '../assigned/table.ts'
@@ -59,7 +59,7 @@ export function topologyFault({ subtopologies }: Topology): Refusal | null {
     return invalidTopology('two subtopologies have the same id')
   }
   const inputs = subtopologies.flatMap(inputsOf)
-  if (new Set(inputs).size < inputs.length) return invalidTopology('the topology reads a topic twice')
+  if (new Set(inputs).size < inputs.length) return invalidTopology('the topology must not read the same topic twice')
   for (const each of subtopologies) {
     const name = `subtopology ${each.subtopologyId}`
     if (each.sourceTopicRegex.length > 0)
@@ -111,7 +111,7 @@ export function layoutOf({ subtopologies }: Topology, { byName }: Pick<Topics, '
 
 /**
  * Derives the partition count of each topic. A repartition topic without an explicit count gets the largest count among
- * the inputs of the subtopology that writes it.
+ * the inputs of the subtopology that writes to the topic.
  */
 function partitionCounts(
   subtopologies: readonly Subtopology[],
@@ -166,7 +166,7 @@ function copartition(subtopologies: readonly Subtopology[], counts: Map<string, 
 function withCounts(subtopologies: readonly Subtopology[], counts: ReadonlyMap<string, number>): Sized[] {
   return subtopologies.map(each => {
     const taskCount = largestInput(each, counts)
-    // A source topic can serve as the changelog of a table. It then keeps its own partition count.
+    // A source topic can serve as the changelog of a table. The topic then keeps its own partition count.
     const sized = (topic: InternalTopic): InternalTopic => ({
       ...topic,
       partitions: counts.get(topic.name) ?? taskCount

@@ -1,6 +1,6 @@
 // Helpers for guards, which authorize requests. A guard runs in place of a handler: it refuses what the caller may not
-// do, and passes the rest to the handler. A guard refers to rights only by their keys in its API's row in table.ts, so
-// the table alone defines which rights are needed.
+// do, and passes the allowed parts of the request to the handler. A guard refers to rights only by key. The keys are
+// defined in the API's row in table.ts, so the table alone defines which rights are needed.
 
 import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -46,14 +46,14 @@ export class Check<A extends Api, Key extends string> {
 
   /**
    * Whether the caller has a right. A denial is not logged, so use this to filter lists, or if another right can
-   * substitute for this one.
+   * substitute for this right.
    */
   has(key: Key, name = CLUSTER_NAME): boolean {
     const { operation, kind } = this.#rights[key]
     return this.services.authorizer.wouldAllow(this.context, operation, kind, name)
   }
 
-  /** Whether the caller has a right on at least one resource of its type. */
+  /** Whether the caller has a right on at least one resource of the right's resource type. */
   hasOnSome(key: Key): boolean {
     const { operation, kind } = this.#rights[key]
     return this.services.authorizer.allowsSome(this.context, operation, kind)
@@ -66,8 +66,9 @@ export class Check<A extends Api, Key extends string> {
     return isAllowed ? ErrorCode.NONE : ERROR_OF[kind]
   }
 
-  /** Like `refusal`, for a topic that the request identifies by its id. `name` is null if no topic has that id. A caller
-   *  that may not describe the topic must not learn that it exists, and gets the error for an unknown id. */
+  /** Like `refusal`, for a topic that the request identifies by its id. `name` is null if no topic has that id. A
+   *  caller that may not describe the topic must not learn that the topic exists, and gets the error for an unknown
+   *  id. */
   refusalById(key: Key, name: string | null): number {
     if (name === null) return ErrorCode.UNKNOWN_TOPIC_ID
     const errorCode = this.refusal(key, name)
@@ -110,8 +111,8 @@ export interface Division<Item, Result> {
   readonly allowed: Item[]
   /**
    * Adds the results of the refused items to those of the allowed items. If the handler has kept the order of the
-   * request, the merged list has this order too. A broker that forwards a change of settings to the controller relies
-   * on this order.
+   * request, the merged list has this order too. A broker relies on this order when it forwards a change of settings to
+   * the controller.
    */
   merged<Handled>(results: readonly Handled[] | undefined): (Handled | Result)[]
 }
@@ -148,8 +149,8 @@ export function partitionErrors(
 }
 
 /**
- * A guard that allows or refuses the whole request, based on one right. `respond` builds the refusal. It is needed only
- * if an error code alone is not a complete response and the handler has no `refuse`.
+ * A guard that allows or refuses the whole request, based on one right. `respond` builds the refusal. `respond` is
+ * needed only if an error code alone is not a complete response and the handler has no `refuse`.
  */
 export function wholeRequest<A extends Api, Key extends string>(
   key: Key,

@@ -1,4 +1,5 @@
-// Guards of the APIs for consumer groups and their offsets. The right on the group is checked before those on topics.
+// Guards of the APIs for consumer groups and their offsets. The right on the group is checked before the rights on
+// topics.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { deleteGroups } from '../../../protocol/messages/delete-groups.ts'

@@ -28,8 +28,8 @@ export function guardProduce(request: RequestOf<typeof produce>, check: ProduceC
 }
 
 /**
- * The slow path of `guardProduce`, for a request that is at least partly refused. It is separate so that a fully
- * authorized request is not copied and needs no promise.
+ * The slow path of `guardProduce`, for a request that is at least partly refused. This path is a separate function so
+ * that a fully authorized request is not copied and needs no promise.
  */
 async function producePartly(request: RequestOf<typeof produce>, check: ProduceCheck) {
   const { transactionalId, topicData, acks } = request

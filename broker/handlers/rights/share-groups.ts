@@ -1,5 +1,5 @@
-// Guards of the APIs for the members and the offsets of share groups. The right on the group is checked before those on
-// topics.
+// Guards of the APIs for the members and the offsets of share groups. The right on the group is checked before the
+// rights on topics.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'

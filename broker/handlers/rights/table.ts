@@ -266,7 +266,8 @@ export const RIGHTS: Readonly<Record<string, Row>> = {
   DeleteShareGroupState: OF_SHARE_STATE,
   ReadShareGroupStateSummary: OF_SHARE_STATE,
 
-  // The handlers of tokens check these rights themselves, because the owner and the renewers of a token need none.
+  // The delegation token handlers check these rights themselves, because the owner and the renewers of a token need no
+  // rights.
   CreateDelegationToken: {
     guard: null,
     rights: { owner: on('USER', 'CREATE_TOKENS', 'if the owner is another user') }

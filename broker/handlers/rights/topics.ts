@@ -27,14 +27,14 @@ export const guardMetadata: Guard<typeof metadata, 'topic' | 'create' | 'createA
     each => (isById(each) ? check.refusalById('topic', check.nameOf(each.topicId)) : refusalOf(each.name ?? '')),
     (each, errorCode) => ({ ...each, errorCode })
   )
-  // If no topic is allowed, the list is empty, which in version 0 makes the handler return all topics. They do not
-  // leak, because `merged` takes at most one result for each allowed topic.
+  // If no topic is allowed, the list is empty, which in version 0 makes the handler return all topics. The topics do
+  // not leak to the caller, because `merged` takes at most one result for each allowed topic.
   const response = await check.responseTo({ ...request, topics: allowed })
   return { ...response, topics: merged(response.topics) }
 }
 
-/** The handler gets a list of names even if the request is for all topics. Otherwise the cursor for the next page could
- *  name a topic that the caller may not describe. */
+/** The handler gets a list of names even if the client has asked for all topics. Otherwise the cursor for the next page
+ *  could name a topic that the caller may not describe. */
 export const guardTopicPartitions: Guard<typeof describeTopicPartitions, 'topic'> = async (request, check) => {
   if (hasBadCursor(request)) return check.responseTo(request)
   const first = request.cursor?.topicName ?? ''

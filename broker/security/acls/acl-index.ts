@@ -20,10 +20,7 @@ export class AclIndex {
   readonly #byId = new Map<string, Entry>()
   readonly #byPattern = new Map<string, ByPrincipal>()
   readonly #byPrincipal: ByPrincipal = new Map()
-  /**
-   * The number of prefixed ACLs for each length of a prefix. A lookup tries only the prefixes of a name that have one
-   * of these lengths.
-   */
+  /** The number of prefixed ACLs, by prefix length. A lookup tries only these prefix lengths. */
   readonly #prefixLengths = new Map<number, number>()
 
   set(id: string, acl: Acl): void {

@@ -1,5 +1,5 @@
-// Decides whether a caller may perform an operation on a resource, by the committed ACLs. Without authorizer.class.name,
-// every caller may do everything.
+// Decides whether a caller may perform an operation on a resource, according to the committed ACLs. Without
+// authorizer.class.name, every caller may do everything.
 import { CLUSTER_NAME, OPERATIONS_OF, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
@@ -92,8 +92,9 @@ export class Authorizer {
   }
 
   /**
-   * Warns once if a node that fetches the metadata log is not a super user. Such a cluster works until a majority of
-   * its nodes is stopped, and then cannot elect a controller. The warning comes while the cluster still works.
+   * Warns once if a node that fetches the metadata log is not a super user. The cluster then works until a majority of
+   * its nodes is stopped, and afterwards cannot elect a controller. The warning is logged while the cluster still
+   * works.
    */
   expectSuperUser({ principal }: Requester): void {
     if (this.#policy.superUsers.has(principal) || this.#warnedNodes.has(principal)) return

@@ -1,5 +1,6 @@
-// Remembers the results of the rules, so that a repeated check costs three lookups, whatever the number of ACLs. The cache
-// is emptied when an ACL changes, and when it is full, because clients can invent any number of names.
+// Remembers the results of the rules, so that a repeated check costs three lookups, whatever the number of ACLs. The
+// cache is emptied when an ACL changes. The cache is also emptied when it is full, because clients can invent any
+// number of names.
 import type { Operation, ResourceKind } from '../../../protocol/acls.ts'
 import type { Requester } from './acl-index.ts'
 import { allowedOperations, allowsSome, type Policy } from './rules.ts'

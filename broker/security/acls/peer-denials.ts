@@ -1,5 +1,5 @@
-// Logs that another node denies the requests of this node. Such requests are retried until the right is granted, so at
-// most one line per API is logged each minute.
+// Logs that another node denies the requests of this node. Denied requests are retried until the right is granted, so
+// at most one line per API is logged each minute.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
@@ -20,8 +20,8 @@ export class PeerDenials {
   }
 
   /**
-   * Returns true if the error code is a denial. TOPIC_AUTHORIZATION_FAILED counts too, because a leader uses it to deny
-   * a follower's fetch.
+   * Returns true if the error code is a denial. TOPIC_AUTHORIZATION_FAILED counts too, because a leader uses that code
+   * to deny a follower's fetch.
    */
   note(api: string, errorCode: number | undefined, peerId?: BrokerId): boolean {
     const isDenial =

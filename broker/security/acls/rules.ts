@@ -41,7 +41,8 @@ const IMPLIED: Readonly<Record<number, number>> = {
   [AclOperation.ALTER_CONFIGS]: bitOf('DESCRIBE_CONFIGS')
 }
 
-/** `superUsers` is the value of super.users. It is separated by semicolons, because principals may contain commas. */
+/** `superUsers` is the value of super.users. The entries are separated by semicolons, because principals may contain
+ *  commas. */
 export function policyOf(acls: readonly Acl[], superUsers: string, allowsIfNoAcl: boolean): Policy {
   const index = new AclIndex()
   for (const [position, acl] of acls.entries()) index.set(String(position), acl)
@@ -80,7 +81,8 @@ export function allowedOperations(policy: Policy, caller: Requester, kind: Resou
   return allowed & ~denied
 }
 
-/** Whether the operation is allowed on at least one possible name (Authorizer.authorizeByResourceType, KIP-679). */
+/** Whether the operation is allowed on at least one possible resource name (Authorizer.authorizeByResourceType,
+ *  KIP-679). */
 export function allowsSome(policy: Policy, caller: Requester, operation: Operation, kind: ResourceKind): boolean {
   const isAllowed = (name: string): boolean => judge(policy, caller, operation, kind, name).isAllowed
   // A stand-in for any name that has no ACL of its own. No topic name contains this character.

@@ -1,5 +1,6 @@
-// Reads ASN.1 in DER, and in BER with indefinite lengths as some tools write it into PKCS12 files. No package is used:
-// the subject of a certificate is needed synchronously and with its original bytes, and packages are loaded lazily.
+// Reads ASN.1 in DER, and in BER with indefinite lengths because some tools write BER into PKCS12 files. No npm package
+// is used: the subject of a certificate is needed synchronously and with its original bytes, and packages are loaded
+// lazily.
 import { damaged } from './store-content.ts'
 
 export const TAG = { integer: 0x02, octets: 0x04, oid: 0x06, sequence: 0x30, first: 0xa0 } as const

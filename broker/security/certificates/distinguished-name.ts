@@ -1,11 +1,11 @@
 // The subject of a certificate as Java's X500Principal.getName() writes it (RFC 2253). Kafka makes the principal of a
-// client from this text, so existing ACLs and super.users depend on every character of it.
+// client from this text, so existing ACLs and super.users depend on every character of the text.
 import type { X509Certificate } from 'node:crypto'
 import { Asn1, TAG } from './asn1.ts'
 
 /**
- * The attributes that are written by keyword. All others, even the e-mail address, are written as an OID with a
- * hexadecimal value.
+ * The attributes that are written by keyword. All other attributes, even the e-mail address, are written as an OID with
+ * a hexadecimal value.
  */
 const KEYWORDS: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
@@ -42,8 +42,8 @@ function attributeText(attribute: Asn1): string {
 }
 
 /**
- * Decodes a string according to its ASN.1 type. This differs from Java 17, which decodes all types as UTF-8, and can
- * therefore give different names the same text.
+ * Decodes a string according to its ASN.1 type. Java 17 instead decodes all types as UTF-8, so in Java two different
+ * names can produce the same text.
  */
 function decoded({ tag, content }: Asn1): string | null {
   if (tag === UTF8_STRING) return content.toString('utf8')

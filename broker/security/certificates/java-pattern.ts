@@ -1,6 +1,6 @@
-// Converts a regular expression of Java to one of JavaScript. A construct that JavaScript lacks or reads differently is
-// refused, so that a pattern never silently behaves differently than in Java. re2js is not used, because it has no
-// lookahead.
+// Converts a Java regular expression to a JavaScript regular expression. A construct that JavaScript lacks or reads
+// differently is refused, so that a pattern never silently behaves differently than in Java. re2js is not used, because
+// it has no lookahead.
 
 const POSIX_CLASSES: Readonly<Record<string, string>> = {
   Lower: 'a-z',
@@ -32,7 +32,7 @@ export function javaPattern(pattern: string): RegExp {
   for (const [index, token] of tokens.entries()) {
     if (token.startsWith('\\')) source += convertEscape(token, isInClass)
     else if (isInClass) {
-      if (token.startsWith('[') || token === '&&') throw new SyntaxError('a class in a class is not supported')
+      if (token.startsWith('[') || token === '&&') throw new SyntaxError('nested character classes are not supported')
       // In Java, a hyphen after a class such as \w is an ordinary character.
       source += token === '-' && /^\\[dwsp]/i.test(tokens[index - 1] ?? '') ? '\\-' : token
       isInClass = token !== ']'
@@ -46,7 +46,7 @@ export function javaPattern(pattern: string): RegExp {
   const strict = new RegExp(source, 'u')
   if (!flags.includes('i')) return strict
   // The flag u is dropped for a case-insensitive pattern: with both u and i, the Kelvin sign would match the letter k,
-  // unlike in Java. Unicode classes need the flag u, so they are refused here.
+  // unlike in Java. Unicode classes need the flag u, so they are refused in a case-insensitive pattern.
   if (/\\p\{/i.test(source)) throw new SyntaxError('(?i) is not supported together with a Unicode class')
   return new RegExp(source, 'i')
 }

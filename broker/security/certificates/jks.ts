@@ -1,5 +1,5 @@
-// Reads Java's key store format JKS: a header, entries with a key and its chain or with one trusted certificate, and a
-// SHA-1 hash of the password and the content.
+// Reads Java's key store format JKS: a header, the entries, and a SHA-1 hash of the password and the content. An entry
+// contains either a key with its certificate chain, or one trusted certificate.
 import { hash, type KeyObject, type X509Certificate } from 'node:crypto'
 import { Asn1 } from './asn1.ts'
 import { utf16BigEndian } from './password-ciphers.ts'
@@ -56,7 +56,8 @@ function readEntries(fields: Fields): StoreContent {
   }
 }
 
-/** A key is stored as a salt, the key XORed with a series of hashes, and a hash of the password and the key. */
+/** A stored key has three parts: a salt, the key XORed with a series of hashes, and a hash of the password and the
+ *  key. */
 function decryptJksKey(info: Buffer, password: string | null): KeyObject {
   const stored = new Asn1(info).child(1).octets
   const secret = utf16BigEndian(password ?? '')

@@ -1,4 +1,4 @@
-// Encryption and integrity with a password, as PKCS12 files and encrypted PKCS8 keys use them (RFC 8018, RFC 7292).
+// Password-based encryption and integrity checks for PKCS12 files and encrypted PKCS8 keys (RFC 8018, RFC 7292).
 import { createDecipheriv, createHmac, getCipherInfo, hash, type KeyObject, pbkdf2 } from 'node:crypto'
 import { promisify } from 'node:util'
 import { Asn1, TAG } from './asn1.ts'
@@ -133,8 +133,8 @@ async function pbes2Cipher(keyDerivation: Asn1, encryption: Asn1, password: stri
   return { name, key, iv: encryption.child(1).octets }
 }
 
-/** RFC 7292, appendix B.2. The function of node-forge is not used, because it blocks the thread until it has finished,
- *  and stores are also read while the broker serves clients. */
+/** The key derivation of RFC 7292, appendix B.2. The implementation in node-forge is not used: it blocks the thread,
+ *  and key stores are also read while the broker serves clients. */
 async function derivePkcs12(derivation: Derivation, password: string, purpose: number, bytes: number): Promise<Buffer> {
   const blockBytes = ['sha384', 'sha512'].includes(derivation.digest) ? 128 : 64
   const wholeBlocks = (part: Buffer): Buffer => Buffer.alloc(Math.ceil(part.length / blockBytes) * blockBytes, part)

@@ -1,5 +1,5 @@
-// Reads keys and certificates in PEM. Line breaks do not matter, because a value in a .properties file has none. Text
-// between the blocks is ignored, because openssl writes attributes there.
+// Reads keys and certificates in PEM. Line breaks do not matter, because a value in a .properties file has no line
+// breaks. Text between the blocks is ignored, because openssl writes attributes there.
 import { createPrivateKey, type KeyObject } from 'node:crypto'
 import { Asn1 } from './asn1.ts'
 import { decryptKey } from './password-ciphers.ts'

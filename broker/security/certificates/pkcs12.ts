@@ -35,7 +35,7 @@ export async function readPkcs12(file: Asn1, password: string | null): Promise<S
   ]
   const entries = bags(CERTIFICATE_BAG).map(bag => ({
     certificate: certificateFrom(valueIn(valueIn(bag)).octets),
-    // Java does not trust a certificate that is only in the store as an issuer in the chain of a key.
+    // Java does not trust a certificate whose only role in the store is to be an issuer in a key's chain.
     isTrusted: keys.length === 0 || hasAttribute(bag, TRUSTED_USAGE) || hasAttribute(bag, LOCAL_KEY_ID)
   }))
   return {
@@ -47,7 +47,7 @@ export async function readPkcs12(file: Asn1, password: string | null): Promise<S
 
 async function bagsOf(part: Asn1, password: string | null): Promise<Asn1[]> {
   if (typeOf(part) === DATA) return new Asn1(valueIn(part).octets).children
-  if (typeOf(part) !== ENCRYPTED_DATA) throw unusable('it is not protected by a password, but in another way')
+  if (typeOf(part) !== ENCRYPTED_DATA) throw unusable('only password protection is supported')
   const info = valueIn(part).child(1)
   const plain = await decrypt(info.child(1), info.child(2).octets, password ?? '')
   if (plain === null) throw wrongStorePassword(password)

@@ -1,5 +1,5 @@
 // The setting ssl.principal.mapping.rules (KIP-371): makes a user name from the subject of a client's certificate, as
-// Kafka's SslPrincipalMapper does. The first rule whose pattern matches the whole subject decides.
+// Kafka's SslPrincipalMapper does. The first rule whose pattern matches the whole subject is applied.
 import { MoldauError } from '../../../protocol/failure.ts'
 import { javaPattern } from './java-pattern.ts'
 
@@ -39,7 +39,8 @@ function invalid(rule: string, reason: string): MoldauError {
 function ruleOf({ source, flags }: RegExp, replacement: string, letterCase: string): PrincipalRules {
   const whole = new RegExp(`^(?:${source})$`, flags)
   const everywhere = new RegExp(source, `${flags}g`)
-  // Find out which groups the pattern has: an added empty alternative always matches, and the match lists all groups.
+  // Find out which groups the pattern has. With an empty alternative added, the pattern always matches, and the match
+  // lists all groups.
   const groups = new RegExp(`|${source}`, flags).exec('') as RegExpExecArray
   const pieces = (replacement.match(/\\.|\$\d+|\$\{\w+\}|./gs) ?? []).map(token => pieceOf(token, groups))
   return name => {

@@ -4,8 +4,8 @@ import { MoldauError } from '../../../protocol/failure.ts'
 
 export interface StoreContent {
   /**
-   * One function for each key, which decrypts it. Decryption is deferred, so that a trust store needs no password for
-   * its keys.
+   * One decryption function for each key. Decryption is deferred, so that a store can be used as a trust store without
+   * the passwords of its keys.
    */
   readonly keys: readonly ((password: string | null) => Promise<KeyObject>)[]
   readonly certificates: readonly X509Certificate[]

@@ -15,9 +15,9 @@ export interface Store {
   readonly type: string
   readonly bytes: Buffer
   readonly password: string | null
-  /** Null if the key has the password of the store. */
+  /** Null if the key has the same password as the store. */
   readonly keyPassword: string | null
-  /** The store's name, with which each error message about it begins. */
+  /** The store's name. Each error message about the store begins with this name. */
   readonly name: string
 }
 
@@ -31,8 +31,8 @@ const TYPES = ['PEM', 'PKCS12', 'JKS']
 const JKS_MAGIC = 'feedfeed'
 const JCEKS_MAGIC = 'cececece'
 
-/** Throws ERR_CONFIG if the store cannot be used. If several certificates have a key in the store, the one that expires
- *  last is taken. */
+/** Throws ERR_CONFIG if the store cannot be used. If several certificates have a key in the store, the certificate that
+ *  expires last is used. */
 export function readKeyStore(store: Store): Promise<KeyWithChain> {
   return withContent(store, async content => {
     if (content.keys.length === 0) throw unusable('it contains no private key')
@@ -73,8 +73,8 @@ async function contentOf({ type, bytes, password }: Store): Promise<StoreContent
   if (magic === JKS_MAGIC) return readJks(bytes, password)
   if (magic === JCEKS_MAGIC)
     throw unusable('it is in JCEKS; convert it with keytool -importkeystore -deststoretype PKCS12')
-  // The first byte alone cannot tell DER from PEM: the tag of an ASN.1 sequence (0x30) is also the character `0`, with
-  // which the text before a PEM block may begin.
+  // The first byte alone cannot tell DER from PEM: the tag of an ASN.1 sequence (0x30) is also the character `0`, and
+  // the text before a PEM block may begin with `0`.
   if (bytes[0] !== TAG.sequence || hasPemBlock(bytes)) return readPem(bytes)
   const file = new Asn1(bytes)
   if (isPkcs12(file)) return await readPkcs12(file, password)

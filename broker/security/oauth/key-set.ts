@@ -1,5 +1,5 @@
-// The public keys with which an identity provider signs tokens (JWKS, RFC 7517). They are read again when they are old,
-// and when a token names an unknown key. While the provider cannot be reached, the last keys stay in use.
+// The public keys with which an identity provider signs tokens (JWKS, RFC 7517). The keys are reloaded when they are
+// old, and when a token names an unknown key. While the provider cannot be reached, the last keys stay in use.
 import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
@@ -14,7 +14,8 @@ export interface KeySetParts {
 }
 
 /**
- * Any client can send a token with an unknown key. Such tokens trigger at most one reload of the keys in this interval.
+ * Any client can send a token with an unknown key. Tokens with unknown keys trigger at most one reload of the keys in
+ * this interval.
  */
 export const UNKNOWN_KEY_MS = 5000
 

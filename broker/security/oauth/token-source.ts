@@ -1,5 +1,5 @@
-// Gets the token with which a broker or a command logs in: from an identity provider with the grant
-// `client_credentials` (RFC 6749, section 4.4), from a file, or an unsigned one for tests.
+// Gets the token with which a broker or a command logs in. The token is fetched from an identity provider with the
+// grant `client_credentials` (RFC 6749, section 4.4), read from a file, or, for tests, created without a signature.
 import type { Clock } from '../../runtime/clock.ts'
 import { type FileReader, failSetting, type Properties, valueIn } from '../properties.ts'
 import { type LoginModule, optionsAfter } from '../sasl/jaas.ts'

@@ -14,7 +14,7 @@ export interface TokenValidator {
 }
 
 /**
- * Kafka uses this class by default. It lets any client claim to be any user, so moldau uses it only if it is configured
+ * Kafka uses this class by default. The class lets any client claim to be any user, so in moldau it must be configured
  * explicitly.
  */
 export const UNSECURED_VALIDATOR =
@@ -88,7 +88,7 @@ function identityIn(payload: JWTPayload, claim: string): Awaited<ReturnType<Vali
   return { principal: `User:${subject}`, expiresMs: payload.exp * 1000 }
 }
 
-/** Keeps only the message of jose's errors, because their other properties contain the token's claims. */
+/** Keeps only the message of jose's errors, because the other properties of these errors contain the token's claims. */
 function refusing(validate: ValidateToken): ValidateToken {
   return token =>
     validate(token).catch((error: Error) => {

@@ -1,6 +1,6 @@
-// Reads JAAS configurations (javax.security.auth.login.Configuration): the value of sasl.jaas.config, which is a list of
-// login modules, and files, which have named sections of such lists. Errors give a position and never quote the text,
-// because it contains passwords.
+// Reads JAAS configurations (javax.security.auth.login.Configuration): the value of sasl.jaas.config is a list of login
+// modules, and a JAAS file has named sections that each contain a list of login modules. Errors give a position and
+// never quote the text, because the text contains passwords.
 import { MoldauError } from '../../../protocol/failure.ts'
 
 export interface LoginModule {

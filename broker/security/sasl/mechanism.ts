@@ -17,7 +17,8 @@ export interface ServerStep {
   readonly response: Buffer
   /** Set when the login is complete. */
   readonly identity?: Identity
-  /** Set if `response` announces a failure, which the next step throws. Some clients disconnect before that step. */
+  /** Set if `response` tells the client that the login has failed. The next step throws this failure, but some clients
+   *  disconnect before that step. */
   readonly refusal?: LoginFailure
 }
 
@@ -29,7 +30,7 @@ export type SaslClient = (exchange: (message: Buffer) => Promise<Buffer>) => Pro
 
 /** A refused login. Neither the message nor `forClient` may contain a password or a token. */
 export class LoginFailure extends MoldauError {
-  /** The error text for the client. It never reveals whether the user exists. */
+  /** The error text for the client. The text never reveals whether the user exists. */
   readonly forClient: string
 
   constructor(forClient: string, forLog = forClient) {

@@ -3,7 +3,8 @@
 import { isFailure } from '../../../protocol/failure.ts'
 import { type Identity, LoginFailure, type SaslClient, type SaslServer } from './mechanism.ts'
 
-/** Rejects with ERR_AUTHENTICATION and a reason for the log, or with another failure if it cannot decide. */
+/** Rejects with ERR_AUTHENTICATION, and a reason to be logged, if the token is invalid. Rejects with another error if
+ *  the token cannot be checked. */
 export type ValidateToken = (token: string) => Promise<Required<Pick<Identity, 'principal' | 'expiresMs'>>>
 
 const SEPARATOR = '\x01'
@@ -28,7 +29,7 @@ export function oauthServer(validate: ValidateToken): SaslServer {
   }
 }
 
-/** Pairs other than `auth` are extensions (KIP-342). Only Java plug-ins use them, so they are ignored. */
+/** Pairs other than `auth` are extensions (KIP-342). Only Java plug-ins use extensions, so these pairs are ignored. */
 function parseFirstMessage(text: string): { actingAs: string; token: string } {
   const [first = '', ...pairs] = text.split(SEPARATOR)
   const header = /^[ny],(?:a=([^,]*))?,$/.exec(first)

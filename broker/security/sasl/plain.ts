@@ -1,5 +1,5 @@
-// The SASL mechanism PLAIN (RFC 4616). The client sends its password, and the server compares it with the options
-// `user_NAME="PASSWORD"` of its JAAS configuration.
+// The SASL mechanism PLAIN (RFC 4616). The client sends its password, and the server compares the password with the
+// options `user_NAME="PASSWORD"` in the server's JAAS configuration.
 import { isSameSecret, LoginFailure, type SaslClient, type SaslServer, wrongCredentials } from './mechanism.ts'
 
 /** Passwords by user name. */

@@ -56,7 +56,8 @@ export class ScramAccounts {
     return { credential: await known[mechanism], identity }
   }
 
-  /** Checks a password that was sent in the clear. Every mechanism is tried, whether the user has it or not. */
+  /** Checks a password that was sent in the clear. Every mechanism is tried, whether or not the user has a credential
+   *  for that mechanism. */
   async hasPassword(name: string, password: string, mechanisms = SCRAM_MECHANISMS): Promise<boolean> {
     let isRight = false
     for (const mechanism of mechanisms) {
@@ -69,8 +70,8 @@ export class ScramAccounts {
 
   /**
    * The secret key from which fake salts are derived: the random id of one broker's log directory. All brokers know
-   * this id, and only clients that may list all users anyway can read it. A key derived from a password would let any
-   * client test guesses of that password against a fake salt.
+   * this id. A client can read the id only if the client may list all users anyway. A key derived from a password would
+   * let any client test guesses of that password against a fake salt.
    */
   #inventionKey(): string | Buffer {
     const brokers = this.#o.image()?.brokers

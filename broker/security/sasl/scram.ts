@@ -64,7 +64,7 @@ export function scramServer(mechanism: ScramMechanism, find: FindAccount): SaslS
     finish = async text => {
       const withoutProof = text.slice(0, Math.max(0, text.lastIndexOf(PROOF)))
       const final = fieldsOf(CLIENT_FINAL, withoutProof, mechanism)
-      // Compare only the end of the nonce, because librdkafka before 2.6.1 repeats its own nonce in front of the
+      // Compare only the end of the nonce, because librdkafka before 2.6.1 repeats the client nonce in front of the
       // combined nonce. The proof still covers this server's nonce.
       if (final.binding !== base64(header) || !final.nonce?.endsWith(nonce)) throw malformed(mechanism)
       const proof = Buffer.from(text.slice(withoutProof.length + PROOF.length), 'base64')

@@ -1,6 +1,6 @@
 // The SASL state of one connection on the broker (SaslServerAuthenticator.java). Before the login, only ApiVersions,
-// SaslHandshake and SaslAuthenticate are allowed. If the session has a lifetime, the client must log in again before it
-// ends (KIP-368). Any other request closes the connection.
+// SaslHandshake and SaslAuthenticate are allowed. If the session has a lifetime, the client must log in again before
+// the session ends (KIP-368). Any other request closes the connection.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
@@ -30,7 +30,8 @@ export interface LoginCounts {
 export interface SessionOptions {
   readonly mechanisms: () => ReadonlyMap<string, OfferedMechanism>
   /**
-   * Resolves when the broker has loaded its users. Logins wait for it, because clients do not retry a refused login.
+   * Resolves when the broker has loaded its users. Logins wait for this promise, because clients do not retry a refused
+   * login.
    */
   readonly ready: Promise<unknown>
   readonly failureDelayMs: number
@@ -54,8 +55,8 @@ interface Attempt {
 type Outcome = ResponseDraft<typeof saslAuthenticate>
 
 /**
- * The maximum number of ApiVersions requests before the login. A client sends more than one if the broker does not
- * support the version of its first attempt.
+ * The maximum number of ApiVersions requests before the login. A client repeats the request if the broker does not
+ * support the version that the client tried first.
  */
 const API_VERSIONS_MAX = 4
 
@@ -110,7 +111,7 @@ export class ServerSession {
     return respond({ errorCode: ErrorCode.NONE, mechanisms })
   }
 
-  /** The connection takes no request while a step runs, and none after a failed step. */
+  /** The connection accepts no request while a step runs, or after a step has failed. */
   async #step(attempt: Attempt, message: Buffer, connection: Connection): Promise<Outcome> {
     const release = connection.hold()
     try {
@@ -129,7 +130,7 @@ export class ServerSession {
     }
   }
 
-  /** Begins the session, and returns its lifetime. 0 means that it does not end. */
+  /** Begins the session, and returns its lifetime. 0 means that the session never expires. */
   #begin({ mechanism, maxSessionMs }: Attempt, identity: Identity, connection: Connection): number {
     const { clock, counts, onLoggedIn } = this.#o
     const { principal, isDelegated, expiresMs = Number.POSITIVE_INFINITY } = identity

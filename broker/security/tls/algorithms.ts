@@ -6,7 +6,8 @@ type Version = 'TLSv1.2' | 'TLSv1.3'
 
 const VERSIONS: readonly Version[] = ['TLSv1.2', 'TLSv1.3']
 /**
- * Obsolete versions that old settings files still list. They are accepted in the setting but never enabled, as in Java.
+ * Obsolete TLS versions that still appear in old settings files. These versions are accepted in the setting but never
+ * enabled, as in Java.
  */
 const RETIRED_VERSIONS = ['SSLv2Hello', 'SSLv3', 'TLSv1', 'TLSv1.1']
 

@@ -1,5 +1,5 @@
-// The TLS configuration of one listener, which can be replaced while the broker runs. Open connections keep the
-// certificates of their handshake.
+// The TLS configuration of one listener. The configuration can be replaced while the broker runs. Open connections keep
+// the certificates of their handshake.
 import type { X509Certificate } from 'node:crypto'
 import type { BrokerConfig, Listener } from '../../config/config.ts'
 import { namesFor } from '../../config/of-listener.ts'
@@ -31,8 +31,8 @@ export class ListenerTls {
   readonly #onChange = new Set<() => void>()
   #current: Loaded
   /**
-   * The result of loading the most recently read stores. It is cached so that refused stores are not decrypted again at
-   * every poll.
+   * The result of loading the most recently read stores. The result is cached so that refused stores are not decrypted
+   * again at every poll.
    */
   #candidate: { readonly fingerprint: string; readonly loaded: Promise<Loaded> } | null = null
 
@@ -54,8 +54,8 @@ export class ListenerTls {
   }
 
   /**
-   * The TLS options for an HTTPS server with the same certificates. The handshake rejects no client certificate;
-   * `principalOf` checks it afterwards.
+   * The TLS options for an HTTPS server with the same certificates. The handshake accepts any client certificate;
+   * `principalOf` checks the certificate afterwards.
    */
   get options(): SecureContextOptions & { readonly requestCert: boolean; readonly rejectUnauthorized: false } {
     return { ...this.#current.options, requestCert: this.#current.clientAuth !== 'none', rejectUnauthorized: false }
@@ -92,7 +92,7 @@ export class ListenerTls {
 
   /**
    * Throws ERR_CONFIG if the listener could not switch to these settings. A broker that is not serving yet accepts the
-   * certificates from its dynamic settings without comparing them with those from its settings file.
+   * certificates from its dynamic settings without comparing them with the certificates from its settings file.
    */
   async check(config: BrokerConfig, isServing = true): Promise<Loaded> {
     const sources = await sourcesOf(this.#listener, config, this.#o.files)
@@ -119,7 +119,7 @@ function sourcesOf({ name, protocol }: Listener, config: BrokerConfig, files: Fi
   return readTlsSources(properties, files)
 }
 
-/** A node needs no certificate of its own for a listener to which it only connects. */
+/** A node needs no certificate of its own for a listener that the node connects to but does not serve. */
 async function load(sources: TlsSources, isOutgoing: boolean): Promise<Loaded> {
   if (sources.keyStore === null && !isOutgoing) {
     failSetting("TLS needs ssl.keystore.location or ssl.keystore.key; 'moldau secure' makes certificates")

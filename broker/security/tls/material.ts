@@ -1,5 +1,5 @@
-// Loads the key, the certificates and the trusted certificates that the `ssl.` settings name, and makes a TLS context of
-// them. Clients and listeners use the same code.
+// Loads the key, the certificates and the trusted certificates specified by the `ssl.` settings, and builds a TLS
+// context from them. Clients and listeners use the same code.
 import { constants, createHash, X509Certificate } from 'node:crypto'
 import { type ClientTls, nodeTls, type SecureContextOptions, tlsReason } from '../../net/tls.ts'
 import { readKeyStore, readTrustStore } from '../certificates/stores.ts'

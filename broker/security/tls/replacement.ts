@@ -1,5 +1,5 @@
-// Decides whether a running listener may switch to other certificates (SslFactory.java). A wrong certificate would fail
-// only new connections, so the mistake could stay unnoticed for hours.
+// Decides whether a running listener may switch to other certificates (SslFactory.java). A wrong certificate would
+// break only new connections, so the mistake could stay unnoticed for hours.
 import type { X509Certificate } from 'node:crypto'
 import { subjectOf } from '../certificates/distinguished-name.ts'
 import { type Properties, valueIn } from '../properties.ts'
@@ -25,14 +25,14 @@ export function replacementFault(
   if (!isValid && !next.raw.equals(old.raw))
     return `the new certificate is valid only from ${next.validFrom} to ${next.validTo}`
   if (subjectOf(next) !== subjectOf(old) && !valueIn(properties, 'ssl.allow.dn.changes')) {
-    return `the new certificate is for ${subjectOf(next)}, not for ${subjectOf(old)}; ssl.allow.dn.changes=true allows that`
+    return `the new certificate is for ${subjectOf(next)}, not for ${subjectOf(old)}; to allow a new subject, set ssl.allow.dn.changes=true`
   }
   const lost = namesIn(old).find(name => !namesIn(next).includes(name))
   if (lost !== undefined && !valueIn(properties, 'ssl.allow.san.changes')) {
-    return `the new certificate lacks the name ${lost}; ssl.allow.san.changes=true allows that`
+    return `the new certificate lacks the name ${lost}; to accept it anyway, set ssl.allow.san.changes=true`
   }
-  // This node cannot see the key stores and trust stores of other nodes. The check assumes that they are like this
-  // node's old or new stores.
+  // This node cannot see the key stores and trust stores of other nodes. The check assumes that those stores are like
+  // this node's old or new stores.
   if (!isBetweenNodes || !trusts(before, before)) return null
   if (!trusts(after, before)) return "the new trust store does not trust this node's present certificate"
   if (trusts(before, after) && trusts(after, after)) return null

@@ -1,4 +1,5 @@
-// Checks and applies the acknowledgements of one member for one share partition. Either all of them apply, or none.
+// Checks and applies the acknowledgements of one member for one share partition. Either all acknowledgements are
+// applied, or none are.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Outcome } from '../../../replication/controller/decision.ts'

@@ -5,8 +5,8 @@ import { type Acquired, type Rules, type Time, UNDELIVERED, type Waiting } from 
 import { NEVER, type Window } from './window.ts'
 
 /**
- * The maximum number of records that are delivered but not finished. It bounds memory, because each such record may
- * need its own range and its own stored batch.
+ * The maximum number of records that are delivered but not finished. The limit bounds memory, because each of these
+ * records may need its own range and its own stored batch.
  */
 export const DELIVERED_MAX = 10_000
 
@@ -38,7 +38,7 @@ function freeLocks(window: Window, rules: Rules): number {
   return window.isExtended(rules) ? rules.maxLocks - window.summary.acquired : NEVER
 }
 
-/** Records at or after this offset may not have their first delivery yet, because a limit of the window is reached. */
+/** Records at or after this offset must wait for their first delivery, because a limit of the window is reached. */
 function firstDeliveryEnd(window: Window, rules: Rules): Offset {
   if (window.summary.delivered >= DELIVERED_MAX) return 0
   if (!window.isExtended(rules)) return window.summary.firstActive + rules.maxLocks

@@ -1,6 +1,6 @@
 // Tracks the records that are delayed by a not-before header, in bounded memory. Consecutive records that are not due
 // soon share one range, which has the earliest of their due times. At that time, the records are read again and the
-// range is split. These ranges are not stored, because the next leader reads the same headers.
+// range is split. Shared ranges are not stored, because the next leader reads the same headers.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Delayed } from './status.ts'
 import { NEVER, type Window } from './window.ts'
@@ -8,16 +8,17 @@ import { NEVER, type Window } from './window.ts'
 /** When a window has this many ranges, not-before headers create no more ranges. */
 export const RANGES_MAX = 10_000
 /**
- * A record that is due within this time keeps its exact due time, instead of sharing an earlier one. So a shared range
- * is read again at most once in this interval.
+ * A record that is due within this time keeps its exact due time, instead of sharing an earlier due time with other
+ * records. So a shared range is read again at most once in this interval.
  */
 const SOON_MS = 2000
-/** Limits on the size of a shared range. They bound the work of reading it again when its first record is due. */
+/** Limits on the size of a shared range. The limits bound the work of reading the range again when its first record is
+ *  due. */
 const SHARED_RECORDS_MAX = 1000
 const SHARED_BYTES_MAX = 1024 * 1024
 /**
- * A range that could not be split because of RANGES_MAX is examined again after this time, because later records in it
- * may be due.
+ * A range that could not be split because of RANGES_MAX is examined again after this time, because later records in the
+ * range may be due.
  */
 const UNDIVIDED_MS = 60_000
 
@@ -49,7 +50,7 @@ export function delayByHeader(window: Window, record: DelayedRecord, nowMs: Time
   return true
 }
 
-/** Returns the status of the previous record if this record can share it, otherwise null. */
+/** Returns the status of the previous record if this record can share that status, otherwise null. */
 function statusToShare(window: Window, { offset, notBeforeMs }: DelayedRecord, nowMs: TimestampMs): Delayed | null {
   const { first, status } = window.rangeFrom(offset - 1)
   if (status.kind !== 'delayed' || status.deliveryCount > 0) return null

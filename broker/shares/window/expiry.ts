@@ -1,4 +1,4 @@
-// Changes to a window that are not caused by a request: locks and delays expire, and dead letter writes complete.
+// Changes to a window that are not caused by a request: locks and delays expire, and writes of dead letters finish.
 import type { Offset } from '../../../protocol/types.ts'
 import { change, type Rules, retry, type Time, UNDELIVERED } from './status.ts'
 import { NEVER, type Window } from './window.ts'
@@ -35,7 +35,8 @@ export function releaseMember(window: Window, memberId: string, rules: Rules, ti
   window.update(({ status }) => {
     if (status.kind === 'acquired' && status.memberId === memberId) return retry(status, 'expired', rules, time)
     if (status.kind === 'changing' && status.from.kind === 'acquired' && status.from.memberId === memberId) {
-      // The acknowledgement is still being stored. If that fails, the lock is restored, and must then expire at once.
+      // The acknowledgement is still being stored. If the write fails, the lock is restored, and must then expire at
+      // once.
       status.from = { ...status.from, lockEndMs: time.monotonicMs }
     }
     return status

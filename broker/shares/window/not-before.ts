@@ -7,7 +7,7 @@ import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 const HEADER = 'moldau.not.before'
 const VALUE_BYTES_MAX = 40
 const EPOCH_MS = /^\d{1,15}$/
-/** The time zone is required, because brokers may have different ones. */
+/** The time zone is required, because brokers may have different time zones. */
 const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\d)$/
 
 export interface NotBeforeHeaders {

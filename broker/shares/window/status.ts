@@ -1,5 +1,5 @@
 // The states of an unfinished record in a share partition (KIP-932), and the settings that govern the transitions
-// between them.
+// between the states.
 import type { TimestampMs } from '../../../protocol/types.ts'
 
 /** Kafka's numbers for the states that are stored. A lock is never stored. */
@@ -61,7 +61,7 @@ export interface Archiving {
 
 export type RecordEvent = 'accepted' | 'released' | 'rejected' | 'expired' | 'exhausted' | 'deadLettered'
 
-/** A change that is not stored yet. Until then, the record can be neither acquired nor acknowledged. */
+/** A change that is not stored yet. Until the change is stored, the record can be neither acquired nor acknowledged. */
 export interface Changing {
   readonly kind: 'changing'
   readonly deliveryCount: number
@@ -83,8 +83,8 @@ export function change(from: Changing['from'], to: Changing['to'], ...events: Re
 }
 
 /**
- * The next status of a record that was rejected or has reached its delivery limit: it waits for its dead letter, or is
- * finished (null).
+ * The next status of a record that was rejected or has reached its delivery limit: the record either waits for its dead
+ * letter, or is finished (null).
  */
 export function afterLastDelivery(
   { deliveryCount }: Acquired,

@@ -36,7 +36,7 @@ function statusOf(batch: StateBatch, rules: Rules): Status | null {
 export function beginWrite(window: Window, rules: Rules): Changes {
   const startOffset = window.summary.firstActive
   // An extended window (see `isExtended`) can contain any number of finished records. To keep the stored state small,
-  // all finished records between two unfinished ones are written as one batch. That batch has the highest delivery
+  // all finished records between two unfinished records are written as one batch. That batch has the highest delivery
   // count and state, so that it overrides the batches stored earlier for these offsets.
   const joinsFinished = window.isExtended(rules)
   const joined = { deliveryState: StoredState.ARCHIVED, deliveryCount: window.highestDeliveryCount }
@@ -74,8 +74,9 @@ function storedStateOf({ to, events }: Changing): number {
 }
 
 /**
- * Applies the changes of the write. If it has failed, acknowledgements are undone, because their members get an error.
- * The other changes apply even then: if they are not stored, the next leader just repeats a delivery or a dead letter.
+ * Applies the changes of the write. If the write has failed, acknowledgements are undone, because the members that sent
+ * them get an error. All other changes apply even after a failure: if they are not stored, the next leader just repeats
+ * a delivery or a dead letter.
  */
 export function endWrite(window: Window, isStored: boolean): void {
   window.update(({ first, last, status }) => {

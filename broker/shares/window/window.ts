@@ -12,7 +12,7 @@ export interface Range<S extends Status = Status> {
   status: S
 }
 
-/** Totals and minimums over all ranges. An offset or a time is NEVER if no range has one. */
+/** Totals and minimums over all ranges. An offset or a time is NEVER if no range provides a value for it. */
 export class Summary {
   /** The offset of the first record that is neither finished nor about to be finished by a pending write. */
   firstActive: Offset = NEVER
@@ -81,8 +81,9 @@ export class Window {
   }
 
   /**
-   * Whether the window may be longer than `maxLocks` offsets. That is allowed with delays and while dead letter writes
-   * fail, because a record that stays unfinished for a long time would otherwise block the delivery of later records.
+   * Whether the window may be longer than `maxLocks` offsets. A longer window is allowed if records can be delayed, and
+   * while dead letters cannot be written, because a record that stays unfinished for a long time would otherwise block
+   * the delivery of later records.
    */
   isExtended(rules: Rules): boolean {
     return rules.backoffMs > 0 || rules.obeysNotBefore || this.deadLetterFault !== null
@@ -98,7 +99,7 @@ export class Window {
     const ranges = this.#ranges
     let index = this.#indexFrom(first)
     const range = ranges[index] as Range
-    assert(range.first <= first && first <= last && last <= range.last, 'the offsets are in one range')
+    assert(range.first <= first && first <= last && last <= range.last, 'offsets must be in one range')
     this.#summary = null
     if (range.first < first) ranges.splice(index++, 0, { first: range.first, last: first - 1, status: range.status })
     if (last < range.last) range.first = last + 1
@@ -124,7 +125,7 @@ export class Window {
     this.#summary = null
   }
 
-  /** Calls `visit` for each unfinished part of the offsets from `first` to `last`. It may change that part. */
+  /** Calls `visit` for each unfinished part of the offsets from `first` to `last`. `visit` may change that part. */
   forEachPart(first: Offset, last: Offset, visit: (first: Offset, last: Offset, status: Status) => void): void {
     for (let offset = first; offset <= last; ) {
       const range = this.rangeFrom(offset)
