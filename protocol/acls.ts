@@ -1,5 +1,5 @@
-// ACLs as requests and metadata records contain them: the codes of their fields, and the filters of DescribeAcls and
-// DeleteAcls (KIP-140, KIP-290). ANY and MATCH occur only in filters.
+// The representation of ACLs in requests and metadata records: the codes of ACL fields, and the filters of DescribeAcls
+// and DeleteAcls (KIP-140, KIP-290). ANY and MATCH occur only in filters.
 
 export const AclResource = {
   ANY: 1,

@@ -11,7 +11,8 @@ export interface AddressRange {
 const IPV6 = 1n << 128n
 const IPV4_MAPPED = 0xffffn
 
-/** Returns null if the text is no IP address. `::ffff:10.0.0.1` is the IPv4 address 10.0.0.1. A zone is ignored. */
+/** Returns null if the text is not an IP address. `::ffff:10.0.0.1` is the IPv4 address 10.0.0.1. An IPv6 zone id is
+ *  ignored. */
 export function addressOf(text: string): bigint | null {
   if (!text.includes(':')) return ipv4Of(text)
   const value = ipv6Of(text.replace(/%.+$/, ''))
@@ -25,7 +26,8 @@ export function rangeOf(text: string): AddressRange | null {
   const address = addressOf(host)
   if (address === null) return null
   if (length === undefined) return { first: address, last: address }
-  // Refuse a prefix length on an IPv4-mapped address (::ffff:10.0.0.1): it could be meant out of 32 or 128 bits.
+  // Refuse a prefix length on an IPv4-mapped address (::ffff:10.0.0.1): the length could refer to the 32-bit or the
+  // 128-bit form.
   if (host.includes(':') && address < IPV6) return null
   const freeBits = (address < IPV6 ? 32n : 128n) - BigInt(length)
   if (freeBits < 0n) return null

@@ -1,5 +1,5 @@
-// The registry of all APIs of a Kafka 4.4 broker or controller, by key. ApiVersions responses are derived from it. Keys
-// 4 to 7 are missing, because only clusters with ZooKeeper use them.
+// The registry of all APIs of a Kafka 4.4 broker or controller, by key. ApiVersions responses are derived from this
+// registry. Keys 4 to 7 are missing, because only clusters with ZooKeeper use them.
 
 import { addOffsetsToTxn } from './messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './messages/add-partitions-to-txn.ts'
@@ -204,7 +204,7 @@ export function apisOf(listener: Listener): readonly Api[] {
   return APIS.filter((one: Api) => one.listeners.includes(listener))
 }
 
-/** Whether a listener offers this version. It offers an unstable version only if `withUnstable` is set. */
+/** Whether a listener offers this version. An unstable version is offered only if `withUnstable` is set. */
 export function isOffered(one: Api, version: number, withUnstable = false): boolean {
   const highest = withUnstable && one.unstable !== null ? one.unstable : one.versions[1]
   return version >= one.versions[0] && version <= highest

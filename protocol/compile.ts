@@ -1,5 +1,5 @@
 // Compiles codecs on first use: one function per message, version and direction, generated with `new Function` (0.1 ms
-// each). Where code generation from strings is forbidden, the interpreter is used instead, which is about fifty times
+// each). Where code generation from strings is forbidden, the interpreter is used instead; it is about fifty times
 // slower.
 
 import { type Cursor, malformed, textAt, uuidAt } from './cursor.ts'

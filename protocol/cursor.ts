@@ -1,5 +1,5 @@
-// Reads primitives from received bytes. Every length is checked against the remaining bytes before it is used, and
-// invalid data always causes a MoldauError with code ERR_MALFORMED.
+// Reads primitives from received bytes. Every length is checked against the remaining bytes before use, and invalid
+// data always causes a MoldauError with code ERR_MALFORMED.
 
 import { MoldauError } from './failure.ts'
 import { INT64_MAX, TAGGED_FIELDS_MAX } from './limits.ts'

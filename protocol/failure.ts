@@ -46,8 +46,9 @@ export class MoldauError extends Error {
   }
 }
 
-/** Whether an error indicates a bug. A MoldauError or a system error such as ENOSPC does not. A Node.js error whose
- *  code begins with ERR_, such as ERR_ASSERTION, does: Node.js uses these codes for programming mistakes. */
+/** Whether an error indicates a bug. False for a MoldauError and for system errors such as ENOSPC. True for a Node.js
+ *  error whose code begins with ERR_, such as ERR_ASSERTION, because Node.js uses these codes for programming
+ *  mistakes. */
 export function isBug(error: unknown): boolean {
   if (isFailure(error)) return false
   const code = (error as { code?: unknown } | null | undefined)?.code

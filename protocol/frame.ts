@@ -34,9 +34,10 @@ export interface RequestHeader {
 }
 
 /** Reads the header of a request. If the API key or version is unknown, only the first eight bytes have a known format,
- *  which is enough to send an error response. An unreadable client id is then returned as null instead of throwing. */
+ *  which is enough to send an error response. In that case an unreadable client id causes no exception and is returned
+ *  as null. */
 export function parseRequestHeader(frame: Buffer): RequestHeader {
-  if (frame.length < 8) throw malformed('a request shorter than its header', frame.length)
+  if (frame.length < 8) throw malformed('the request is too short for a header; it ends', frame.length)
   const apiKey = frame.readInt16BE(0)
   const apiVersion = frame.readInt16BE(2)
   const correlationId = frame.readInt32BE(4)
@@ -54,8 +55,8 @@ export function parseRequestHeader(frame: Buffer): RequestHeader {
   return { apiKey, apiVersion, correlationId, clientId, position: cursor.position }
 }
 
-/** Reads the body of a request. Extra bytes after it are ignored, as in Kafka (AbstractRequest.parseRequest); refusing
- *  them would break clients that work with Kafka. */
+/** Reads the body of a request. Extra bytes after the body are ignored, as in Kafka (AbstractRequest.parseRequest);
+ *  refusing them would break clients that work with Kafka. */
 export function decodeRequest<A extends Api>(api: A, version: number, frame: Buffer, position: number): RequestOf<A> {
   return codecOf(api.request, version).read(new Cursor(frame, position)) as RequestOf<A>
 }
@@ -143,7 +144,7 @@ export function encodeBody(codec: Codec, draft: unknown, prefix?: (sink: Sink) =
   }
 }
 
-/** Returns the draft with the default values of its missing fields, by encoding and decoding it. */
+/** Fills the missing fields of a draft with their default values, by encoding and decoding the draft. */
 export function completed<F extends Fields>(of: Message<F>, version: number, draft: Draft<F>): Decoded<F> {
   const codec = codecOf(of, version)
   return codec.read(new Cursor(encodeBody(codec, draft)))

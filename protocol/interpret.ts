@@ -1,5 +1,6 @@
-// A simple, slow codec that interprets the schema field by field. It replaces the compiled codecs where code generation
-// is forbidden, and tests compare the compiled codecs with it. The two implementations share only the primitives.
+// A simple, slow codec that interprets the schema field by field. This interpreter replaces the compiled codecs where
+// code generation is forbidden. Tests also use it as the reference for the compiled codecs. The two implementations
+// share only the primitives.
 
 import { type Cursor, malformed } from './cursor.ts'
 import { MoldauError } from './failure.ts'

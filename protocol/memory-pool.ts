@@ -12,7 +12,7 @@ const SLAB_BYTES = 2048 * KIB
  *  that later requests of a similar size can reuse it. */
 const SHARED_PART = 1 / 4
 const OWN_SLAB_STEP_BYTES = 128 * KIB
-/** The maximum size of the unused memory that the pool keeps. It frees the rest. */
+/** The maximum size of the unused memory that the pool keeps. Unused memory beyond this size is freed. */
 const IDLE_BYTES_MAX = 32 * 1024 * KIB
 const POISON = 0xdd
 
@@ -55,7 +55,8 @@ export type Holdable = Pick<Slab, 'hold' | 'letGo'>
 export class Holds {
   #slabs: Holdable[] = []
 
-  /** Holds the slab, unless it is the slab that was added last. Consecutive batches are mostly in the same slab. */
+  /** Takes a hold on the slab, unless the previous call added the same slab. Consecutive batches are mostly in the same
+   *  slab. */
   add(slab: Holdable): void {
     if (this.#slabs[this.#slabs.length - 1] === slab) return
     slab.hold()
@@ -137,8 +138,8 @@ export class MemoryPool {
     if (slab !== null) holds.add(slab)
   }
 
-  /** Registers a callback for a connection that is still receiving a request into the current slab. It is called when
-   *  the slab is full, and must copy the received bytes elsewhere and release the slab, so that the slab can be
+  /** Registers a callback for a connection that is still receiving a request into the current slab. The callback runs
+   *  when the slab is full. It must copy the received bytes elsewhere and release the slab, so that the slab can be
    *  reused. */
   onFull(leave: () => void): void {
     this.#leavers.add(leave)

@@ -1,5 +1,5 @@
 // The language for message schemas: field types, version ranges, tags and defaults. A schema is plain data that covers
-// all versions. Types are inferred from it, and codecs are generated from it (compile.ts, interpret.ts).
+// all versions. The TypeScript types and the codecs are both derived from the schema (compile.ts, interpret.ts).
 
 import type { Cursor } from './cursor.ts'
 import type { Sink } from './sink.ts'

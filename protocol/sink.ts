@@ -1,6 +1,6 @@
 // The output of encoders. A Sink writes one message after another into a block of memory (slab). Finished messages are
 // never overwritten, so callers can keep slices of the slab. If a message does not fit, the encoder throws FULL, and
-// the caller starts it again with a larger slab.
+// the caller encodes the message again with a larger slab.
 
 import assert from 'node:assert/strict'
 import { MoldauError } from './failure.ts'
@@ -14,8 +14,8 @@ const COPIED_BYTES_MAX = 16 * 1024
 /** When a slab has less free space than this, a new slab replaces it. */
 const ROOM_BYTES = 512
 
-/** Thrown by encoders that need more space. It is always the same object; callers catch it, call `enlarge` and start
- *  again. */
+/** Thrown by encoders that need more space. Every throw uses this same object. Callers catch the error, call `enlarge`
+ *  and start again. */
 export const FULL: Error = new Error('the slab is full')
 
 /** Writes a text with its length prefix and returns the position after it. */
@@ -83,8 +83,8 @@ export function putBytes(bytes: Buffer, position: number, limit: number, value: 
   return position + value.length
 }
 
-/** Writes the size of a tagged field at position `at`, after its content was written from `at + 1` on. If the size
- *  needs more than one byte, the content is moved. Returns the position after the field. */
+/** Writes the size of a tagged field at position `at`, once the field's content has been written starting at `at + 1`.
+ *  If the size needs more than one byte, the content is moved. Returns the position after the field. */
 export function closeTag(bytes: Buffer, at: number, position: number, limit: number): number {
   const size = position - at - 1
   if (size < 128) {

@@ -1,7 +1,8 @@
 // The follower's side of one partition: what to fetch from the leader, and how to handle the response. This file only
 // computes: it takes inputs and returns effects, which broker/partitions/following.ts performs on the log. Invariants:
-// (1) The fetch offset is the end of the synced records, because the leader counts all records before it as replicated.
-// (2) The log is truncated only where epochs prove that it differs from the leader's log, and never just to the high
+// (1) The fetch offset is the end of the synced records, because the leader counts all records before that offset as
+// replicated.
+// (2) The log is truncated only where epochs prove a difference from the leader's log, and never just to the high
 // watermark (KIP-101, KIP-279, KIP-595). (3) The high watermark never exceeds the log end offset.
 import { ErrorCode } from '../protocol/errors.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
@@ -11,8 +12,8 @@ import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
 export interface FetchAsk {
   readonly leaderEpoch: LeaderEpoch
   readonly fetchOffset: Offset
-  /** Epoch of the last record, -1 if there is none. The leader compares it with its own log to find out whether the
-   *  logs differ. */
+  /** Epoch of the last record, -1 if there is none. The leader compares this epoch with its own log to find out whether
+   *  the logs differ. */
   readonly lastFetchedEpoch: LeaderEpoch
   readonly logStartOffset: Offset
 }
@@ -175,7 +176,8 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
     return
   }
   if (input.divergingEpoch !== null) {
-    // Truncate first, and ignore the leader's high watermark: it does not apply to this log while the logs diverge.
+    // Truncate first, and ignore the leader's high watermark: that value does not apply to this log while the logs
+    // diverge.
     truncate(follower, divergence(follower, input.divergingEpoch, input.ownEnd), effects)
     return
   }
@@ -231,8 +233,9 @@ function appended(follower: Follower, log: LogState, effects: Effect[]): void {
   const hasGrown = log.logEndOffset > follower.log.logEndOffset
   follower.status = 'fetching'
   follower.log = log
-  // The log ignores batches of a later epoch than the fetch. Such batches arrive if the leader was replaced in the
-  // meantime (KAFKA-18723). If all batches were ignored, the log has not grown, and the fetch counts as failed.
+  // The log ignores batches whose epoch is later than the epoch of the fetch. These batches arrive if the leader was
+  // replaced in the meantime (KAFKA-18723). If all batches were ignored, the log has not grown, and the fetch counts as
+  // failed.
   if (hasGrown) follower.failures = 0
   else retry(follower, effects)
   keepUp(follower, effects)
@@ -277,9 +280,9 @@ function cut(follower: Follower, log: LogState, effects: Effect[]): void {
 }
 
 /** Handles the leader's log start and end offsets after OFFSET_OUT_OF_RANGE. If the fetch offset is above the leader's
- *  log end offset, an unclean election has removed records, and this log is truncated. If it is below the leader's log
- *  start offset, the leader has deleted the records that this log needs next, and this log restarts at that offset
- *  (AbstractFetcherThread.scala, fetchOffsetAndTruncate). */
+ *  log end offset, an unclean election has removed records, and this log is truncated. If the fetch offset is below the
+ *  leader's log start offset, the leader has deleted the records that this log needs next, and this log restarts at the
+ *  leader's log start offset (AbstractFetcherThread.scala, fetchOffsetAndTruncate). */
 function located(follower: Follower, input: Input & { kind: 'located' }, effects: Effect[]): void {
   if (follower.status !== 'locating') return
   const { logEndOffset } = follower.log

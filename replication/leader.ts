@@ -15,7 +15,7 @@ interface Follower {
   /** False while the follower's disk is full: its fetches ask for no bytes. */
   takesRecords: boolean
   /** The leader's log end offset at the time of the follower's last fetch. Once the follower has all records before
-   *  this offset, it counts as caught up at the time of that fetch. */
+   *  this offset, the follower counts as caught up at the time of that fetch. */
   leaderEndAtLastFetch: Offset
   lastCaughtUpMs: TimestampMs
 }
@@ -44,8 +44,8 @@ export interface Leader {
   logEndOffset: Offset
   syncedEndOffset: Offset
   highWatermark: Offset
-  /** True if this leader was elected without being in sync, until it has reported to the controller that it has
-   *  recovered (KIP-704). */
+  /** True from the election of a leader that was not in sync until this leader has reported its recovery to the
+   *  controller (KIP-704). */
   isRecovering: boolean
   /** After the controller has refused a proposal, this leader sends no proposal before this time. */
   proposeFromMs: TimestampMs
@@ -61,7 +61,7 @@ export type Input =
   | { readonly kind: 'appended'; readonly logEndOffset: Offset }
   /** Up to this offset, this broker's log is as durable as the flush policy requires. */
   | { readonly kind: 'synced'; readonly syncedEndOffset: Offset }
-  /** A follower has fetched from this offset. So it has synced everything before this offset. */
+  /** A follower has fetched from this offset. So the follower has synced everything before this offset. */
   | {
       readonly kind: 'fetched'
       readonly by: BrokerId
@@ -180,7 +180,8 @@ export function step(leader: Leader, input: Input): Effect[] {
       break
     case 'isr-answered':
       if (input.partitionEpoch > leader.partitionEpoch && dropsSome(leader, input.isr)) break
-      // Clear the pending proposal only if this response is for it. A late response may be for an earlier proposal.
+      // Clear the pending proposal only if this response belongs to that proposal. A late response may belong to an
+      // earlier proposal.
       if (input.partitionEpoch >= leader.partitionEpoch && input.proposedAt === leader.partitionEpoch) {
         leader.proposal = null
       }
@@ -226,7 +227,8 @@ export function isUnderMinIsr(leader: Leader): boolean {
 }
 
 /** The high watermark that applies once this broker has synced its log up to `ownEndOffset`. Even if the partition has
- *  one replica and a write uses acks=1, consumers see the records only after the sync. Kafka shows them at once. */
+ *  one replica and a write uses acks=1, consumers see the records only after the sync. Kafka makes the records visible
+ *  without waiting for a sync. */
 export function highWatermarkOnceSynced(leader: Leader, ownEndOffset: Offset): Offset {
   if (isUnderMinIsr(leader)) return leader.highWatermark
   let to = ownEndOffset
@@ -256,9 +258,9 @@ export function lowWatermark(leader: Leader): Offset {
 
 /** Advances the high watermark to the lowest synced end offset among these replicas: (1) The current in-sync set,
  *  because the controller may refuse to shrink it. (2) The proposed in-sync set, because the controller may already
- *  have accepted it. (3) Followers that have caught up but are in neither set yet, because they could never reach a
- *  high watermark that did not wait for them (Partition.scala, maybeIncrementLeaderHW). With fewer in-sync replicas
- *  than min.insync.replicas, nothing is committed (KIP-966, strict min ISR). */
+ *  have accepted it. (3) Followers that have caught up but are in neither set yet, because otherwise they might never
+ *  reach the high watermark (Partition.scala, maybeIncrementLeaderHW). With fewer in-sync replicas than
+ *  min.insync.replicas, nothing is committed (KIP-966, strict min ISR). */
 function advance(leader: Leader, effects: Effect[]): void {
   const to = highWatermarkOnceSynced(leader, leader.syncedEndOffset)
   if (to <= leader.highWatermark) return
@@ -292,22 +294,22 @@ function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Ef
   propose(leader, [...leader.isr, input.by], effects)
 }
 
-/** Whether the follower has restarted or lost records since its last fetch. Such a follower no longer counts as caught
- *  up. */
+/** Whether the follower has restarted or lost records since its last fetch. If so, the follower no longer counts as
+ *  caught up. */
 function hasBegunAnew(follower: Follower, input: Input & { kind: 'fetched' }): boolean {
   return follower.lastFetchMs >= 0 && (input.brokerEpoch > follower.brokerEpoch || input.from < follower.logEndOffset)
 }
 
-/** Proposes to remove a follower with a full disk from the in-sync set at once, without waiting for its lag time. Does
- *  nothing if fewer than min.insync.replicas would remain. */
+/** Proposes to remove a follower with a full disk from the in-sync set at once, without waiting for
+ *  replica.lag.time.max.ms. Does nothing if fewer than min.insync.replicas would remain. */
 function dropFull(leader: Leader, id: BrokerId, effects: Effect[]): void {
   if (leader.proposal || leader.nowMs < leader.proposeFromMs || !leader.isr.has(id)) return
   const remaining = [...leader.isr].filter(each => each !== id)
   if (remaining.length >= effectiveMinIsr(leader)) propose(leader, remaining, effects)
 }
 
-/** After an unclean election, reports to the controller that this leader has recovered (LeaderRecoveryState). Its log
- *  is then authoritative, although it may lack records. */
+/** After an unclean election, reports to the controller that this leader has recovered (LeaderRecoveryState). This
+ *  leader's log is then authoritative, although the log may lack records. */
 function recover(leader: Leader, effects: Effect[]): void {
   if (leader.isRecovering && leader.proposal === null) propose(leader, [...leader.isr], effects)
 }
@@ -332,7 +334,7 @@ function propose(leader: Leader, isr: readonly BrokerId[], effects: Effect[]): v
 }
 
 /** Whether `isr` lacks a member of the current in-sync set. The leader does not apply a smaller set from an
- *  AlterPartition response. It waits for the set to arrive in the metadata, which by then also has the
+ *  AlterPartition response. The leader waits until the set arrives in the metadata. By then the metadata also has the
  *  min.insync.replicas that the controller used. With a stale value, the leader could commit records that a removed
  *  replica lacks, although that replica is still eligible to lead. */
 function dropsSome(leader: Leader, isr: readonly BrokerId[]): boolean {
@@ -345,8 +347,8 @@ function decided(leader: Leader, input: Input & { kind: 'isr-decided' | 'isr-ans
   // A higher partition epoch means that the pending proposal was either applied or can no longer be applied.
   if (input.partitionEpoch > leader.partitionEpoch) leader.proposal = null
   leader.partitionEpoch = input.partitionEpoch
-  // A removed replica may be down for a long time. It no longer counts as caught up, so the high watermark does not
-  // wait for it.
+  // A removed replica no longer counts as caught up, so that the high watermark does not wait for a replica that may be
+  // down for a long time.
   for (const id of leader.isr) {
     const follower = input.isr.includes(id) ? undefined : leader.followers.get(id)
     if (follower) follower.lastCaughtUpMs = Number.NEGATIVE_INFINITY

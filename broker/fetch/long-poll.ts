@@ -10,7 +10,7 @@ import { type FetchPlan, locate, type Pass, readAll, readableEnd } from './read.
 import type { Result } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
 
-/** A fetch that is retried until it has enough records, it times out, or its connection closes. */
+/** A waiting fetch. It is retried until it has enough records, its timeout expires, or its connection closes. */
 export class LongPoll<Response> extends Later<Response> implements Waiting {
   readonly #plan: FetchPlan
   readonly #respond: (results: readonly Result[]) => Response
@@ -69,8 +69,8 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     this.settle(response)
   }
 
-  /** Waits until a partition has new records since `results` were read, the time limit is reached, or the connection
-   *  has ended. */
+  /** Waits until a partition gets records that are newer than `results`, the timeout expires, or the connection
+   *  ends. */
   #wait({ results, throttledMs }: Pass): void {
     const { targets, services, context, responseMemory, replicaId, selectsReplicas } = this.#plan
     const among = [waitersFor(context.signal)]
@@ -79,7 +79,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
       const { partition } = locate(targets[index] as FetchTarget, this.#plan)
       if (partition) among.push(replicaId < 0 ? partition.consumers : partition.followers)
       if (partition && replicaId >= 0 && selectsReplicas) {
-        // This follower may serve consumers, so also wake it when the high watermark advances.
+        // This follower may serve consumers, so also wake its fetch when the high watermark advances.
         among.push(partition.consumers)
         if (partition.highWatermark !== results[index]?.highWatermark) isNews = true
       }
@@ -90,7 +90,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
       services.wokenFetches.add(this)
       return
     }
-    // This pass found too few records. Release their memory during the wait; a later pass reads them again.
+    // This pass found too few records. Release the memory during the wait; a later pass reads the records again.
     context.holds?.letGo()
     responseMemory.clear()
     this.#park(among, throttledMs)
@@ -125,9 +125,9 @@ export function isDone(pass: Pass): boolean {
   return isEnough(pass) || services.clock.monotonicMs() >= deadlineMs || context.signal.aborted
 }
 
-/** Whether to respond at once. That is the case if there are enough bytes, if a partition has an error or a diverging
- *  epoch, or if the request is empty (ReplicaManager.fetchMessages). A new log start offset is also sent to a follower
- *  at once, because DeleteRecords waits until all live followers have applied it. */
+/** Whether to respond at once: true if there are enough bytes, if a partition has an error or a diverging epoch, or if
+ *  the request is empty (ReplicaManager.fetchMessages). Also true if a follower has not been told a new log start
+ *  offset, because DeleteRecords waits until all live followers have applied that offset. */
 function isEnough(pass: Pass): boolean {
   const { plan, results } = pass
   const { targets, replicaId } = plan
@@ -143,7 +143,8 @@ function isEnough(pass: Pass): boolean {
   return hasMinBytes(pass)
 }
 
-/** Whether the result raises the follower's high watermark, so that it can serve more records to its consumers. */
+/** Whether the result raises the follower's high watermark, so that the follower can serve more records to its
+ *  consumers. */
 function raisesHighWatermark(target: FetchTarget, { highWatermark }: Result): boolean {
   const known = target.toldHighWatermark >= 0 ? target.toldHighWatermark : target.reportedHighWatermark
   return known < Math.min(highWatermark, target.fetchOffset)

@@ -13,8 +13,8 @@ export interface RackConsumer {
   readonly fetchOffset: Offset
 }
 
-/** The follower from which the consumer should read, or NO_REPLICA if the leader serves it. If the rack has several
- *  followers, the one with the highest log end offset is chosen (RackAwareReplicaSelector.java). */
+/** The follower from which the consumer should read, or NO_REPLICA if the leader serves the consumer. If the rack has
+ *  several followers, the one with the highest log end offset is chosen (RackAwareReplicaSelector.java). */
 export function nearestFollower(
   leader: Readonly<Leader>,
   { brokers }: MetadataImage,
@@ -34,10 +34,10 @@ export function nearestFollower(
   return nearest
 }
 
-/** Whether this broker, as a follower, serves the consumer. It sends the consumer back to the leader in two cases.
- *  First, if this replica is out of sync, because the consumer would fall behind with it. Second, if the fetch offset
- *  is outside this log: the leader may have that offset, and OFFSET_OUT_OF_RANGE could make the consumer reset its
- *  position. */
+/** Whether this broker, as a follower, serves the consumer. The broker sends the consumer back to the leader in two
+ *  cases. First, if this replica is out of sync, because the consumer would fall behind too. Second, if the fetch
+ *  offset is outside this log: the leader may have that offset, and OFFSET_OUT_OF_RANGE could make the consumer reset
+ *  its position. */
 export function isServedByFollower(
   nodeId: BrokerId,
   partition: Partition,

@@ -77,8 +77,8 @@ export class Pass {
   readonly results: Result[] = []
   /** The unused part of `maxBytes`. */
   leftBytes: number
-  /** Set if this consumer has to wait for the next round in which PacedWaiters wakes consumers, even if there are
-   *  records to read already. The value is the set to wait in. */
+  /** The set in which this consumer has to wait for the next round of wake-ups, even if there are records to read
+   *  already. Null if the consumer need not wait for a round. */
   restsWith: PacedWaiters | null = null
   /** Time until the throttle allows reading a partition that this pass skipped. */
   throttledMs = Number.POSITIVE_INFINITY
@@ -185,8 +185,8 @@ function preferredReplica(plan: FetchPlan, { leadership }: Partition, fetchOffse
   return nearestFollower(leadership, plan.services.metadata.image, { rackId, listenerName, fetchOffset })
 }
 
-/** The leader's replication throttle for this follower, or null. If the high watermark depends on the follower, it is
- *  never throttled, because that would delay producers. */
+/** The leader's replication throttle for this follower, or null. A follower on which the high watermark depends is
+ *  never throttled, because throttling it would delay producers. */
 function limitOf({ replicaId, services }: FetchPlan, { leadership, topicPartition }: Partition): ByteLimit | null {
   if (replicaId < 0 || leadership === null || !services.leaderThrottle.isActive) return null
   const follower = leadership.followers.get(replicaId)
@@ -205,7 +205,7 @@ function readThrottled(
   const reserved = limit.reserve(Math.max(1, wanted))
   if (reserved === 0) {
     pass.throttledMs = Math.min(pass.throttledMs, limit.waitMs)
-    // Report the partition as read to its log end offset, so that its unread records do not wake the delayed fetch.
+    // Pretend that the read reached the log end offset, so that the unread records do not wake the delayed fetch.
     return resultOf(partition, partition.leaderId, upto, nothingFrom(upto), null)
   }
   const settled = (result: Result): Result => {
@@ -281,7 +281,7 @@ function readShared(
   minOneMessage: boolean
 ): SharedRead | ReadResult | Promise<ReadResult> {
   const o = { upto, maxBytes, minOneMessage, holds }
-  // Consumer reads skip empty batches, but followers need every batch. So a follower cannot use the shared read.
+  // A follower cannot use the shared read: followers need every batch, but reads for consumers skip empty batches.
   if (replicaId >= 0) return partition.log.read(from, o)
   if (sendsFiles && holds && isLargeRead(partition.log.state, from, upto, maxBytes)) {
     const isReadCommitted = request.isolationLevel === READ_COMMITTED

@@ -153,9 +153,9 @@ export class FetchSessions {
     }
   }
 
-  /** Evicts a session if the cache is full. Returns false if no session may be evicted. Any new session may evict one
-   *  that was unused for EVICTION_MS. A follower's session may evict a consumer's. A larger session may evict a smaller
-   *  one of the same kind that is older than EVICTION_MS. */
+  /** Evicts a session if the cache is full. Returns false if no session may be evicted. Any new session may evict a
+   *  session that was unused for EVICTION_MS. A follower's session may evict a consumer's session. Between two follower
+   *  sessions or two consumer sessions, the larger may evict the smaller if the smaller is older than EVICTION_MS. */
   #makeRoom(request: SessionRequest, nowMs: number): boolean {
     if (this.#sessions.size < this.#slots()) return true
     const [oldest] = this.#sessions.values()
@@ -224,8 +224,9 @@ function update(session: Session, wanted: FetchTarget): void {
   known.currentLeaderEpoch = wanted.currentLeaderEpoch
   known.lastFetchedEpoch = wanted.lastFetchedEpoch
   known.logStartOffset = wanted.logStartOffset
-  // The follower may not have the high watermark that was last sent, because it ignores that value in a response that
-  // makes it truncate. If it reports a lower value, store that, so that the high watermark is sent again.
+  // If the follower reports a lower high watermark than was last sent, store the lower value, so that the high
+  // watermark is sent again. This happens because a follower ignores the high watermark in a response that makes it
+  // truncate.
   if (wanted.reportedHighWatermark < known.toldHighWatermark) known.toldHighWatermark = wanted.reportedHighWatermark
 }
 

@@ -5,8 +5,8 @@ import type { Partition } from '../partitions/partition.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Waiting } from '../runtime/waiters.ts'
 
-/** Records that one fetch has read, and that the other fetches of the same iteration can send too. They are copied into
- *  one buffer. */
+/** Records that one fetch has read, and that the other fetches of the same iteration can send too. The records are
+ *  copied into one buffer. */
 export interface SharedRead {
   readonly partition: Partition
   readonly from: Offset

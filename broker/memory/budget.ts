@@ -93,8 +93,8 @@ export class MemoryBudget {
     assert(this.#smallBytes >= 0)
   }
 
-  /** Reserves memory for a whole frame before the rest of it is read. If the memory is not free yet, `granted` is
-   *  called later. */
+  /** Reserves the full size of a partly received frame before more of the frame is read. If the memory is not free yet,
+   *  `granted` is called later. */
   takeFrame(bytes: number, holder: Holder, granted: () => void): RequestReservation {
     return new RequestReservation(bytes, this.#shareOf(bytes), this.#receiving, holder, granted, this.#given)
   }

@@ -5,8 +5,8 @@ import { type MemoryBudget, type RequestReservation, SMALL_FRAME_BYTES } from '.
 import type { ResponseAccount, ResponseReservation } from './responses.ts'
 import type { Holder } from './share.ts'
 
-/** Unsent bytes below this size are not counted. They need little memory, and the broker is not notified when such a
- *  small write completes. */
+/** If a connection has fewer unsent bytes than this, they are not counted. They need little memory, and the broker is
+ *  not notified when a write this small completes. */
 const UNCOUNTED_BYTES = 64 * 1024
 
 export interface ConnectionMemoryOptions {
@@ -26,8 +26,8 @@ export class ConnectionMemory {
   /** Reservation of the partly received frame. */
   #front: RequestReservation | null = null
   #answerBytes = 0
-  /** The account that the unsent bytes are charged to. Clients, followers and controllers have separate accounts. The
-   *  connection uses the account of its latest response. */
+  /** The memory account to which the unsent bytes are charged. Clients, followers and controllers have separate
+   *  accounts. The connection uses the account of its latest response. */
   #answers: ResponseAccount
   #isHoldingAnswer = false
   #isClosed = false
@@ -66,8 +66,8 @@ export class ConnectionMemory {
     return !this.#front.isWaiting
   }
 
-  /** Counts a whole frame as a request in progress. Returns the reservation of a large frame, or null for a small
-   *  frame, which has none. */
+  /** Counts a whole frame as a request in progress. Returns the frame's reservation, or null if the frame is small and
+   *  needs no reservation. */
   taken(bytes: number): RequestReservation | null {
     const room = this.#front
     this.#front = null
@@ -91,7 +91,7 @@ export class ConnectionMemory {
     this.#front = null
   }
 
-  /** Called when a response is passed to the stream. From now on its memory counts as unsent bytes of this
+  /** Called when a response is passed to the stream. From now on the response's memory counts as unsent bytes of this
    *  connection. */
   sending(lease: ResponseReservation): void {
     if (this.#isClosed) {

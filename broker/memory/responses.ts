@@ -5,8 +5,8 @@ import assert from 'node:assert/strict'
 import type { Clock } from '../runtime/clock.ts'
 import { type Holder, Share, StallWatch } from './share.ts'
 
-/** A response may always have this size, even if memory is short. The socket buffer accepts this many bytes even if the
- *  peer does not read, so the memory is soon free again. */
+/** A response of up to this size is always allowed, even if memory is short. The socket buffer accepts this many bytes
+ *  even if the peer does not read, so the memory is soon free again. */
 const SMALL_ANSWER_BYTES = 64 * 1024
 /** Responses may exceed their memory limit by this much in total. Beyond that, the next large response has to wait. */
 const ANSWERS_OVER_BYTES = 32 * 1024 * 1024
@@ -76,7 +76,8 @@ export class ResponseAccount {
     if (bytes < 0) this.#share.grant()
   }
 
-  /** Starts checking a connection for stalls, because it has response bytes that its peer has not read. */
+  /** Starts checking a connection for stalls. Called when the connection has response bytes that its peer has not
+   *  read. */
   heldBy(holder: Holder): void {
     this.#sending.add(holder)
   }
@@ -89,7 +90,8 @@ export class ResponseAccount {
 /** The memory for one response. It is reserved before the records are read, and returned when the response has been
  *  sent. */
 export interface ResponseMemory {
-  /** Returns how many of the wanted bytes may be read, and reserves them until `settle`. Never 0 if `isFirst`. */
+  /** Returns how many of the wanted bytes may be read, and reserves that much until `settle` is called. The result is
+   *  never 0 if `isFirst` is true. */
   ask(wanted: number, isFirst: boolean): number
   /** Corrects the reservation to the bytes that were read. */
   settle(asked: number, read: number): void

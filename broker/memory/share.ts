@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 export interface Holder {
   /** Changes whenever the peer sends or reads bytes. If it stays the same between two checks, the peer has stalled. */
   readonly movedBytes: number
-  /** Closes the connection. Called if it has stalled while other connections wait for memory. */
+  /** Closes the connection. Called if the connection has stalled while other connections wait for memory. */
   abandon(reason: string): void
 }
 

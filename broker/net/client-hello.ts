@@ -1,5 +1,5 @@
 // Receives the first record of a TLS connection before OpenSSL gets the connection. A client that is silent, slow, or
-// does not use TLS therefore costs neither the memory nor the processor time of a handshake.
+// does not use TLS therefore causes no handshake, which saves memory and processor time.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { ByteStream } from './network.ts'
 

@@ -16,7 +16,7 @@ import { type Answer, abandon, DeferredRequest, DONE, type Response, type Slot }
 import { REQUEST_COST_BYTES, type TurnWork } from './turn-work.ts'
 
 /** The API key of Produce. Produce frames are received into pooled memory, which is not reused while the log still
- *  needs their batches. */
+ *  needs the batches in it. */
 const PRODUCE = 0
 /** Limits of one connection. The broker stops reading from a connection that reaches them. */
 const MAX_PENDING_REQUESTS = 256
@@ -73,7 +73,8 @@ export class Connection {
   #paused = false
   /** The number of calls of `hold` that have not been released. */
   #holdCount = 0
-  /** True if the peer half-closed while reading was paused (TLS reports that early). The close is handled on resume. */
+  /** True if the peer half-closed while reading was paused (a TLS socket reports the close even while paused). The
+   *  close is handled when reading resumes. */
   #isEndPostponed = false
   /** True if the remaining frames of this connection wait for a later turn of the event loop. */
   #isLate = false
@@ -149,7 +150,7 @@ export class Connection {
     }
   }
 
-  /** Changes the maximum size of the following requests. */
+  /** Changes the maximum size of later requests. */
   limitFrames(maxBytes: number): void {
     this.#reader.maxBytes = maxBytes
   }

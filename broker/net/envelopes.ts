@@ -33,8 +33,8 @@ export function envelopeOf(
 /** Returns the client's response as a frame, with its size. Throws if the controller could not handle the envelope. */
 export function answerIn({ errorCode, responseData }: ResponseOf<typeof envelope>): readonly Buffer[] {
   if (errorCode === ErrorCode.UNSUPPORTED_VERSION) {
-    // After this error, the client negotiates versions again with this broker (ForwardingManager.scala).
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support that version')
+    // After UNSUPPORTED_VERSION, the client negotiates versions again with this broker (ForwardingManager.scala).
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support this request version')
   }
   // Any other error is a problem between this broker and the controller, so its code is not passed to the client.
   if (errorCode !== ErrorCode.NONE) throw new Error(`the controller refused an envelope: ${errorName(errorCode)}`)

@@ -1,6 +1,7 @@
-// The client side of a connection: typed requests and responses, any number in flight. Kafka answers the requests of a
-// connection in order, so each response belongs to the oldest request that has no response yet. A response to any other
-// request closes the connection. Used for connections between brokers and by the raw client.
+// The client side of a connection: sends typed requests and decodes the responses. Any number of requests may be in
+// flight. Kafka answers the requests of a connection in order, so each response belongs to the oldest request that has
+// no response yet. A response to any other request closes the connection. Used for connections between brokers and by
+// the raw client.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { type Holds, memoryPool } from '../../protocol/memory-pool.ts'
@@ -78,7 +79,7 @@ export class Exchange {
   }
 
   /** Sends one request and returns its response. With `holds`, the response is in pooled memory, and valid until
-   *  `holds` is released. Without it, the response stays valid. */
+   *  `holds` is released. Without `holds`, the response stays valid. */
   async send<A extends Api>(api: A, version: number, request: RequestDraft<A>, holds?: Holds): Promise<ResponseOf<A>> {
     const parts = encodeRequest(api, version, this.#correlate(), this.#o.clientId, request)
     return decodeResponse(api, version, await this.exchange(parts, holds)).body
@@ -195,7 +196,7 @@ export class Exchange {
   #answer(frame: Buffer): void {
     const waiting = this.#waiting[this.#waitingFrom]
     if (waiting === undefined || frame.length < 4 || frame.readInt32BE(0) !== waiting.correlationId) {
-      throw new MoldauError('ERR_MALFORMED', 'a response without a matching request')
+      throw new MoldauError('ERR_MALFORMED', 'a response has no matching request')
     }
     this.#waitingFrom++
     if (this.#waitingFrom === this.#waiting.length) {

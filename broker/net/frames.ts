@@ -1,6 +1,6 @@
 // Splits received bytes into size-prefixed frames. Each frame is copied, because the stream reuses its memory
-// (network.ts). Frames of some APIs are copied into pooled memory, which is reused, and all others into new buffers. A
-// large frame gets more memory as its bytes arrive, so a peer cannot claim memory by only announcing a size.
+// (network.ts). Frames of some APIs are copied into pooled memory, which is reused, and all other frames into new
+// buffers. A large frame gets more memory as its bytes arrive, so a peer cannot claim memory by only announcing a size.
 import { MoldauError } from '../../protocol/failure.ts'
 import { memoryPool } from '../../protocol/memory-pool.ts'
 
@@ -38,7 +38,7 @@ export class FrameReader {
   #frame: Buffer = NOTHING
   #filled = 0
   #isFramePooled = false
-  /** The last pooled frame that was returned. The next call releases its memory. */
+  /** The last pooled frame that was returned. The next call to this reader releases the frame's memory. */
   #given: Buffer | null = null
   /** Called when a slab (one buffer of the memory pool) is full. Moves a partly received frame to a buffer of its own,
    *  because the frame would keep the slab from being reused. */
@@ -46,7 +46,7 @@ export class FrameReader {
     if (this.#size < 0 || !this.#isFramePooled) return
     const before = this.#frame
     const slab = memoryPool.slabOf(before)
-    // A frame that fills more than half of its slab stays there.
+    // A frame that fills more than half of its slab is not moved.
     if (slab !== null && slab.bytes.length < 2 * before.length) return
     this.#isFramePooled = false
     this.#frame = Buffer.allocUnsafeSlow(before.length)
@@ -159,8 +159,8 @@ export class FrameReader {
     return this.#isMeant(here) ? this.#size : Math.min(this.#size, Math.max(TRUSTED_BYTES, here))
   }
 
-  /** True if enough of the frame has arrived to justify allocating all of it. This keeps a peer from getting much
-   *  memory by announcing a large frame and sending only a few bytes. */
+  /** True if enough of the frame has arrived to justify allocating its full size. Without this check, a peer could
+   *  claim much memory by announcing a large frame and sending only a few bytes. */
   #isMeant(here: number): boolean {
     return this.#o.hasRoom !== undefined && here >= this.#size / MEANT_SHARE
   }
@@ -191,7 +191,7 @@ function checkedSize(size: number, maxBytes: number): number {
     foreign === 'TLS' ? 'ERR_WRONG_PROTOCOL' : 'ERR_MALFORMED',
     foreign
       ? `the client uses ${foreign}, not Kafka's protocol`
-      : `a frame of ${size} bytes is outside of the range 0 to ${maxBytes} (socket.request.max.bytes)`
+      : `the frame size ${size} is outside of the range 0 to ${maxBytes} (socket.request.max.bytes)`
   )
 }
 

@@ -61,8 +61,8 @@ export class Handshakes {
     })
   }
 
-  /** Finds the client address with the most unfinished handshakes and aborts its oldest, so that one machine cannot
-   *  lock out other clients. */
+  /** Finds the client address with the most unfinished handshakes and aborts the oldest of them, so that one machine
+   *  cannot lock out other clients. */
   #makeRoom(): void {
     const [oldest] = [...this.#byAddress.values()].reduce((most, each) => (each.size > most.size ? each : most))
     oldest?.abort(`more than ${HANDSHAKES_MAX} handshakes are unfinished`)

@@ -17,8 +17,8 @@ export function hostGateway(env: Readonly<Record<string, string | undefined>> = 
   return gatewayIn(files.readFileSync(ROUTES)?.toString() ?? '')
 }
 
-/** Returns the gateway of the default route. The file lists addresses in hexadecimal digits, with the bytes in reverse
- *  order. */
+/** Returns the gateway of the default route. `routes` is the text of /proc/net/route, which lists addresses in
+ *  hexadecimal digits, with the bytes in reverse order. */
 export function gatewayIn(routes: string): string | null {
   for (const line of routes.split('\n').slice(1)) {
     const [, destination, gateway = ''] = line.split('\t')

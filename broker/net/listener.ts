@@ -20,7 +20,7 @@ export interface Endpoint {
   /** Name of the listener: PLAINTEXT, INTERNAL, ... */
   readonly name: string
   readonly protocol: string
-  /** '' listens on every address, 'localhost' on both loopback addresses. */
+  /** '' means every address, and 'localhost' means both loopback addresses. */
   readonly host: string
   readonly port: number
   readonly tls?: TlsEndpoint | undefined
@@ -39,7 +39,8 @@ export interface TlsEndpoint {
 export interface SaslEndpoint {
   /** The maximum size of a request before the login. */
   readonly maxFrameBytes: number
-  /** Returns the frame handler of one connection. It handles logins, and passes allowed requests on to `next`. */
+  /** Returns the frame handler of one connection. The handler processes logins, and passes allowed requests on to
+   *  `next`. */
   guard(next: OnFrame, onLoggedIn: () => void, onFailed: (error: Error) => void): OnFrame
 }
 
@@ -93,7 +94,7 @@ export class Listeners {
   #sweep: Timer | null = null
   #nextId = 1
   #closing = false
-  /** Refused connections since the last log line. */
+  /** Number of connections refused since a refusal was last logged. */
   #refused = 0
   #refusalsQuietUntilMs = Number.NEGATIVE_INFINITY
 
@@ -139,7 +140,8 @@ export class Listeners {
   #accept(stream: ByteStream, endpoint: Endpoint): void {
     const address = plainAddress(stream.remoteAddress)
     const refusal = this.#refusal(address, endpoint.name)
-    // Also refuse a socket without an address (it was reset before the accept), because host ACLs cannot apply to it.
+    // Also refuse a socket without an address, because host ACLs could not be checked. A socket has no address if it
+    // was reset before it was accepted.
     if (refusal !== null || this.#closing || address === '') {
       stream.destroy()
       if (refusal) this.#tellRefused(address, refusal)

@@ -66,7 +66,7 @@ export type Send = <A extends Api>(api: A, version: number, request: RequestDraf
 
 /** The client side of the authentication of one connection. */
 export interface Login {
-  /** All other requests of the connection wait until this has resolved. */
+  /** All other requests of the connection wait until the returned promise has resolved. */
   run(send: Send): Promise<void>
   /** True if the session ends soon, so that `run` must be repeated before the next request (KIP-368). */
   isDue(): boolean
@@ -89,7 +89,7 @@ export interface Network {
   loginAt?(address: Address): Login
 }
 
-/** All sockets receive into this one buffer. They can share it, because each chunk is handled before the next read.
+/** All sockets receive into this one buffer. Sharing is safe, because each chunk is handled before the next read.
  *  Without a shared buffer, Node would allocate 64 KiB for each read, which keeps the garbage collector busy. */
 const received = Buffer.allocUnsafeSlow(256 * 1024)
 
@@ -116,8 +116,8 @@ function receiving(options: object): net.Socket {
   return socket
 }
 
-/** Moves an accepted connection to a new socket that receives into the shared buffer. A net.Server cannot create such
- *  sockets itself. */
+/** Moves an accepted connection to a new socket that receives into the shared buffer. A net.Server cannot create
+ *  sockets with the `onread` option. */
 function adopt(accepted: net.Socket): net.Socket {
   const own = accepted as net.Socket & { _handle: object | null }
   const handle = own._handle

@@ -1,8 +1,8 @@
 // Sends the responses of one connection. All responses that are ready in one turn of the event loop are sent in one
-// write. If they are large, they are sent in pieces, each after the operating system has accepted the previous one. All
-// connections together send a limited amount in one turn, because copying into sockets blocks the event loop. The
-// memory of a response is released when the operating system has accepted the whole write or the connection has ended.
-// A large response can contain spans of files between its buffers.
+// write. Large responses are sent in pieces. Each piece waits until the operating system has accepted the previous
+// piece. All connections together send a limited amount in one turn, because copying into sockets blocks the event
+// loop. The memory of a response is released when the operating system has accepted the whole write or the connection
+// has ended. A large response can contain spans of files between its buffers.
 import type { Holds } from '../../protocol/memory-pool.ts'
 import { FileSpan } from '../../storage/log/file-span.ts'
 import { type ByteStream, isLocal } from './network.ts'
@@ -143,8 +143,8 @@ export class Outlet {
     const { stream, turnWork } = this.#o
     const wanted = Math.min(span.length - parcel.offset, SPAN_PIECE_BYTES)
     try {
-      // The congestion control BBR sets a timer for each packet, which doubles the CPU time of sendfile. A connection
-      // within one machine has no congestion, so it does not need that pacing.
+      // Disable pacing for a connection within one machine, which has no congestion. The BBR congestion control
+      // algorithm paces by setting a timer for each packet, and that doubles the CPU time of sendfile.
       if (!this.#hasSentSpan && isLocal(stream)) span.disablePacing(stream.descriptor ?? -1)
       this.#hasSentSpan = true
       const sent = span.send(stream.descriptor ?? -1, parcel.offset, wanted)

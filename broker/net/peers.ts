@@ -141,7 +141,7 @@ export function probe(
 }
 
 /** Checks whether the process at the address responds to a request. The operating system accepts connections even for a
- *  process that hangs or is paused. Such a process counts as silent. */
+ *  process that hangs or is paused. For a hanging or paused process, the result is 'silent'. */
 export async function probeProcess(
   network: Network,
   clock: Clock,
@@ -149,7 +149,7 @@ export async function probeProcess(
   limitMs: number
 ): Promise<'answered' | 'refused' | 'silent'> {
   const timeoutMs = (): number => limitMs
-  // Skip the login. ApiVersions does not need it, and its round trips would count against the timeout.
+  // Skip the login. ApiVersions needs no login, and the login's round trips would count against the timeout.
   const withoutLogin = { connect: (host: string, port: number) => network.connect(host, port) }
   const link = new PeerLink({ network: withoutLogin, clock, clientId: 'probe', address: () => address, timeoutMs })
   try {

@@ -9,9 +9,9 @@ export type Response = readonly Buffer[] | null
 
 export type Answer = Response | Promise<Response> | Later<Response>
 
-/** A request whose response may be large (Fetch). A connection begins such a request only after the response to the
- *  previous one was sent, and only while the peer is reading its responses. So a peer that does not read cannot fill
- *  the memory. */
+/** A request whose response may be large (Fetch). A connection starts a deferred request only after the response to the
+ *  previous deferred request was sent, and only while the peer is reading its responses. So a peer that does not read
+ *  cannot fill the memory. */
 export class DeferredRequest {
   readonly begin: (room: ResponseMemory) => Answer
   /** Keeps the pooled memory of the response from being reused until the response is sent or the connection has

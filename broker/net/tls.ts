@@ -120,8 +120,8 @@ function transportOf(plain: ByteStream): Duplex {
   return transport
 }
 
-/** Adapts a TLS socket to ByteStream. A TLS socket cannot send a TCP reset, so it is destroyed instead. If it does not
- *  run on a real socket, it has no addresses, so they are copied from `plain`. */
+/** Adapts a TLS socket to ByteStream. A TLS socket cannot send a TCP reset, so `resetAndDestroy` only destroys the
+ *  socket. TLS over an in-process stream has no addresses, so the addresses are copied from `plain`. */
 function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
   socket.resetAndDestroy = () => socket.destroy()
   if (plain instanceof Socket) return withOwnBuffer(socket)
@@ -136,7 +136,8 @@ function streamOf(socket: TLSSocket, plain: ByteStream): ByteStream {
  *  the internal fields behind that option. If a Node version lacks those fields, the socket is left unchanged. */
 function withOwnBuffer(socket: TLSSocket): TLSSocket {
   const switchOver = (): void => {
-    // Do not switch while the stream has buffered data, because later data would be delivered ahead of it.
+    // Do not switch to the reused buffer while the stream has undelivered data, because later data would be delivered
+    // first.
     if (socket.readableLength > 0) return
     socket.off('data', switchOver)
     const symbols = Object.getOwnPropertySymbols(socket)

@@ -1,11 +1,11 @@
 // Limits how much all connections together receive or send in one turn of the event loop. The remaining work continues
 // in a later turn, after newly arrived data was handled. Otherwise a peer with large requests, many small ones, or
-// large responses would delay all others. The limit is in bytes and not in time, because on a busy machine time also
-// passes while this process is not running.
+// large responses would delay all other peers. The limit is in bytes and not in time, because on a busy machine time
+// also passes while this process is not running.
 import type { Clock } from '../runtime/clock.ts'
 
-/** Limit on the bytes received per turn. It leaves time for the file writes and responses of the same turn. Counting
- *  may start in the middle of a turn, so a turn can receive up to twice this amount. */
+/** Limit on the bytes received per turn. The limit leaves time for the file writes and responses of the same turn.
+ *  Counting may start in the middle of a turn, so a turn can receive up to twice this amount. */
 export const TAKEN_BYTES = 512 * 1024
 /** Limit for sent bytes of large responses. Copying this many bytes takes one or two milliseconds. */
 export const SENT_BYTES = 4 * 1024 * 1024

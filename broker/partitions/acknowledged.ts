@@ -1,6 +1,6 @@
 // Waits until the high watermark of a partition covers every acknowledged record. Requests for a partition's latest
-// offset need this: with acks=1, a record is acknowledged before it is synced, but the high watermark only advances
-// after the sync.
+// offset have to wait for this reason: with acks=1, a record is acknowledged before it is synced, but the high
+// watermark only advances after the sync.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from './partition.ts'

@@ -1,6 +1,6 @@
 // Appends batches of clients to a partition. Nearly all batches are validated and appended at once. If a batch takes
-// long to decompress, another thread validates it. Later batches for the same partition wait for it, so that a
-// producer's batches stay in order.
+// long to decompress, another thread validates it. Later batches for the same partition wait for that validation, so
+// that a producer's batches stay in order.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { AppendResult } from '../../storage/log/log.ts'
 import { validateQuickly } from '../../storage/log/validate.ts'
@@ -8,7 +8,7 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Partition } from './partition.ts'
 import { validateInThread } from './validation-thread.ts'
 
-/** For each partition with waiting batches, a promise that resolves after the last of them. */
+/** For each partition with waiting batches, a promise that resolves after the last of those batches. */
 const waiting = new Map<Partition, Promise<unknown>>()
 
 /** Appends a batch that has been validated. If the result is a promise, the function has copied the batch. */

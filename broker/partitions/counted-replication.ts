@@ -1,5 +1,5 @@
 // Counts replication traffic and changes of in-sync sets for /metrics. Received bytes are counted when this broker is
-// the follower. Changes are counted when this broker is the leader and the controller has accepted them.
+// the follower. A change is counted when this broker is the leader and the controller has accepted the change.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import type { Api, ResponseOf } from '../../protocol/schema.ts'

@@ -1,4 +1,4 @@
-// Handles logs of this broker that cannot be opened or read. Heartbeats report such a log to the controller until
+// Handles logs of this broker that cannot be opened or read. Heartbeats report a damaged log to the controller until
 // another replica has taken over. If other replicas have all records, the damaged files are kept under another name,
 // and the log is fetched again from its leader.
 import type { Uuid } from '../../protocol/types.ts'

@@ -27,8 +27,8 @@ export interface ReplicaDirectoriesOptions extends DirectoryReportsOptions {
   readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
-/** Counting the replicas in each directory takes longer with more replicas, so the counts are cached longer too: for
- *  (number of replicas / REPLICAS_PER_MS) milliseconds. */
+/** The replica counts of the directories are cached for (number of replicas / REPLICAS_PER_MS) milliseconds. The time
+ *  grows with the number of replicas, because counting more replicas takes longer. */
 const REPLICAS_PER_MS = 20
 
 type Replica = readonly [topic: Topic, index: number, assigned: Uuid]
@@ -42,7 +42,7 @@ export class ReplicaDirectories {
   readonly #known: readonly Uuid[]
   /** The only log directory, if log.dirs lists just one. */
   readonly #only: Catalog | undefined
-  /** Directories that the metadata assigned replicas to at startup, but that this process has not opened. */
+  /** Directories that had replicas at startup according to the metadata, but that this process has not opened. */
   readonly #missing = new Set<Uuid>()
   /** Directory assignments that were reported to the controller but are not in the metadata yet. */
   readonly #awaited = new Map<string, Uuid>()
@@ -55,8 +55,9 @@ export class ReplicaDirectories {
   #counts = new Map<Uuid, number>()
   #recountAtMs = 0
   #isCaughtUp = false
-  /** True if the node has one directory and its previous registration does not list it. The controller then assigns all
-   *  replicas to that directory and treats them as empty (decideReturn in replication/controller/brokers.ts). */
+  /** True if the node has one directory and its previous registration does not list that directory. The controller then
+   *  assigns all replicas to that directory and treats them as empty (decideReturn in
+   *  replication/controller/brokers.ts). */
   #isReplaced = false
 
   constructor(o: ReplicaDirectoriesOptions) {
@@ -69,8 +70,8 @@ export class ReplicaDirectories {
   }
 
   /** The directory ids for BrokerRegistration. Missing directories are included, and the first heartbeat reports them
-   *  as offline. If they were left out, the controller would treat their replicas as empty, although the disk may only
-   *  be unmounted. */
+   *  as offline. If a missing directory were left out, the controller would treat its replicas as empty, although the
+   *  disk may only be unmounted. */
   get registered(): Uuid[] {
     return [...this.#known, ...this.#missing]
   }
@@ -106,15 +107,15 @@ export class ReplicaDirectories {
     return undecided
   }
 
-  /** Sets aside files left by a deleted topic of the same name, so that they are not mistaken for this replica's
+  /** Sets aside files left by a deleted topic of the same name, so that those files are not mistaken for this replica's
    *  files. */
   async #setAsideOlderTopics([topic, partition, assigned]: Replica): Promise<void> {
     const topicPartition = { topic: topic.name, partition }
     const name = partitionName(topicPartition)
     for (const member of this.#o.catalog.online) {
       if (member.directoryId === assigned || !member.holdsUnopened(name)) continue
-      // Errors can be ignored here: the catalog itself reports failed removals, and unreadable files when it opens a
-      // log.
+      // Errors can be ignored here: the catalog itself reports failed removals. It also reports unreadable files when
+      // it opens a log.
       const topicId = await member.topicIdOf(name).catch(() => null)
       if (topicId !== null && topicId !== topic.topicId) await member.remove(topicPartition, 'stray').catch(() => {})
     }
@@ -195,8 +196,9 @@ export class ReplicaDirectories {
     for (const done of this.#onAgreed) done()
   }
 
-  /** True if the metadata need not name the directory of a replica. Either the only log directory also contains the
-   *  metadata log, so both can only be lost together, or this metadata.version does not record directories. */
+  /** True if the metadata need not name the directory of a replica. There are two cases. The only log directory also
+   *  contains the metadata log, so the replica cannot be lost without the metadata. Or this metadata.version does not
+   *  record directories. */
   get #impliesDirectory(): boolean {
     const { catalog, metadata } = this.#o
     return this.#only === catalog.ofMetadata || metadata.image.metadataVersion < LEVEL_WITH_DIRECTORIES

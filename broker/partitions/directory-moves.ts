@@ -17,7 +17,8 @@ const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
 /** At shutdown, how long an interrupted move waits for the controller to record the replica's old directory again. */
 const STOP_MS = 2000
 
-/** cancelled: the replica stays or moves elsewhere. removed: the replica is deleted. stopped: the broker stops. */
+/** Why a move ends early. 'cancelled': the replica stays or moves elsewhere. 'removed': the replica is deleted.
+ *  'stopped': the broker stops. */
 type Ending = 'cancelled' | 'removed' | 'stopped'
 
 interface Move {
@@ -80,7 +81,7 @@ export class DirectoryMoves {
         const topic = metadata.image.topicsByName.get(found.topic)
         const partition = topic && openPartition(topic.topicId, found.partition)
         if (partition && !member.owns(partition.log) && !this.#moves.has(partition)) this.request(partition, member)
-        // If the original log is lost, keep the copy as a stray directory, because it may hold the only remaining
+        // If the original log is lost, keep the copy as a stray directory, because the copy may hold the only remaining
         // records.
         else await dropFuture(member, found, topic && !partition ? 'stray' : 'delete')
       }
@@ -139,11 +140,12 @@ export class DirectoryMoves {
       else logger.info({ ...facts, why: move.ending }, 'replica-move-ended')
       move.ending ??= 'cancelled'
       const isRecorded = await this.#withdraw(move, source)
-      // If the original log is unreadable, keep the copy as a stray directory: it may hold the only remaining records.
+      // If the original log is unreadable, keep the copy as a stray directory: the copy may hold the only remaining
+      // records.
       const fate = partition.log.isOffline || isFailure(error, 'ERR_LOG_CORRUPT') ? 'stray' : 'delete'
       if (!this.#isStopped) await dropFuture(target, partition.topicPartition, fate)
       // At shutdown, keep the copy's directory but empty it. A restart copies everything again anyway. And if Apache
-      // Kafka were started on this directory, it would accept a copied segment that ends in a partial batch.
+      // Kafka were started on this directory, Kafka would accept a copied segment that ends in a partial batch.
       else if (isRecorded && fate === 'delete') await future.copy.clear().catch(() => {})
     }
   }

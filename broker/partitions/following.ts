@@ -60,7 +60,7 @@ export class Following {
     this.leaderId = options.leaderId
     this.leaderEpoch = options.leaderEpoch
     const { log, highWatermark } = options
-    // Drop leader epochs in which this broker led but appended no records, because no other replica's log has them.
+    // Drop leader epochs in which this broker led but appended no records, because no other replica knows those epochs.
     log.epochs.truncateFromEnd(log.logEndOffset)
     const { leaderId, leaderEpoch } = options
     this.#follower = follow({ leaderId, leaderEpoch, log: this.#logState(), highWatermark })

@@ -1,6 +1,6 @@
 // Sends proposed in-sync sets to the controller. One AlterPartition request is in flight per broker. The next request
 // contains everything that was proposed in the meantime (AlterPartitionManager.scala, KIP-497). A request with an
-// unknown outcome is sent again, and its partition epoch tells the controller whether it was applied before.
+// unknown outcome is sent again, and its partition epoch lets the controller detect a change that is already applied.
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
@@ -35,9 +35,9 @@ interface Pending {
 /** The pause after a failure. It doubles with each consecutive failure, up to the maximum. */
 const SHORTEST_BACK_OFF_MS = 20
 const LONGEST_BACK_OFF_MS = 1_000
-/** Errors after which a proposal is not retried. Each means that this broker or the controller has stale state for the
- *  partition, which only newer metadata can fix (Partition.scala, handleAlterPartitionError). All other errors are
- *  retried. */
+/** Errors after which a proposal is not retried. Each of these errors means that this broker or the controller has
+ *  stale state for the partition, which only newer metadata can fix (Partition.scala, handleAlterPartitionError). All
+ *  other errors are retried. */
 const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.NONE,
   ErrorCode.OPERATION_NOT_ATTEMPTED,

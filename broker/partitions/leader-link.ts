@@ -41,12 +41,12 @@ const FETCH_VERSION = 18
 const LIST_OFFSETS_VERSION = 11
 const LATEST = -1
 const EARLIEST = -2
-/** The maximum wait time of a fetch that omits partitions because their logs are syncing or truncating. It is short, so
- *  that the next fetch can soon include those partitions. */
+/** The maximum wait time of a fetch that omits partitions whose logs are being synced or truncated. The wait is short,
+ *  so that the next fetch can soon include those partitions. */
 export const SHORT_WAIT_MS = 20
 /** How long the follower waits for a response beyond the fetch's maxWaitMs before it closes the connection. This is
  *  much shorter than replica.socket.timeout.ms. Large responses and slow networks may need more time, so the value
- *  doubles after each of the first two consecutive timeouts. */
+ *  doubles after a timeout, and once more after a second consecutive timeout. */
 const PATIENCE_MS = 3_000
 const DOUBLED_AT_MOST = 2
 /** When partitions are added, a fetch that waits at the leader is interrupted after INTERRUPT_AFTER_MS, but not more

@@ -1,5 +1,5 @@
-// Finds this broker's own replica of a partition, even if another broker is the leader. Tools need this to compare or
-// examine replicas (kafka-replica-verification, kafka-transactions describe-producers). On a follower, only records
+// Finds this broker's own replica of a partition, even if another broker is the leader. This serves tools that compare
+// or examine replicas (kafka-replica-verification, kafka-transactions describe-producers). On a follower, only records
 // below the high watermark are final.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'

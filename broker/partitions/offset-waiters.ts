@@ -1,5 +1,5 @@
-// Requests that wait for an offset of a partition. Each one waits until the high watermark, the low watermark or the
-// end of the written records reaches its offset.
+// Requests that wait for an offset of a partition. A request waits until its offset is reached by the high watermark,
+// the low watermark or the end of the written records.
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset } from '../../protocol/types.ts'

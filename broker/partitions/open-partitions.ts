@@ -95,8 +95,8 @@ export class OpenPartitions {
     this.#byTopicId.delete(topicId)
   }
 
-  /** True if the partition can stay closed until its first use. Partitions of internal topics cannot: coordinators
-   *  use them directly, without the lookup that opens a closed partition. */
+  /** True if the partition can stay closed until its first use. False for partitions of internal topics: coordinators
+   *  use these partitions directly, without the lookup that opens a closed partition. */
   mayWait(topic: Topic, index: number): boolean {
     if (topic.partitions[index]?.replicas.length !== 1 || INTERNAL_TOPICS.has(topic.name)) return false
     return !this.get(topic.topicId, index) && !this.#o.catalog.has({ topic: topic.name, partition: index })
@@ -155,7 +155,7 @@ export class OpenPartitions {
     }
   }
 
-  /** Updates all topics, because a changed broker setting affects every topic without its own value. */
+  /** Updates all topics, because a changed broker setting affects every topic that does not override it. */
   configureAll(): void {
     this.#parsed = new WeakMap()
     for (const partition of this.all()) this.#configure(partition)

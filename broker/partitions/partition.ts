@@ -61,7 +61,7 @@ export class Partition {
   #settled: Promise<void> = Promise.resolve()
   #leaderEpoch: LeaderEpoch = -1
   #leaderId = -1
-  /** The last high watermark that this broker knew. It is kept while this broker does not lead, so that a later
+  /** The last high watermark that this broker knew. The value is kept while this broker does not lead, so that a later
    *  leadership does not start below it. */
   #highWatermark: Offset
   readonly #committed = new OffsetWaiters()
@@ -143,7 +143,7 @@ export class Partition {
     return this.#leader !== null && isUnderMinIsr(this.#leader)
   }
 
-  /** Like `hasTooFewReplicas`, but does not count replicas that cannot accept records because their disk is full. */
+  /** Like `hasTooFewReplicas`, but replicas with a full disk do not count, because they cannot accept records. */
   get hasTooFewTakers(): boolean {
     return this.#leader !== null && hasTooFewTakers(this.#leader)
   }
@@ -184,8 +184,8 @@ export class Partition {
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
       this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
       if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
-      // Notify the coordinator of the new in-sync set: while it loads, it waits for commits only if enough replicas are
-      // in sync.
+      // Notify the coordinator of the new in-sync set: a loading coordinator waits for commits only if enough replicas
+      // are in sync.
       this.#tellCoordinator()
       return
     }
@@ -209,7 +209,8 @@ export class Partition {
     this.#step({ kind: 'synced', syncedEndOffset: this.log.syncedEndOffset })
   }
 
-  /** Begins to follow another broker. Changes nothing if this broker already follows it in this leader epoch. */
+  /** Begins to follow another broker. Changes nothing if this broker already follows that broker in this leader
+   *  epoch. */
   becomeFollower({ leaderId, leaderEpoch }: FollowerRole): Following {
     assert(leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
     const present = this.#following
@@ -270,8 +271,8 @@ export class Partition {
     this.#step({ kind: 'configured', minInsyncReplicas, replicaLagTimeMaxMs })
   }
 
-  /** Appends one batch of a client or a coordinator. Its offsets are assigned at once, but its bytes are written to the
-   *  file at the end of the turn. */
+  /** Appends one batch of a client or a coordinator. The batch gets its offsets at once, but its bytes are written to
+   *  the file at the end of the turn. */
   appendAsLeader(records: Buffer, origin: 'client' | 'coordinator', isValid = false): AppendResult {
     assert(this.#leader !== null, 'only a leader appends')
     const result = this.log.appendAsLeader(records, {
@@ -289,8 +290,8 @@ export class Partition {
     return result
   }
 
-  /** Calls back when the high watermark reaches `endOffset`, or with an error if that cannot happen on this broker any
-   *  more. */
+  /** Calls back when the high watermark reaches `endOffset`, or with an error if the high watermark can no longer reach
+   *  that offset on this broker. */
   whenCommitted(endOffset: Offset, waiter: Waiter): void {
     if (this.#leader === null) waiter.done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     else if (this.log.isOffline) waiter.done(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -369,7 +370,7 @@ export class Partition {
 
   #advanced(to: Offset): void {
     this.#highWatermark = to
-    // Frees the state of ended transactions. A leader's fetches also do so, but a follower may serve none.
+    // Frees the state of ended transactions. Fetches free that state too, but a follower may never serve a fetch.
     this.log.state.producers.stableOffset(to)
     this.#committed.release(to)
     this.#tellCoordinator()

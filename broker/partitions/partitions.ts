@@ -155,7 +155,7 @@ export class Partitions {
 
   /** Begins to lead and follow partitions as soon as the metadata contains this process's registration. Earlier
    *  metadata refers to the previous process of this broker. This process must not lead in the leader epochs of the
-   *  previous one (storage/README.md, rule 1). */
+   *  previous process (storage/README.md, rule 1). */
   async #enter(): Promise<void> {
     const { replication, metadata } = this.#options
     if (this.#hasEntered || !this.#isRegistered) return
@@ -202,7 +202,7 @@ export class Partitions {
     await this.#removals
   }
 
-  /** Looks up a partition by topic name or by topic id. Callers set one of the two and pass null for the other. */
+  /** Looks up a partition by topic name or by topic id. Either `name` or `topicId` is null. */
   locate(name: string | null, topicId: Uuid | null, index: number): Located {
     const { image } = this.#options.metadata
     const topic = topicId === null ? image.topicsByName.get(name ?? '') : image.topicsById.get(topicId)
@@ -231,7 +231,8 @@ export class Partitions {
   }
 
   /** Whether the replica has no usable log. If the metadata directory has failed, all replicas count as offline: this
-   *  broker gets no more metadata, so other brokers may already lead partitions that it thinks it leads. */
+   *  broker gets no more metadata, so other brokers may already lead partitions that this broker still considers its
+   *  own. */
   isOffline(topic: Topic, index: number, open: Partition | undefined): boolean {
     if (this.#options.catalog.isOffline) return true
     return open
@@ -239,7 +240,7 @@ export class Partitions {
       : this.#damaged.isRefused(topic.name, index) || this.directories.isOffline(topic, index)
   }
 
-  /** Opens a partition that this broker leads according to the metadata, on its first use. */
+  /** Opens a partition on its first use, if the metadata names this broker as the leader. */
   #begin(topic: Topic, index: number): Partition | undefined {
     const registered = topic.partitions[index]
     const { nodeId, metadata, config } = this.#options
@@ -331,7 +332,7 @@ export class Partitions {
     this.#discard([partition.topicPartition])
   }
 
-  /** Resolves when no truncation and no move uses the log of a dropped partition. */
+  /** Resolves when the log of a dropped partition is no longer being truncated or moved. */
   async #released(partition: Partition): Promise<void> {
     await partition.settled
     await this.moves.forget(partition)

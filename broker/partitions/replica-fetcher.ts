@@ -1,8 +1,8 @@
 // Fetches from one leader, with one connection, one fetch at a time, and one fetch session (KIP-227), so that requests
 // contain only changed partitions. A partition is left out of the fetch while its log is busy (records not synced yet,
 // or a truncation) and during a pause after a failure. The other partitions continue. The next fetch waits until the
-// records of the last response are synced, but only briefly if a log is slow. Each response is matched with its
-// request, and ignored for partitions that have changed since the request (broker/partitions/following.ts).
+// records of the last response are synced, but only briefly if a log is slow. If a partition has changed since a
+// request was sent, its part of the response is ignored (broker/partitions/following.ts).
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
@@ -37,8 +37,8 @@ interface Entry extends SessionMember {
 }
 
 const SHORTEST_BACK_OFF_MS = 20
-/** The shortest backoff after a fetch fails for one partition. It is short because the usual cause is brief: the new
- *  leader has not applied the latest metadata yet. */
+/** The shortest backoff after a fetch fails for one partition. It is short because the usual cause passes quickly: the
+ *  new leader has not applied the latest metadata yet. */
 const SHORTEST_PARTITION_BACK_OFF_MS = 2
 /** While the disk is short of space, no records are fetched. The leader is asked only for its log start offset, at this
  *  interval. */
@@ -55,10 +55,10 @@ export class ReplicaFetcher {
   readonly #changed = new Set<Entry>()
   readonly #backingOff = new Set<Entry>()
   readonly #busy = new Set<Entry>()
-  /** Partitions for which the current fetch asks for 0 bytes, because their disk is full. They are removed from the
-   *  session after the response. */
+  /** Partitions for which the current fetch asks for 0 bytes, because their disk is full. These partitions are removed
+   *  from the session after the response. */
   readonly #short = new Set<Entry>()
-  /** Partitions of the last response whose records are not synced yet. The next fetch waits for them briefly. */
+  /** Partitions of the last response whose records are not synced yet. The next fetch waits briefly for those syncs. */
   readonly #round = new Set<Entry>()
   readonly #session = new ReplicaSession()
   readonly #leader: LeaderLink
@@ -223,7 +223,8 @@ export class ReplicaFetcher {
   /** Passes the changed partitions to the session. */
   #updateSession(): void {
     const { config } = this.#o
-    // Ask for at least 1 byte even if the setting is 0, because the leader takes 0 to mean that this disk is full.
+    // Ask for at least 1 byte even if the setting is 0, because the leader takes 0 to mean that this follower's disk is
+    // full.
     const wantedBytes = Math.max(1, config.get('replica.fetch.max.bytes'))
     const servesConsumers = selectsReplicas(config.get('replica.selector.class'))
     this.#throttling.admit(this.#changed, wantedBytes)
@@ -310,8 +311,8 @@ export class ReplicaFetcher {
         const entry = this.#entries.get(keyOf(topicId, answer.partitionIndex))
         if (!entry?.sent) continue
         this.#denials.note('Fetch', answer.errorCode, this.leaderId)
-        // If there is no disk space, the records are dropped. The rest of the response is used, because the leader's
-        // high watermark, its log start offset or a truncation may free disk space.
+        // If there is no disk space, the records are dropped. The other fields of the response are still applied,
+        // because the leader's high watermark, its log start offset or a truncation may free disk space.
         const isDropped = entry.following.isShortOfRoom && (answer.records?.length ?? 0) > 0
         entry.following.answered(entry.sent, isDropped ? { ...answer, records: null } : answer)
         this.#throttling.answered(entry, answer)
@@ -326,7 +327,7 @@ export class ReplicaFetcher {
   }
 
   /** Moves a partition to the end of the fetch order. Only the first partition with records may get an oversized batch,
-   *  so the partitions must take turns being first. Without a fetch session, the leader does not rotate them. */
+   *  so the partitions must take turns being first. Without a fetch session, the leader does not rotate the order. */
   #moveToEnd(entry: Entry): void {
     const key = keyOf(entry.topicId, entry.index)
     if (this.#entries.delete(key)) this.#entries.set(key, entry)

@@ -1,6 +1,6 @@
 // Assigns partitions to replica fetchers. There are num.replica.fetchers fetchers for each leader broker, each with one
-// connection. They are created when this broker starts following a partition of that leader, and closed when it no
-// longer follows any.
+// connection. The fetchers are created when this broker starts following a partition of that leader. They are closed
+// when this broker no longer follows any partition of that leader.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { ReplicationThrottle } from '../quotas/replication.ts'
@@ -72,7 +72,7 @@ export class ReplicaFetchers {
     for (const [key, each] of this.#fetchers) if (each === fetcher) this.#fetchers.delete(key)
   }
 
-  /** Called when these brokers have changed or registered again. Failed partitions are retried at once. */
+  /** Called when the given brokers have changed or registered again. Failed partitions are retried at once. */
   brokersChanged(brokerIds: Iterable<BrokerId>): void {
     const changed = new Set(brokerIds)
     for (const fetcher of this.#fetchers.values()) if (changed.has(fetcher.leaderId)) fetcher.retryNow()

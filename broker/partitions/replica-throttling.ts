@@ -1,7 +1,7 @@
 // Applies the follower's replication throttle to the partitions of one replica fetcher. A throttled partition is left
-// out of Fetch requests until bytes are reserved for it, so it does not delay other partitions. With a reservation, it
-// stays in the requests until it receives records. This gives the leader time to rotate it to the front of the fetch
-// session, where it can get even a batch above the size limit.
+// out of Fetch requests until bytes are reserved for it, so that other partitions are not delayed. With a reservation,
+// the partition stays in the requests until it receives records. This gives the leader time to rotate the partition to
+// the front of the fetch session, where even a batch above the size limit is delivered.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -23,7 +23,7 @@ interface Progress {
   readonly caughtUpMs: number
 }
 
-/** A fetch waits at the leader for at least this time while a throttled partition syncs its records. */
+/** While the records of a throttled partition are being synced, a fetch waits at the leader for at least this long. */
 const WAIT_MS_MIN = 4
 
 export class ReplicaThrottling<Entry extends { readonly partition: Partition }> {
@@ -107,8 +107,9 @@ export class ReplicaThrottling<Entry extends { readonly partition: Partition }> 
     this.#reserved.delete(entry)
   }
 
-  /** The throttle for this partition, or null. A replica that has caught up is not throttled, because that would delay
-   *  producers: the leader's high watermark waits for it even before it joins the ISR (replication/leader.ts). */
+  /** The throttle for this partition, or null. A replica that has caught up is not throttled, because throttling would
+   *  delay producers: the leader's high watermark waits for a caught-up replica even before the replica joins the ISR
+   *  (replication/leader.ts). */
   #limitOf(entry: Entry): ByteLimit | null {
     const { throttle, nodeId, clock, config } = this.#o
     const limit = throttle.limitOf(entry.partition.topicPartition, nodeId)

@@ -32,14 +32,14 @@ export function leaderRole(registered: Partition, image: MetadataImage, replicaL
 }
 
 /** The upper bound of the effective min.insync.replicas: the number of replicas, not counting replicas that a
- *  reassignment is adding. If those counted, a partition with one replica and min.insync.replicas=2 would refuse writes
- *  during its whole reassignment. They do count while the partition has eligible leader replicas, which must have every
- *  committed record (KIP-966). */
+ *  reassignment is adding. If added replicas counted, a partition with one replica and min.insync.replicas=2 would
+ *  refuse writes during its whole reassignment. Added replicas do count while the partition has eligible leader
+ *  replicas, because an eligible leader replica must have every committed record (KIP-966). */
 function minIsrMaxOf({ replicas, addingReplicas, elr }: Partition): number {
   return replicas.length - (elr.length === 0 ? addingReplicas.length : 0)
 }
 
-/** The result of `eligibleBrokers` for each image, so that it is computed once for all partitions. */
+/** Caches the result of `eligibleBrokers` for each image, so that all partitions share one computation. */
 const given = new WeakMap<MetadataImage, ReadonlyMap<number, number>>()
 
 /** The brokers that may be in an in-sync set, with their broker epochs: registered, not fenced, and not shutting down

@@ -1,5 +1,5 @@
-// The thread that validates large compressed batches. It is started for the first such batch and ends after some idle
-// time. It validates one batch at a time, so that only one decompressed batch is in memory.
+// The thread that validates large compressed batches. The thread starts on first use and ends after some idle time. It
+// validates one batch at a time, so that only one decompressed batch is in memory.
 import { Worker } from 'node:worker_threads'
 import type { LogConfig } from '../../storage/log/config.ts'
 import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/validate.ts'

@@ -1,4 +1,4 @@
-// The source of time and randomness. The broker receives it as a parameter, so that tests can run the broker with a
+// The source of time and randomness. The broker receives both as parameters, so that tests can run the broker with a
 // simulated clock and a seed. Code below broker.ts never calls Date or setTimeout.
 import { randomBytes, randomInt } from 'node:crypto'
 import { performance } from 'node:perf_hooks'

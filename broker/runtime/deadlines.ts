@@ -1,7 +1,7 @@
 // Handles many deadlines with a single timer. Deadlines with the same duration expire in the order in which they were
 // set. So there is a linked list for each duration, and the timer is set for the earliest deadline of all lists. Most
-// waiting requests (Produce, Fetch) are answered before their timeout. Cancelling such a deadline removes its entry
-// completely, which keeps garbage collection cheap.
+// waiting requests (Produce, Fetch) are answered before their timeout. Their deadlines are then cancelled and removed
+// from the list completely, which keeps garbage collection cheap.
 import type { Clock, Timer } from './clock.ts'
 
 /** A deadline that can be passed to `cancel`. */
@@ -40,8 +40,8 @@ class Entry implements Deadline {
 /** Empty lists are deleted only when there are this many lists, because the same durations are usually needed again
  *  soon. */
 const LENGTHS_KEPT = 64
-/** Number of deadlines that may expire in one turn of the event loop. The others expire in later turns. With many
- *  consumers, thousands of deadlines may be due at the same time. */
+/** Number of deadlines that may expire in one turn of the event loop. Further deadlines expire in later turns. With
+ *  many consumers, thousands of deadlines may be due at the same time. */
 const EXPIRED_MAX = 128
 
 export class Deadlines {

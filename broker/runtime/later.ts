@@ -11,21 +11,21 @@ export class Later<T> {
   #failed: ((error: unknown) => void) | null = null
 
   settle(value: T): void {
-    assert(!this.#isSettled, 'a result may be delivered only once')
+    assert(!this.#isSettled, 'a result must not be delivered twice')
     this.#isSettled = true
     if (this.#done === null) this.#value = value
     else this.#done(value)
   }
 
   fail(error: unknown): void {
-    assert(!this.#isSettled, 'a result may be delivered only once')
+    assert(!this.#isSettled, 'a result must not be delivered twice')
     this.#isSettled = true
     if (this.#failed === null) this.#error = error
     else this.#failed(error)
   }
 
-  /** Registers the only callback. It runs at once if the result exists. Naming it `then` also makes the object
-   *  awaitable. */
+  /** Registers the only callback. It runs at once if the result exists. Because the method is named `then`, the object
+   *  can also be awaited. */
   // biome-ignore lint/suspicious/noThenProperty: code that is not time-critical may await this object
   then(done: (value: T) => void, failed: (error: unknown) => void): void {
     assert(this.#done === null, 'only one callback may wait for a result')

@@ -1,5 +1,5 @@
 // The load that clients put on a partition or a broker, as one number that combines bytes and requests. The controller
-// uses it to place new leaders, and `moldau cluster balance` uses it to move existing leaders.
+// uses this number to place new leaders, and `moldau cluster balance` uses it to move existing leaders.
 import type { Clock } from './clock.ts'
 import type { Measures } from './measures.ts'
 
@@ -20,7 +20,8 @@ export function loadOf({ bytesIn, bytesOut, requests }: Readonly<Traffic>): numb
   return bytesIn + bytesOut + requests * REQUEST_BYTES
 }
 
-/** Returns a function that gives the recent load of this broker per second. It has to be called regularly. */
+/** Returns a function that gives the recent load of this broker per second. The returned function has to be called
+ *  regularly. */
 export function recentLoad(measures: Measures, clock: Clock): () => number {
   let sampledMs = clock.monotonicMs()
   let sampled = 0

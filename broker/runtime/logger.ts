@@ -1,6 +1,6 @@
 // The broker's logger. Writes one line for each event to standard error, with the event's name as message and its data
 // as fields. Changes of state are logged, single requests are not. The lines are JSON, or shorter text on a terminal.
-// Only this file uses pino; all others import the type `Logger` from here.
+// Only this file uses pino; all other files import the type `Logger` from here.
 import pino from 'pino'
 import { isBug } from '../../protocol/failure.ts'
 

@@ -134,7 +134,7 @@ export const systemLoop: LoopSource = {
   },
   everyTurn(fn) {
     let isCancelled = false
-    // `unref` lets the event loop sleep while this immediate is pending, so an idle loop does not spin.
+    // `unref` lets the event loop sleep while the setImmediate callback is pending, so an idle loop does not spin.
     const again = (): void => {
       if (isCancelled) return
       fn()

@@ -1,7 +1,7 @@
 // Runs a replicated state machine, such as the controller or the groups of a partition. `decide` returns records and a
 // response. The records are appended and applied at once, so the next `decide` sees the newest state. The response is
-// held until its records are committed. If `decide` returns no records, its response may still depend on earlier
-// records, so it is held until those are committed (as in Kafka's coordinator runtime,
+// held until its records are committed. If `decide` returns no records, the response may still depend on earlier
+// records, so the response is held until the earlier records are committed (as in Kafka's coordinator runtime,
 // coordinator-common/.../CoordinatorRuntime.java). When the leadership is lost or the log has failed, the state returns
 // to what is committed.
 import { MoldauError } from '../../protocol/failure.ts'

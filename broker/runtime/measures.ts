@@ -56,7 +56,7 @@ export class RequestTimer {
   }
 }
 
-/** Counters as in Kafka's BrokerTopicMetrics. A request with several partitions is counted once for each of them. */
+/** Counters as in Kafka's BrokerTopicMetrics. A request with several partitions is counted once for each partition. */
 export class TopicCounts {
   recordsIn = 0
   bytesIn = 0

@@ -1,6 +1,6 @@
 // Signals that ask a process to end. One Ctrl-C can arrive twice: the terminal sends it to the whole process group, and
-// a parent such as npm or timeout passes it on too. The duplicate must not count as a second Ctrl-C, which would end
-// the process without cleaning up.
+// a parent such as npm or timeout forwards the signal too. The duplicate must not count as a second Ctrl-C, which would
+// end the process without cleaning up.
 
 /** The exit code is 128 plus the number of the signal, as in a shell. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const

@@ -1,7 +1,7 @@
 // Measures how long this process could not handle events, because of a busy loop, garbage collection, SIGSTOP or a
 // suspended machine. Other nodes may have sent heartbeats during such a stall, so the duration of a stall is added to
-// their timeouts. After a stall, a timeout is checked only when all received data has been read, because the event
-// loop runs timers before it reads data.
+// the timeouts for those nodes. After a stall, a timeout is checked only when all received data has been read, because
+// the event loop runs timers before it reads data.
 import assert from 'node:assert/strict'
 import type { Clock, Timer } from './clock.ts'
 
@@ -41,8 +41,8 @@ export class Stalls {
     this.#clock.endOfTurn(fn)
   }
 
-  /** Duration of a stall that `#beat` has not noticed yet. It has to be included in `totalMs`, because other timers may
-   *  run before `#beat`. */
+  /** Duration of a stall that `#beat` has not noticed yet. The duration has to be included in `totalMs`, because other
+   *  timers may run before `#beat`. */
   #pendingMs(): number {
     const lateMs = this.#clock.monotonicMs() - this.#dueMs
     return lateMs > LATE_MS ? lateMs : 0

@@ -3,7 +3,8 @@
 import type { Offset } from '../../protocol/types.ts'
 import type { Clock, Timer } from './clock.ts'
 
-/** A request that waits for one or more events. After the first event, the request no longer waits for the others. */
+/** A request that waits for one or more events. After the first event, the request no longer waits for any other
+ *  event. */
 export interface Waiting {
   wake(): void
   /** Like `wake`, but the request is then answered in any case, as if its time limit were reached. */
@@ -42,7 +43,7 @@ export class Waiters {
 /** If at least this many fetches are waiting, a partition wakes its consumers in rounds. */
 const CROWD = 8
 /** The pause after a round of wake-ups, per woken consumer. The whole pause is capped at REST_MS_MAX. Waking a consumer
- *  takes about 25 us, a sixth of this value. */
+ *  takes about 25 us, so the pause is six times as long as the round. */
 const REST_MS_EACH = 0.15
 const REST_MS_MAX = 5
 

@@ -1,5 +1,5 @@
 // Control records, which transaction coordinators and the metadata quorum write into logs. The key consists of two
-// int16 numbers: its version, and the type of the record.
+// int16 numbers: the version of the key, and the type of the record.
 
 import { codecOf } from '../compile.ts'
 import { Cursor, malformed } from '../cursor.ts'
@@ -131,13 +131,13 @@ for (const [type, { id }] of Object.entries(TYPES)) typeOf.set(id, type as Contr
 export function decodeControlRecord(key: Buffer, value: Buffer): ControlRecord | null {
   const keyCursor = new Cursor(key)
   const keyVersion = keyCursor.i16()
-  if (keyVersion < 0) throw malformed(`a control record with the invalid version ${keyVersion}`, 0)
+  if (keyVersion < 0) throw malformed(`a control record has the invalid version ${keyVersion}`, 0)
   const type = typeOf.get(keyCursor.i16())
   if (type === undefined) return null
   const cursor = new Cursor(value)
   // The value of a transaction marker starts with a version. Newer versions only append fields, so every version is
-  // decoded as version 0 (as in Kafka's EndTransactionMarker). The other control records have the version as an
-  // ordinary field, and Kafka writes only version 0 of them.
+  // decoded as version 0 (as in Kafka's EndTransactionMarker). In all other control records the version is an ordinary
+  // field, and Kafka writes only version 0.
   if (isMarker(type) && cursor.i16() < 0) throw malformed(`${type}: a negative version`, 0)
   const record = codecOf(TYPES[type].of as Message, 0).read(cursor)
   return { type, record } as ControlRecord

@@ -52,8 +52,8 @@ export class KeyedCodec<const T extends KeyedTable> {
     for (const [type, { id }] of Object.entries(table)) this.#types.set(id, type)
   }
 
-  /** Returns null for an unknown type, which a later broker may have written. Kafka's loader also ignores such
-   *  records. */
+  /** Returns null for an unknown type, which a newer broker release may have written. Kafka's loader also ignores
+   *  records of unknown types. */
   decodeKey(bytes: Buffer): KeyedKey<T> | null {
     const cursor = new Cursor(bytes)
     const type = this.#types.get(cursor.i16())

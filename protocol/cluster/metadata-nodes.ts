@@ -2,7 +2,7 @@
 
 import { array, bool, i8, i16, i32, i64, message, text, u16, uuid } from '../schema.ts'
 
-/** A broker registered: its incarnation, endpoints, features and directories (KIP-631). */
+/** The registration of a broker: its incarnation, endpoints, features and directories (KIP-631). */
 export const registerBrokerRecord = message({
   name: 'RegisterBrokerRecord',
   versions: [0, 4],
@@ -138,7 +138,7 @@ export const abortTransactionRecord = message({
   }
 })
 
-/** A controller registered (KIP-919). */
+/** The registration of a controller (KIP-919). */
 export const registerControllerRecord = message({
   name: 'RegisterControllerRecord',
   versions: [0, 0],

@@ -36,7 +36,7 @@ export const partitionRecord = message({
   }
 })
 
-/** A setting of a resource; null removes it. */
+/** A setting of a resource. A null value removes the setting. */
 export const configRecord = message({
   name: 'ConfigRecord',
   versions: [0, 0],

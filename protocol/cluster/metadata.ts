@@ -64,7 +64,7 @@ export function decodeMetadataRecord(value: Buffer): MetadataRecord {
   const cursor = new Cursor(value)
   const frame = cursor.uvarint()
   if (frame !== FRAME_VERSION) {
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `a metadata record with unknown frame version ${frame}`)
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `a metadata record has the unknown frame version ${frame}`)
   }
   const id = cursor.uvarint()
   const version = cursor.uvarint()

@@ -60,7 +60,7 @@ export const consumerGroupMemberMetadataKey = message({
 })
 
 /** The properties that a member has reported. For a member that does not use the classic protocol, set
- *  classicMemberMetadata to null explicitly: if omitted, it defaults to an empty struct, as in Kafka. */
+ *  classicMemberMetadata to null explicitly: an omitted field defaults to an empty struct, as in Kafka. */
 export const consumerGroupMemberMetadataValue = message({
   name: 'ConsumerGroupMemberMetadataValue',
   versions: [0, 0],

@@ -27,7 +27,7 @@ export const streamsGroupMetadataValue = message({
     validatedTopologyEpoch: i32.tag(0, 0).default(-1),
     lastAssignmentConfigs: array(lastAssignmentConfig).orNull().tag(1, 0),
     /** A broker plug-in can store topology descriptions (KIP-1331). The next two fields are the topology epochs of the
-     *  last description that it stored and of the last description that it refused. */
+     *  last description that the plug-in stored and of the last description that it refused. */
     storedDescriptionTopologyEpoch: i32.tag(2, 0).default(-1),
     failedDescriptionTopologyEpoch: i32.tag(3, 0).default(-1)
   }

@@ -38,7 +38,7 @@ export function decodeProducerSnapshot(file: Buffer): ProducerEntry[] {
   const version = cursor.i16()
   if (!isKnownVersion(producerSnapshot, version)) throw malformed(`unknown producer snapshot version ${version}`, 0)
   const { crc, producerEntries } = codecOf(producerSnapshot, version).read(cursor)
-  if (crc !== crc32c(file.subarray(AFTER_CRC))) throw malformed('a producer snapshot with a wrong checksum', 2)
+  if (crc !== crc32c(file.subarray(AFTER_CRC))) throw malformed('a producer snapshot has a wrong checksum', 2)
   if (cursor.remaining > 0) throw malformed('bytes after a producer snapshot', cursor.position)
   return producerEntries
 }

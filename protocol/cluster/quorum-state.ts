@@ -1,6 +1,6 @@
 // The quorum-state file next to __cluster_metadata: one JSON object. Version 0 belongs to KRaft version 0 and lists the
-// voters. Version 1 (KIP-853) has no voters, because the log contains them. Version 1 adds the directory id of the
-// candidate for which this node has voted.
+// voters. Version 1 (KIP-853) does not list the voters, because they are in the log. Version 1 adds the directory id of
+// the candidate for which this node has voted.
 
 import { MoldauError } from '../failure.ts'
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../types.ts'

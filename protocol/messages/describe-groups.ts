@@ -3,8 +3,8 @@
 
 import { api, array, bool, bytes, i16, i32, i64, text } from '../schema.ts'
 
-/** The latest state changes of a group, the oldest first. Only moldau has this field. The coordinator keeps the changes
- *  in memory, so the list begins when this broker became the coordinator. */
+/** The recent state transitions of a group, oldest first. Only moldau has this field. The coordinator keeps the
+ *  transitions in memory, so the list begins when this broker became the coordinator. */
 export const groupHistory = array({
   atMs: i64,
   generationId: i32,
@@ -22,7 +22,7 @@ export const describeGroups = api({
   request: {
     groups: array(text),
     includeAuthorizedOperations: bool.since(3),
-    /** Asks for the latest state changes of each group, with their causes. */
+    /** Asks for the recent state transitions of each group, with their causes. */
     includeHistory: bool.tag(1000, 5)
   },
   response: {

@@ -1,4 +1,4 @@
-// The headers of requests and responses. frame.ts reads request headers without this schema, since their version
+// The headers of requests and responses. frame.ts reads request headers without this schema, because the header version
 // depends on the API.
 
 import { i16, i32, message, text } from '../schema.ts'

@@ -9,7 +9,8 @@ import { api, array, i8, i16, i32, i64, text } from '../schema.ts'
 const sharePartitions = array({
   /** If this is not 0, the other fields have no meaning. */
   errorCode: i16,
-  /** The share group has finished all records before this offset. -1 if it has not begun to read the partition. */
+  /** The share group has finished all records before this offset. -1 if the group has not begun to read the
+   *  partition. */
   startOffset: i64.default(-1),
   /** The leader has not examined the records from this offset on. They count as waiting. */
   endOffset: i64.default(-1),
@@ -22,12 +23,13 @@ const sharePartitions = array({
   nextDueMs: i64.default(-1),
   /** Why dead letters cannot be written. Empty if there is no problem. */
   deadLetterFault: text,
-  /** The time since which the totals below have been counted. The leader keeps them only in memory. */
+  /** The time since which the totals below have been counted. The leader keeps the totals only in memory. */
   countedSinceMs: i64,
   accepted: i64,
   released: i64,
   rejected: i64,
-  /** Record locks that ended without an acknowledgement, because they timed out or their share session ended. */
+  /** The number of record locks that ended without an acknowledgement, because they timed out or their share session
+   *  ended. */
   expired: i64,
   /** Records that have reached the limit of deliveries. */
   exhausted: i64,
@@ -45,7 +47,7 @@ const sharePartitions = array({
     lockLeftMs: i64,
     /** Only for delayed records: when the first record of the range is due. */
     notBeforeMs: i64.default(-1),
-    /** Only for records in the state archiving: why they go to the dead-letter topic, 'rejected' or 'exhausted'. */
+    /** Only for records in the state 'archiving': why they go to the dead-letter topic, 'rejected' or 'exhausted'. */
     cause: text
   })
 })

@@ -28,8 +28,8 @@ export const offsetCommit = api({
       })
     }),
     /** Allows a client that is not a member to set the offsets of a group that has members. In the same step the
-     *  coordinator removes the members. They join again and continue from the new offsets. Without this field, the
-     *  coordinator refuses such a request. */
+     *  coordinator removes the members. The members then join again and continue from the new offsets. Without this
+     *  field, the coordinator refuses the request. */
     removeMembers: bool.tag(1000, 8)
   },
   response: {

@@ -2,7 +2,7 @@
 
 import { api, array, bool, i8, i16, i32, i64, records, struct, text, uuid } from '../schema.ts'
 
-/** A member of a share group acquires records and acknowledges earlier ones. */
+/** A member of a share group acquires records and acknowledges records that it acquired earlier. */
 export const shareFetch = api({
   key: 78,
   name: 'ShareFetch',

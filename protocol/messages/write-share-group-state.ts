@@ -9,7 +9,7 @@ export const stateBatches = array({
   lastOffset: i64,
   deliveryState: i8,
   deliveryCount: i16,
-  /** A field of moldau's own: the records must not be delivered before this time. */
+  /** The records must not be delivered before this time. Only moldau has this field. */
   notBeforeMs: i64.tag(1000, 0)
 })
 

@@ -195,8 +195,8 @@ export function checkBatch(buffer: Buffer, position: number): void {
   if (computeCrc(buffer, position) !== crc(buffer, position)) throw corrupt('the checksum is wrong')
 }
 
-/** Returns the position after the batch, or -1 if the buffer ends within the batch. Callers ignore such an incomplete
- *  batch. Throws ERR_CORRUPT_BATCH if the bytes cannot be the beginning of a batch (ByteBufferLogInputStream.java). */
+/** Returns the position after the batch, or -1 if the buffer ends within the batch. Callers ignore an incomplete batch.
+ *  Throws ERR_CORRUPT_BATCH if the bytes cannot be the beginning of a batch (ByteBufferLogInputStream.java). */
 export function endOfBatch(buffer: Buffer, position: number): number {
   const available = buffer.length - position
   if (available < LOG_OVERHEAD) return -1

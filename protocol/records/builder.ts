@@ -40,7 +40,7 @@ export interface BatchDraft {
   readonly control?: boolean
   /** The time from which the tombstones of this batch may be removed (KIP-534). Only the cleaner sets it. */
   readonly deleteHorizonMs?: TimestampMs
-  /** Default: the offset delta of the last record. Larger if the cleaner has removed the last records. */
+  /** Default: the offset delta of the last record. The value is larger if the cleaner has removed the last records. */
   readonly lastOffsetDelta?: number
   readonly records: readonly RecordDraft[]
 }

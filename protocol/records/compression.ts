@@ -47,9 +47,9 @@ export function decompress(codec: Codec, bytes: Buffer, maxBytes: number): Buffe
   }
 }
 
-/** Chooses the size of zlib's output buffer from the uncompressed size that gzip declares in its last four bytes. With
- *  a buffer one byte larger than that, decompression takes a single step, and half the time. A wrong declared size only
- *  makes decompression slower. */
+/** Chooses the size of zlib's output buffer from the uncompressed size that gzip declares in its last four bytes. If
+ *  the buffer is one byte larger than the declared size, decompression needs only one step and is twice as fast. A
+ *  wrong declared size only makes decompression slower. */
 function gzipChunkBytes(bytes: Buffer): number {
   const declared = bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
   return Math.min(Math.max(declared + 1, bytes.length, 64), GZIP_CHUNK_BYTES_MAX)

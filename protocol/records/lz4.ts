@@ -61,7 +61,7 @@ function parseFrame(bytes: Buffer): Frame {
   const sizeCode = ((bytes[5] as number) >> 4) & 7
   if (flags >> 6 !== 1) throw damaged('the version is not 1')
   if ((flags & 3) !== 0) throw damaged('reserved bits are set, or a dictionary is used')
-  if ((flags & 0x20) === 0) throw damaged('the blocks depend on each other')
+  if ((flags & 0x20) === 0) throw damaged('frames with dependent blocks are not supported')
   if (sizeCode < 4 || ((bytes[5] as number) & 0x8f) !== 0) throw damaged('the block size is not valid')
   const checksumAt = need(flags & 8 ? 14 : 6, 1)
   if (bytes[checksumAt] !== headerChecksum(bytes.subarray(4, checksumAt))) throw damaged('the header checksum is wrong')

@@ -16,8 +16,8 @@ import {
 } from './batch.ts'
 import { decompress } from './compression.ts'
 
-/** Limit on the decompressed size of a batch. It is the default of socket.request.max.bytes, so a client cannot send
- *  more data with compression than without. */
+/** Limit on the decompressed size of a batch. The limit equals the default of socket.request.max.bytes, so a client
+ *  cannot send more data with compression than without. */
 export const MAX_DECOMPRESSED_BYTES = 104857600
 
 export interface RecordHeader {
@@ -65,8 +65,8 @@ export class RecordCursor {
   readonly #count: number
   #seen = 0
   #at = 0
-  /** Reading beyond this position is an error. It is the end of the current record, or the end of the payload while the
-   *  record's length field is being read. */
+  /** Reading beyond this position is an error. The position is the end of the current record, or the end of the payload
+   *  while the record's length field is being read. */
   #limit = 0
 
   constructor(buffer: Buffer, position: number, limits: DecodeLimits = {}) {
@@ -79,7 +79,7 @@ export class RecordCursor {
     this.payload = isPlain ? body : decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES)
   }
 
-  /** Moves to the next record. Returns false after the last one, and throws if other bytes follow it. */
+  /** Moves to the next record. Returns false after the last record. Throws if extra bytes follow the last record. */
   next(): boolean {
     const payload = this.payload
     if (this.#seen === this.#count) {
@@ -107,7 +107,7 @@ export class RecordCursor {
     this.headersAt = this.#at
     if (this.headerCount < 0) throw corrupt(`a record cannot have ${this.headerCount} headers`)
     this.#skipHeaders()
-    if (this.#at !== this.end) throw corrupt(`${this.end - this.#at} bytes follow the last header of a record`)
+    if (this.#at !== this.end) throw corrupt(`${this.end - this.#at} extra bytes follow the last header of a record`)
     this.#seen++
     return true
   }
@@ -159,7 +159,7 @@ export class RecordCursor {
   #skip(length: number): number {
     const at = this.#at
     if (length > this.#limit - at)
-      throw corrupt(`${length} bytes are expected in a record, ${this.#limit - at} are left`)
+      throw corrupt(`a record needs ${length} more bytes, but only ${this.#limit - at} are left`)
     if (length > 0) this.#at = at + length
     return at
   }

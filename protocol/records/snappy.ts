@@ -29,8 +29,8 @@ export function compressSnappy(bytes: Buffer): Buffer {
   const parts: Buffer[] = [HEADER]
   for (let from = 0; from < bytes.length; from += BLOCK_BYTES) {
     const plain = bytes.subarray(from, from + BLOCK_BYTES)
-    // `copyOutputData` makes the native package copy its result into an ordinary Buffer. Without the option it returns
-    // a Buffer backed by external memory, and the call takes five times as long.
+    // `copyOutputData` makes the native package copy its result into an ordinary Buffer. Without the option the package
+    // returns a Buffer backed by external memory, and the call takes five times as long.
     const block = native()?.compressSync(plain, { copyOutputData: true }) ?? literalBlock(plain)
     const length = Buffer.allocUnsafe(4)
     length.writeInt32BE(block.length)
@@ -48,7 +48,7 @@ export function decompressSnappy(bytes: Buffer, maxBytes: number): Buffer {
   let total = 0
   let at = skipHeader(bytes, 0)
   while (at < bytes.length) {
-    if (bytes.length - at < 4) throw damaged('the data ends within the length of a block')
+    if (bytes.length - at < 4) throw damaged("the data ends in the middle of a block's length field")
     const length = bytes.readInt32BE(at)
     if (length === MAGIC_AS_LENGTH) {
       at = skipHeader(bytes, at)

@@ -1,5 +1,6 @@
-// Zstandard. Uses node:zlib if it supports Zstandard (Node.js 22.15 and later), otherwise WebAssembly, which takes
-// about 10 ms to load. The WebAssembly package allocates whatever size a frame declares, so that size is checked first.
+// Zstandard. Uses node:zlib on Node.js 22.15 and later, where that module supports Zstandard. Otherwise uses a
+// WebAssembly package, which takes about 10 ms to load. The WebAssembly package allocates whatever size a frame
+// declares, so that size is checked first.
 import zlib from 'node:zlib'
 import { MoldauError } from '../failure.ts'
 
@@ -99,8 +100,8 @@ function decompressFrame(bytes: Buffer, { largestBytes }: Frame, maxBytes: numbe
     return ready().decompress(bytes, Math.min(largestBytes, maxBytes))
   } catch (error) {
     if (error instanceof MoldauError) throw error
-    // A frame without a declared size also fails when its output exceeds the limit. So if the frame could be that
-    // large, report it as too large rather than as damaged.
+    // A frame without a declared size also fails when its output exceeds the limit. So if the frame could exceed the
+    // limit, report it as too large rather than as damaged.
     throw largestBytes > maxBytes ? tooLarge() : damaged('the frame is damaged', error)
   }
 }
@@ -146,8 +147,8 @@ interface Frame {
   readonly largestBytes: number
 }
 
-/** Parses a frame. Throws ERR_TOO_LARGE if the frame declares more than `maxBytes`, and ERR_COMPRESSION if it declares
- *  more than its blocks can hold. */
+/** Parses a frame. Throws ERR_TOO_LARGE if the frame declares more than `maxBytes`, and ERR_COMPRESSION if the frame
+ *  declares more than its blocks can hold. */
 function frameAt(bytes: Buffer, start: number, maxBytes: number): Frame {
   if (bytes.length - start >= 8 && bytes.readUInt32LE(start) - (bytes.readUInt32LE(start) % 16) === SKIPPABLE) {
     const end = start + 8 + bytes.readUInt32LE(start + 4)

@@ -19,13 +19,14 @@ import { type Decision, DONE, type Outcome, RECORDS_MAX, type Rules, recordFor, 
 
 /** The first metadata.version in which a host may be a range of addresses (4.4-IV1, KIP-1276). */
 const LEVEL_WITH_RANGES = 32
-/** The most ACLs that one controller decision creates, so that the decision does not block the event loop for long. */
+/** The maximum number of ACLs that one controller decision creates, so that the decision does not block the event loop
+ *  for long. */
 const STEP_ACLS = 250
-/** The most characters in the ACLs of one decision. A character takes up to 3 bytes, so the record batch stays below 8
- *  MiB, the maximum batch size of Kafka's metadata log. */
+/** The maximum number of characters in the ACLs of one decision. A character takes up to 3 bytes, so the record batch
+ *  stays below 8 MiB, the maximum batch size of Kafka's metadata log. */
 const STEP_CHARACTERS_MAX = 2_000_000
-/** The most comparisons of a filter with an ACL in one DeleteAcls request, so that the request does not block the event
- *  loop for long. */
+/** The maximum number of comparisons of a filter with an ACL in one DeleteAcls request, so that the request does not
+ *  block the event loop for long. */
 const COMPARISONS_MAX = 2_000_000
 /** Limits the size of a DeleteAcls response, which repeats an ACL for each filter that matches it. */
 const MATCHES_MAX = 5 * RECORDS_MAX
@@ -42,7 +43,7 @@ const TOO_WIDE = refused(
 type Stored = Acl & { readonly id: Uuid }
 
 /** Splits the ACLs of a request into steps. The controller commits each step separately. DENY ACLs come first, so that
- *  an ALLOW ACL never takes effect before the DENY ACLs of the same request that restrict it. */
+ *  an ALLOW ACL never takes effect while a DENY ACL from the same request is still missing. */
 export function creationSteps(acls: readonly Acl[]): Acl[][] {
   const denies = (acl: Acl): boolean => acl.permissionType === AclPermission.DENY
   const ordered = [...acls.filter(denies), ...acls.filter(each => !denies(each))]
@@ -64,7 +65,7 @@ export function decideCreateAcls(
   const names = new Set(acls.map(each => each.resourceName))
   const principals = new Set(acls.map(each => each.principal))
   for (const acl of image.acls.values()) {
-    // Building a key is expensive, so the two sets first rule out most ACLs.
+    // Rule out most ACLs by resource name and principal first, because building a key is expensive.
     if (names.has(acl.resourceName) && principals.has(acl.principal)) missing.delete(keyOf(acl))
   }
   const make = recordFor(image)

@@ -31,8 +31,8 @@ export interface ControllerFacts {
 }
 
 export interface ActivationFacts extends ControllerFacts {
-  /** The static min.insync.replicas of this node. It becomes the setting of the whole cluster, because eligible leader
-   *  replicas need a common value (KIP-966). */
+  /** The static min.insync.replicas of this node. This value becomes the setting of the whole cluster, because eligible
+   *  leader replicas need a common value (KIP-966). */
   readonly minInsyncReplicas: number
   /** The records with which this directory was formatted. They are the first records of a new cluster. */
   readonly bootstrap: readonly MetadataRecord[]
@@ -58,8 +58,8 @@ export function decideActivation(image: MetadataImage, facts: ActivationFacts): 
     records.push(recordAt(level, 'ConfigRecord', setting))
   }
   if (image.isInTransaction) {
-    // The previous controller failed during a metadata transaction. This record ends the transaction. Otherwise the
-    // following records would become part of it.
+    // The previous controller failed during a metadata transaction. Abort that transaction, so that the following
+    // records do not become part of it.
     records.push(recordAt(level, 'AbortTransactionRecord', { reason: 'Controller failover' }))
   }
   if (level === 0) {

@@ -1,8 +1,8 @@
 // AlterPartition: a leader requests a different in-sync set, or reports that it has recovered (KIP-497, KIP-903,
 // KIP-704; metadata/.../ReplicationControlManager.java, alterPartition). The request must come from the leader of the
-// current epoch and contain the current partition epoch. It must name each replica with its current broker epoch. A
-// reassignment is complete when all its new replicas are in sync. Completing it may remove the replica of the leader
-// that sent the request.
+// current epoch and contain the current partition epoch. The request must also contain the current broker epoch of each
+// replica. A reassignment is complete when all its new replicas are in sync. Completing a reassignment may remove the
+// replica of the leader that sent the request.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
@@ -110,7 +110,7 @@ function faultOf(
   const isEligible = (member: { readonly brokerId: BrokerId; readonly brokerEpoch: number }): boolean => {
     const broker = image.brokers.get(member.brokerId)
     // A follower with a full disk must not join the in-sync set. Leaders of earlier releases do not know this rule, and
-    // propose such a follower as soon as it has caught up.
+    // propose any follower that has caught up.
     if (!partition.isr.includes(member.brokerId) && isFull(member.brokerId)) return false
     if (!isDirectoryOnline(partition, member.brokerId, broker?.logDirs ?? [])) return false
     return isActive(broker) && (member.brokerEpoch === -1 || member.brokerEpoch === broker?.brokerEpoch)

@@ -1,7 +1,7 @@
-// Topics that are created automatically: those that a client requests in Metadata, and the broker's internal ones. The
-// replication factor of internal topics is at most the number of machines in the cluster, so that a small cluster can
-// use consumer groups. Kafka does not create the internal topics in a cluster that is too small, and consumers then
-// wait forever (core/.../AutoTopicCreationManager.scala).
+// Topics that are created automatically: the topics that a client requests in Metadata, and the broker's internal
+// topics. The replication factor of internal topics is at most the number of machines in the cluster, so that a small
+// cluster can use consumer groups. Kafka does not create the internal topics in a cluster that is too small, and
+// consumers then wait forever (core/.../AutoTopicCreationManager.scala).
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { RequestDraft } from '../../protocol/schema.ts'
 import type { MetadataImage } from '../metadata/image.ts'
@@ -21,7 +21,7 @@ export interface AutoCreation {
   readonly shareReplicationFactor: number
   readonly shareMinIsr: number
   readonly shareSegmentBytes: number
-  /** The number of machines with brokers that the cluster is expected to have once all have started. */
+  /** The expected number of machines with brokers, once all brokers have started. */
   readonly expectedMachines: number
 }
 
@@ -30,7 +30,7 @@ type Creatable = RequestDraft<typeof createTopics>['topics']
 /** Builds the topic entries of a CreateTopics request to the controller. If the controller responds that a topic
  *  already exists, another client has created it concurrently. */
 export function autoTopics(image: MetadataImage, names: readonly string[], settings: AutoCreation): Creatable {
-  // Brokers that are not running count too. Otherwise, if a group is used while the cluster is still starting,
+  // Also count brokers that are not running. Otherwise, if a group is used while the cluster is still starting,
   // `__consumer_offsets` would be created with one replica and stay that way.
   const machines = Math.max(1, machineCount(image.brokers, image.brokers.keys()), settings.expectedMachines)
   return names.map(name => {

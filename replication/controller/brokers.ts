@@ -1,8 +1,8 @@
 // The life cycle of a broker in the cluster (KIP-631; metadata/.../ClusterControlManager.java,
 // ReplicationControlManager.java). A broker is fenced when it registers, unfenced once it has read its own
 // registration, and fenced again when it stops or sends no heartbeats. When a new process of a broker registers, the
-// broker first loses all leaderships. So the leader epoch of a partition increases before the broker leads it again. As
-// a result, two different records never have both the same leader epoch and the same offset.
+// broker first loses all leaderships. So the leader epoch of a partition increases before the broker leads that
+// partition again. As a result, two different records never have both the same leader epoch and the same offset.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
@@ -82,14 +82,14 @@ export function decideRegisterBroker(
 }
 
 /** Changes the partitions of a broker when a new process of this broker registers. The broker leaves all in-sync sets,
- *  because it may lead only in higher epochs. If it may have lost records, it is also removed from the eligible leader
- *  replicas.
+ *  because the new process must lead only in higher epochs. A broker that might have lost records is also removed from
+ *  the eligible leader replicas.
  *
  *  If the directory of a replica is gone, the replica starts empty in the broker's current directory. (In Kafka, the
  *  broker requests this with AssignReplicasToDirs.) If the partition has other replicas, the broker with the empty
- *  replica also stops being the last known leader. Otherwise it could be elected, even with unclean elections disabled,
- *  and the other replicas would truncate their logs to match its empty log. (Kafka forgets the last known leader only
- *  when there is a new one.) */
+ *  replica also stops being the last known leader. Otherwise that broker could be elected, even with unclean elections
+ *  disabled, and the other replicas would truncate their logs to match its empty log. (Kafka forgets the last known
+ *  leader only when a new leader is elected.) */
 function decideReturn(
   image: MetadataImage,
   brokerId: BrokerId,
@@ -100,8 +100,8 @@ function decideReturn(
   const records: MetadataRecord[] = []
   for (const [topic, id, partition] of partitionsOf(image)) {
     if (!partition.replicas.includes(brokerId)) continue
-    // A replica that the broker has reported as lost stays marked as lost until the broker assigns it to a directory
-    // again (replica-directories.ts).
+    // A replica that the broker has reported as lost stays marked as lost until the broker assigns the replica to a
+    // directory again (replica-directories.ts).
     const isHome =
       isDirectoryOnline(partition, brokerId, logDirs) || directoryOf(partition, brokerId) === LOST_DIRECTORY
     const isComplete = isClean && isHome
@@ -184,7 +184,8 @@ export function decideHeartbeat(
   }
   if (wantShutDown && (isFenced || wantFence)) return fence(true)
   if (isInControlledShutdown && !isFenced) {
-    // After a controller failover, `shutdownOffset` is null. The broker waits until the new controller has set it.
+    // After a controller failover, `shutdownOffset` is null. The broker waits until the new controller has set that
+    // offset.
     const { shutdownOffset, othersOffset } = o
     if (leadsAny(image, brokerId) || shutdownOffset === null || othersOffset < shutdownOffset) return unchanged
     return fence(true)
@@ -212,7 +213,7 @@ export function decideFence(image: MetadataImage, brokerId: BrokerId, rules: Rul
   return [...withoutBroker(image, brokerId, 'gone', rules), fenced]
 }
 
-/** Unfences the broker, and holds an election for each of its partitions that has no leader. */
+/** Unfences the broker, and holds an election for each leaderless partition with a replica on this broker. */
 function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
   const brokerEpoch = image.brokers.get(brokerId)?.brokerEpoch ?? -1
   const records = [recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, fenced: UNFENCE })]
@@ -224,7 +225,7 @@ function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): 
   return records
 }
 
-/** Whether all directories of the broker have failed. Such a broker is fenced. */
+/** Whether all directories of the broker have failed. A broker without a working directory is fenced. */
 function isHomeless({ logDirs }: Broker, offline: readonly Uuid[]): boolean {
   return logDirs.length > 0 && logDirs.every(directory => offline.includes(directory))
 }
@@ -281,7 +282,7 @@ export function decideUnregisterBroker(image: MetadataImage, brokerId: BrokerId,
 }
 
 /** Removes a broker from all in-sync sets, so that other replicas become leaders in its place. With 'lost-records',
- *  also removes it from the eligible leader replicas. */
+ *  also removes the broker from the eligible leader replicas. */
 function withoutBroker(
   image: MetadataImage,
   brokerId: BrokerId,

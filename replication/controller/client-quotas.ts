@@ -29,7 +29,7 @@ export const CLIENT_QUOTAS = [
 export type ClientQuota = (typeof CLIENT_QUOTAS)[number]
 export const ADDRESS_QUOTA = 'connection_creation_rate'
 
-/** The largest value of each quota that must be a whole number. */
+/** The upper limits of the quotas whose values must be whole numbers. */
 const WHOLE_MAX: ReadonlyMap<string, number> = new Map([
   ['producer_byte_rate', 2 ** 63],
   ['consumer_byte_rate', 2 ** 63],
@@ -65,7 +65,8 @@ function faultOf({ entity, ops }: Entry): string | null {
   if (ofEntity !== null) return ofEntity
   if (new Set(ops.map(({ key }) => key)).size < ops.length) return 'the request names a quota of this entity twice'
   const ip = entity.find(({ entityType }) => entityType === 'ip')
-  // Removals are not checked, so that a quota which Apache Kafka has stored for a host name can be removed.
+  // Removals are not checked, because Apache Kafka may have stored a quota for a host name, and that quota must be
+  // removable.
   for (const { key, value } of ops.filter(({ remove }) => !remove)) {
     if (ip?.entityName && addressOf(ip.entityName) === null) {
       return 'the name of an ip entity must be an IPv4 or IPv6 address'

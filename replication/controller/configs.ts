@@ -100,13 +100,13 @@ function changeOne(
   const missing = existenceFault(image, resourceType, resourceName)
   if (missing) return missing
   for (const [name, value] of changes) {
-    // Some settings name a file, such as a key store. A broker reloads the file when it receives a record for this
-    // setting, even if the value is the same as before (KAFKA-14136). So the record is always written for brokers.
+    // Some settings name a file, such as a key store. A broker reloads the file whenever a record for that setting
+    // arrives (KAFKA-14136). So for broker settings, the record is written even if the value is unchanged.
     if ((current.get(name) ?? null) === value && resourceType !== ResourceType.BROKER) continue
     records.push(recordFor(image)('ConfigRecord', { resourceType, resourceName, name, value }))
-    // A change of min.insync.replicas clears the eligible leader replicas (KIP-966). They are known to have all
-    // committed records only because nothing is committed while the in-sync set is below min.insync.replicas. With a
-    // lower value, the leader could commit new records that they lack.
+    // A change of min.insync.replicas clears the eligible leader replicas (KIP-966). Those replicas are known to have
+    // all committed records only because nothing is committed while the in-sync set is below min.insync.replicas. With
+    // a lower value, the leader could commit new records that those replicas lack.
     if (name === MIN_ISR && isElrEnabled(image)) {
       records.push(...clearElr(image, resourceType === ResourceType.TOPIC ? resourceName : ''))
     }
@@ -126,8 +126,8 @@ function minIsrFault(
   return changes.get(MIN_ISR) === null ? `Cluster-level ${MIN_ISR} cannot be removed while ELR is enabled.` : null
 }
 
-/** The cluster id is stored as a setting, but requests must not change it: without the right id, no broker could
- *  register any more. */
+/** The cluster id is stored as a setting, but requests must not change that setting: without the right id, no broker
+ *  could register any more. */
 function clusterIdFault(resourceType: number, changes: Changes): string | null {
   return resourceType === ResourceType.BROKER && changes.has(CLUSTER_ID) ? `${CLUSTER_ID} cannot be altered.` : null
 }

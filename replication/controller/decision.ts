@@ -1,6 +1,6 @@
 // The common parts of all controller decisions. A decision takes the newest image, a request and the settings of the
-// cluster. It returns records and a response. The records are appended as one atomic batch, and the response is sent once
-// they are committed.
+// cluster. It returns records and a response. The records are appended as one atomic batch, and the response is sent
+// once the records are committed.
 import { ErrorCode, errorMessage as messageOf } from '../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
@@ -41,7 +41,7 @@ export interface Chance {
   below(limit: number): number
 }
 
-/** The settings and random numbers that decisions use. They are read for each decision, because settings are
+/** The settings and random numbers that decisions use. The settings are read for each decision, because settings are
  *  dynamic. */
 export interface Rules {
   readonly random: Chance & { uuid(): Uuid }
@@ -76,8 +76,8 @@ export function isCordoned({ logDirs, cordonedLogDirs }: Pick<Broker, 'logDirs' 
   return logDirs.length > 0 && logDirs.every(directory => cordonedLogDirs?.includes(directory))
 }
 
-/** The directory for a new replica on this broker. If the broker has several directories, it is UNASSIGNED_DIRECTORY,
- *  and the broker chooses one later (KIP-858). */
+/** The directory for a new replica on this broker. If the broker has several directories, the result is
+ *  UNASSIGNED_DIRECTORY, and the broker chooses a directory later (KIP-858). */
 export function defaultDirectory(image: MetadataImage, brokerId: BrokerId): Uuid {
   const directories = image.brokers.get(brokerId)?.logDirs ?? []
   return directories.length === 1 ? (directories[0] as Uuid) : UNASSIGNED_DIRECTORY

@@ -27,7 +27,8 @@ export interface NewToken extends Pick<DelegationToken, 'tokenId' | 'owner' | 'r
 
 export type Expiry = Decision<{ errorCode: number; expiryTimestampMs: number }>
 
-/** Every user may create tokens, and every node keeps them in memory. These limits bound what one user can add. */
+/** Every user may create tokens, and every node keeps all tokens in memory. The following limits bound what one user
+ *  can add. */
 export const TOKENS_OF_REQUESTER_MAX = 10_000
 const NAME_CHARACTERS_MAX = 4096
 

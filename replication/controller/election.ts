@@ -17,7 +17,7 @@ export interface Wish {
   /** Brokers that may have lost acknowledged records. They are removed from the in-sync set and the eligible leader
    *  replicas. */
   readonly uncleanReplicas?: readonly BrokerId[]
-  /** Brokers whose replica is empty while other replicas have records. Such a broker no longer counts as the last known
+  /** Brokers whose replica is empty while other replicas have records. None of these brokers may remain the last known
    *  leader. */
   readonly emptyReplicas?: readonly BrokerId[]
   readonly election?: Election
@@ -85,9 +85,8 @@ export function changePartition(partition: Partition, wish: Wish, now: Circumsta
       if (partition.leaderRecoveryState !== RECOVERING) change.leaderRecoveryState = RECOVERING
     }
   } else if (partition.replicas.some(id => !target.replicas.includes(id))) {
-    // This change removes replicas, so the leader epoch must increase: then requests of the removed replicas, which
-    // know only the old epoch, are refused. Setting `leader` in the record raises the epoch, even if the leader is the
-    // same.
+    // Raise the leader epoch, because this change removes replicas. The removed replicas know only the old epoch, so
+    // their requests are then refused. Setting `leader` in the record raises the epoch, even if the leader is the same.
     change.leader = partition.leader
   }
   if (!now.elrEnabled) elr = []
@@ -114,8 +113,8 @@ export function isReassigning({
 /** Completes a reassignment once the added replicas are in sync: returns the partition without the replicas to be
  *  removed. Until then, returns the partition unchanged. If the replication factor decreases, all remaining replicas
  *  must be in sync (PartitionReassignmentReplicas.java). The reassignment also waits if the partition would be left
- *  with fewer in-sync replicas than min.insync.replicas, because it would then refuse writes. Kafka does not wait in
- *  this case. */
+ *  with fewer in-sync replicas than min.insync.replicas, because the partition would then refuse writes. Kafka does not
+ *  wait in this case. */
 function completed(target: Assignment, now: Circumstances): Assignment {
   if (!isReassigning(target)) return target
   const { addingReplicas, removingReplicas } = target
@@ -129,7 +128,7 @@ function completed(target: Assignment, now: Circumstances): Assignment {
   return { isr, replicas, addingReplicas: [], removingReplicas: [] }
 }
 
-/** Whether the in-sync set is large enough to commit. If so, replicas outside of it will soon lack committed
+/** Whether the in-sync set is large enough to commit. If so, replicas outside of the set will soon lack committed
  *  records. */
 function mayCommit({ isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>, { minIsr }: Circumstances): boolean {
   return isr.length >= Math.min(minIsr, replicas.length)

@@ -1,6 +1,6 @@
 // Features of the cluster (KIP-584, KIP-1022): the levels that this broker supports, the initial levels of a new
-// cluster, and the check whether this broker supports the finalised levels of its cluster. Clients choose protocols by
-// the finalised levels, so only levels that moldau implements are offered.
+// cluster, and the check whether this broker supports the finalised levels of its cluster. The broker offers only
+// levels that moldau implements, because clients choose their protocols by the finalised levels.
 
 import { MoldauError } from '../../protocol/failure.ts'
 import type { MetadataImage } from '../metadata/image.ts'
@@ -50,8 +50,8 @@ export function featureFault(
   return `the cluster has ${name} at ${level}, outside of the supported range ${range[0]}-${range[1]}`
 }
 
-/** Throws ERR_WRONG_DIRECTORY if the cluster uses a feature level that this moldau does not support. If the records of
- *  such a cluster were ignored, data would be lost. */
+/** Throws ERR_WRONG_DIRECTORY if the cluster uses a feature level that this moldau does not support. Ignoring the
+ *  records of an unsupported level would lose data. */
 export function checkFeatures(image: MetadataImage): void {
   for (const [name, level] of image.features) {
     const own = FEATURES.find(feature => feature.name === name)
@@ -67,8 +67,8 @@ export function initialFeatureRecords(): MetadataRecord[] {
   )
 }
 
-/** Returns the reason why the cluster cannot have transactions, or null. A broker of a release without transactions
- *  accepts no markers, and would deliver aborted records to consumers. */
+/** Returns the reason why the cluster cannot have transactions, or null. A broker whose release does not support
+ *  transactions accepts no markers, and would deliver aborted records to consumers. */
 export function transactionsFault(image: MetadataImage): string | null {
   for (const { brokerId, features } of image.brokers.values()) {
     if (features.some(each => each.name === TRANSACTION_VERSION && each.maxSupportedVersion > 0)) continue

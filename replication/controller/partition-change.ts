@@ -63,7 +63,7 @@ function withDirectories(partition: Partition, { directories }: Wish): Partition
 }
 
 /** Prepares an unclean election in which no live broker has a log of the partition. If a live broker has lost its
- *  replica, the replica gets a new directory, so that it can become the leader with an empty log. */
+ *  replica, the replica gets a new directory, so that the broker can become the leader with an empty log. */
 function withEmptyLeader(
   image: MetadataImage,
   partition: Partition,
@@ -80,10 +80,10 @@ function withEmptyLeader(
 /** Clears the eligible leader replicas after a change of min.insync.replicas (KIP-966): those of one topic, or of all
  *  topics if the name is empty.
  *
- *  For each partition with an empty in-sync set, a second record then restores the eligible leader replicas. They still
- *  have all committed records, because nothing can be committed without an in-sync replica. Kafka does not write this
- *  record. So in Kafka, if the only replica of a partition is down during the change, the partition has no leader until
- *  an unclean election. */
+ *  For each partition with an empty in-sync set, a second record then restores the eligible leader replicas. These
+ *  replicas still have all committed records, because nothing can be committed without an in-sync replica. Kafka does
+ *  not write this record. So in Kafka, if the only replica of a partition is down during the change, the partition has
+ *  no leader until an unclean election. */
 export function clearElr(image: MetadataImage, topicName: string): MetadataRecord[] {
   const records = [recordFor(image)('ClearElrRecord', { topicName })]
   for (const [ids, { elr, lastKnownElr }] of withoutIsr(image, topicName)) {

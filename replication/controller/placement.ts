@@ -11,8 +11,8 @@ export interface UsableBroker {
   readonly rack: string | null
   /** The machine on which the broker runs. If null, the broker counts as the only one on its machine. */
   readonly machine: string | null
-  /** A fenced broker gets a replica only if choosing it spreads the partition over more machines or racks than choosing
-   *  a live broker would. */
+  /** A fenced broker gets a replica only if the partition then covers more machines or racks than it would with a live
+   *  broker. */
   readonly fenced: boolean
   /** The broker's recent client traffic, in bytes per second. */
   readonly load: number
@@ -32,16 +32,16 @@ interface Candidate {
   readonly broker: UsableBroker
   readonly machine: Domain
   readonly rack: Domain
-  /** The number of partitions that the broker leads in all topics, plus its traffic divided by the average traffic of a
-   *  partition. */
+  /** The sum of two numbers: how many partitions the broker leads in all topics, and the broker's traffic divided by
+   *  the average traffic of a partition. */
   burden: number
   replicas: number
   topicLeaders: number
   topicReplicas: number
 }
 
-/** A lower bound for the average traffic of a partition, in bytes per second. It keeps the small traffic of a nearly
- *  idle cluster from affecting placement. */
+/** A lower bound for the average traffic of a partition, in bytes per second. With this bound, the low traffic of a
+ *  nearly idle cluster does not affect placement. */
 const LEADERSHIP_LOAD_MIN = 16 * 1024
 
 /** Places the topics of one request. Each placement takes the earlier ones into account. */
@@ -132,7 +132,7 @@ export class Placement {
     return chosen.map(each => each.broker.brokerId)
   }
 
-  /** Picks the best candidate, at random if there is a tie, and counts one more replica for it. */
+  /** Picks the best candidate, at random if there is a tie, and counts one more replica for the chosen candidate. */
   #take(candidates: readonly Candidate[], compare: (a: Candidate, b: Candidate) => number): Candidate {
     const first = candidates.reduce((a, b) => (compare(b, a) < 0 ? b : a))
     const best = candidates.filter(each => compare(each, first) === 0)

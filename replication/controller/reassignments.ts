@@ -2,7 +2,7 @@
 // alterPartitionReassignments). New replicas are added to the partition at once and marked as adding. Old replicas stay
 // in the partition, marked as removing, until the new replicas are in sync. Then one record removes the old replicas
 // (election.ts). So the partition contains the whole state of the reassignment, and a new controller can continue or
-// cancel it.
+// cancel the reassignment.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import type { listPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'

@@ -69,6 +69,6 @@ function wishFor(partition: Partition, { brokerId, logDirs }: Broker, directory:
   if (!logDirs.includes(directory)) return outOfSync
   if (!wasLost) return { directories }
   // The broker has found files of a lost replica. The files may be an outdated copy, so the replica must not be elected
-  // as if it were complete: the other replicas would truncate their logs to match it.
+  // as if it were complete: the other replicas would truncate their logs to match the outdated copy.
   return { directories, uncleanReplicas: [brokerId], emptyReplicas: partition.replicas.length > 1 ? [brokerId] : [] }
 }

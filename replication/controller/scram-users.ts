@@ -1,4 +1,5 @@
-// Decides changes of SCRAM credentials (KIP-554; ScramControlManager.java). Each user succeeds or fails separately.
+// Decides changes of SCRAM credentials (KIP-554; ScramControlManager.java). The change for each user succeeds or fails
+// separately.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -38,7 +39,7 @@ export function decideAlterUsers(
 }
 
 function recordOf(image: MetadataImage, change: Change | null): MetadataRecord | Outcome {
-  if (change === null) return refused(ErrorCode.DUPLICATE_RESOURCE, 'A request can change a user only once.')
+  if (change === null) return refused(ErrorCode.DUPLICATE_RESOURCE, 'The request changes this user more than once.')
   const { name, mechanism: id } = change
   const mechanism = scramMechanismOf(id)
   if (name === '') return refused(ErrorCode.UNACCEPTABLE_CREDENTIAL, 'The user name is empty.')

@@ -6,7 +6,7 @@ interface Session {
   lastContactMs: number
   /** The end offset of the metadata that the broker has read. */
   metadataOffset: Offset
-  /** The metadata offset that the other brokers must have read before this broker exits. Null before the controlled
+  /** The metadata offset that the other brokers have to reach before this broker may exit. Null before the controlled
    *  shutdown of this broker. */
   shutdownOffset: Offset | null
 }

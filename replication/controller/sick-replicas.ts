@@ -1,7 +1,7 @@
 // Decisions about sick replicas. A replica is sick if its broker is live but reports in heartbeats that the replica's
-// disk is full or its log is unreadable. Other replicas take over, as long as enough of them are healthy. No state is
-// kept, because every heartbeat repeats the report. If too few replicas are in sync for a takeover now, a later
-// heartbeat triggers it.
+// disk is full or its log is unreadable. Other replicas take over, if enough healthy replicas remain. No state is kept,
+// because every heartbeat repeats the report. If too few replicas are in sync for a takeover now, a later heartbeat
+// triggers the takeover.
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
@@ -48,7 +48,7 @@ export function decideSickReplicas(
   }
   if (fullLogDirs.length === 0) return records
   for (const topic of image.topicsById.values()) {
-    // Internal topics are skipped, because they can still be written on a full disk, using its reserved space.
+    // Internal topics are skipped, because they can still be written on a full disk, using the disk's reserved space.
     if (INTERNAL_TOPICS.has(topic.name)) continue
     for (const [id, partition] of topic.partitions.entries()) {
       if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) relieve(topic, id, partition, false)
@@ -67,8 +67,8 @@ interface Sick {
 /** Decides what happens to a sick replica.
  *
  *  If at least min.insync.replicas healthy replicas remain, the sick replica leaves the in-sync set and stops leading.
- *  If its log is unreadable, it does not become an eligible leader replica either, because its broker will fetch the
- *  whole log again.
+ *  If its log is unreadable, the replica does not become an eligible leader replica either, because its broker will
+ *  fetch the whole log again.
  *
  *  If fewer healthy replicas remain, the sick replica stays in the set, and stops leading only if its log is
  *  unreadable. A leader with a full disk keeps leading, because with too few healthy replicas a new leader would refuse

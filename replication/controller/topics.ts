@@ -169,8 +169,8 @@ function placementOf(image: MetadataImage, rules: Rules): Placement {
   const takesRecords = takersAmong(image, [...image.brokers.keys()], rules)
   const brokers = [...image.brokers.values()]
     .filter(one => !isCordoned(one))
-    // Check the setting too, because the registration shows cordoned directories only after the broker's next
-    // heartbeat. Otherwise a broker that has just been drained could get new replicas.
+    // Check the cordoned.log.dirs setting too, because the registration shows cordoned directories only after the
+    // broker's next heartbeat. Otherwise a broker that has just been drained could get new replicas.
     .filter(one => image.configs(ResourceType.BROKER, String(one.brokerId)).get('cordoned.log.dirs') !== '*')
     .map(one => ({ ...one, fenced: !takesRecords.includes(one.brokerId), load: rules.loadOf(one.brokerId) }))
   // With one broker there is no choice, so the existing topics are not counted.

@@ -1,7 +1,7 @@
 // Keeps partitions available after a power failure of the whole cluster. A restarted broker has to leave its in-sync
-// sets when it registers, because it may lead only in a new leader epoch. But the other members of a set may never come
-// back. The partition would then have no electable leader, although the restarted broker has all records. So the
-// registration is delayed while no other member of the set has contacted the controller.
+// sets when it registers, because the broker must not lead in its old leader epochs. But the other members of a set may
+// never come back. The partition would then have no electable leader, although the restarted broker has all records. So
+// the registration is delayed while no other member of the set has contacted the controller.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
@@ -17,8 +17,8 @@ export const WAITS_FOR_OTHERS: Decision<Registered> = {
 }
 
 /** Whether the registration of a restarted broker must be delayed. Registering removes the broker from all in-sync
- *  sets. So it is delayed if, in some partition, all other in-sync replicas are on "unheard" brokers: brokers that have
- *  not yet contacted this controller. */
+ *  sets. So the registration is delayed if, in some partition, all other in-sync replicas are on "unheard" brokers:
+ *  brokers that have not yet contacted this controller. */
 export function wouldLeaveUnheard(
   image: MetadataImage,
   brokerId: BrokerId,
@@ -32,7 +32,7 @@ export function wouldLeaveUnheard(
       if (!isr.includes(brokerId) || isr.length < 2) continue
       if (!isr.every(id => id === brokerId || isUnheard(id))) continue
       // If the remaining set is smaller than min.insync.replicas, the leaving broker becomes an eligible leader
-      // replica. So it does not have to wait.
+      // replica. So its registration does not have to wait.
       if (!hasElr || isr.length > effectiveMinIsr(image, topic, partition, rules)) return true
     }
   }

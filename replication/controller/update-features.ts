@@ -28,12 +28,12 @@ const ELR_NAME = 'eligible.leader.replicas.version'
 const MIN_ISR = 'min.insync.replicas'
 /** 4.0-IV1: partition records contain eligible leader replicas. */
 const LEVEL_WITH_ELR = 23
-/** The metadata format changed at these levels of metadata.version (MetadataVersion.didMetadataChange). A downgrade
- *  below such a level is not possible, because lower levels cannot represent the metadata. */
+/** The metadata format changed at these levels of metadata.version (MetadataVersion.didMetadataChange). A downgrade to
+ *  below any of these levels is not possible, because lower levels cannot represent the metadata. */
 const LEVELS_OF_CHANGE: readonly number[] = [7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33]
 
 interface Cluster {
-  /** All nodes that may become the controller: each must have reported its supported levels. */
+  /** All nodes that may become the controller: each of them has to report its supported levels. */
   readonly voters: readonly BrokerId[]
   /** The current kraft.version. The quorum stores it in control records, so an update of kraft.version is validated
    *  here but produces no metadata record. */

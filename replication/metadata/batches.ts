@@ -1,6 +1,6 @@
-// The binary format of metadata records. They are stored as record batches, in the log __cluster_metadata and in
-// snapshots. A snapshot is a file of such batches between a header and a footer control record (KIP-630;
-// raft/.../RecordsSnapshotWriter.java). Kafka's tools can read both.
+// The binary format of metadata records. The records are stored as record batches, in the log __cluster_metadata and in
+// snapshots. A snapshot is a file of record batches between a header and a footer control record (KIP-630;
+// raft/.../RecordsSnapshotWriter.java). Kafka's tools can read both the log and the snapshots.
 
 import { type ControlDraft, decodeControlRecord, encodeControlRecord } from '../../protocol/cluster/control.ts'
 import { decodeMetadataRecord, encodeMetadataRecord } from '../../protocol/cluster/metadata.ts'
@@ -54,13 +54,14 @@ export function metadataBatch(
   return dataBatch(records, 0, leaderEpoch, nowMs)
 }
 
-/** The first batch of a leader epoch. Records of earlier epochs are committed only together with it (KIP-595). */
+/** The first batch of a leader epoch. Records of earlier epochs are committed only together with this batch
+ *  (KIP-595). */
 export function leaderChangeBatch(
   o: {
     readonly leaderId: BrokerId
     readonly voters: readonly BrokerId[]
     readonly grantingVoters: readonly BrokerId[]
-    /** The voters with which the directory was formatted, if the log does not contain them yet. */
+    /** The voters with which the directory was formatted, unless the log already contains a voter set. */
     readonly firstVoters?: readonly Voter[] | null
   },
   leaderEpoch: LeaderEpoch,
@@ -119,7 +120,7 @@ export function parseSnapshotName(name: string): SnapshotId | null {
   return match ? { endOffset: Number(match[1]), epoch: Number(match[2]) } : null
 }
 
-/** Yields a snapshot one batch at a time, so that the caller can let the event loop run while it writes a large
+/** Yields a snapshot one batch at a time, so that the caller can let the event loop run while writing a large
  *  snapshot. */
 export function* snapshotBatches(
   records: Iterable<MetadataRecord>,
@@ -172,7 +173,7 @@ export function checkSnapshot(bytes: Buffer, name: string): void {
   for (const _ of dataOfSnapshot(bytes, name));
 }
 
-/** Yields the positions of all batches with metadata records. After the last one, throws ERR_LOG_CORRUPT if a part of
+/** Yields the positions of all batches with metadata records. After the last batch, throws ERR_LOG_CORRUPT if a part of
  *  the snapshot is missing. */
 function* dataOfSnapshot(bytes: Buffer, name: string): Generator<number> {
   const kinds: number[] = []
@@ -244,7 +245,7 @@ function checkKraftVersion(level: number): void {
 }
 
 function controlType(key: Buffer | null): number {
-  if (key === null || key.length < 4) throw new MoldauError('ERR_LOG_CORRUPT', 'a control record without a type')
+  if (key === null || key.length < 4) throw new MoldauError('ERR_LOG_CORRUPT', 'a control record has no type')
   return key.readInt16BE(2)
 }
 

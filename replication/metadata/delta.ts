@@ -1,5 +1,5 @@
-// Lists what a sequence of metadata records has changed. A delta has no new values: listeners look those up in the
-// image.
+// Lists what a sequence of metadata records has changed. A delta does not contain the new values; listeners read the
+// values from the image.
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Topic } from './partition.ts'
 
@@ -57,8 +57,8 @@ export class MetadataDelta {
   }
 }
 
-/** A delta for callers that do not need the changes. It ignores all changes of topics, partitions, ACLs and settings,
- *  so it stays small, and all callers can share one instance. */
+/** A delta for callers that do not need the changes. This delta ignores all changes of topics, partitions, ACLs and
+ *  settings. So it stays small, and all callers can share one instance. */
 export class UnheardDelta extends MetadataDelta {
   override topicCreated(): void {}
   override topicDeleted(): void {}

@@ -53,8 +53,8 @@ function* changedKeys<K>(before: ReadonlyMap<K, unknown>, after: ReadonlyMap<K, 
   for (const key of before.keys()) if (!after.has(key)) yield key
 }
 
-/** Converts a value to text for the comparison. JSON supports neither maps nor 64-bit numbers, so they are converted
- *  first. */
+/** Converts a value to text for the comparison. JSON supports neither maps nor 64-bit numbers, so those two types are
+ *  converted first. */
 function textOf(value: unknown): string | undefined {
   return JSON.stringify(value, (_, each: unknown) => {
     if (each instanceof Map) return [...each]

@@ -15,7 +15,7 @@ interface ClientQuota {
   readonly values: Map<string, number>
 }
 
-/** The key of an entity in `clientQuotas`. It does not depend on the order of the entity's parts. */
+/** The key of an entity in `clientQuotas`. The key does not depend on the order of the entity's parts. */
 export function quotaKeyOf(entity: ClientQuota['entity']): string {
   return JSON.stringify(entity.map(part => [part.entityType, part.entityName]).sort())
 }
@@ -44,8 +44,8 @@ export class MetadataImage {
     return this.features.get('metadata.version') ?? 0
   }
 
-  /** Whether a metadata transaction is open (KIP-868). moldau starts no such transaction, but a log written by Kafka
-   *  may end in one. */
+  /** Whether a metadata transaction is open (KIP-868). moldau never starts a metadata transaction, but a log written by
+   *  Kafka may end with an open one. */
   get isInTransaction(): boolean {
     return this.#transaction !== null
   }
@@ -64,8 +64,8 @@ export class MetadataImage {
     return this.topicsById.get(topicId)?.partitions[partitionId]
   }
 
-  /** Returns a copy that records applied later do not affect. Immutable values, such as partitions and brokers, are
-   *  shared with the original. */
+  /** Returns a copy of the image. Applying further records to the original does not affect the copy. Immutable values,
+   *  such as partitions and brokers, are shared with the original. */
   copy(): MetadataImage {
     const copy = new MetadataImage()
     for (const topic of this.topicsById.values()) {
@@ -120,7 +120,7 @@ export class MetadataImage {
     for (const { entity, values } of this.clientQuotas.values()) {
       for (const [key, value] of values) yield recordAt(at, 'ClientQuotaRecord', { entity, key, value, remove: false })
     }
-    // Snapshots do not contain the id of the broker that owns the last block of producer ids (ProducerIdsImage.java).
+    // A snapshot does not say which broker owns the last block of producer ids (ProducerIdsImage.java).
     const { nextProducerId } = this
     const noBroker = { brokerId: -1, brokerEpoch: -1 }
     if (nextProducerId > 0) yield recordAt(at, 'ProducerIdsRecord', { ...noBroker, nextProducerId })

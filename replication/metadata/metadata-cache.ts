@@ -23,8 +23,8 @@ export class MetadataCache {
     this.#pending = loaded
   }
 
-  /** The current image. Later records change it in place, and a snapshot replaces it by a new one. So callers must not
-   *  keep parts of it across an await. */
+  /** The current image. Callers must not keep parts of the image across an await, because new records modify the image
+   *  in place, and a snapshot replaces the whole image. */
   get image(): MetadataImage {
     return this.#image
   }

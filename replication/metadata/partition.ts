@@ -1,5 +1,5 @@
-// A topic in the metadata and its partitions (metadata/.../PartitionRegistration.java). A partition is immutable: a
-// change record creates a new value, so a reference always describes one point in time.
+// The metadata of a topic and its partitions (metadata/.../PartitionRegistration.java). A partition is immutable:
+// applying a PartitionChangeRecord creates a new value, so a reference always describes one point in time.
 import { MoldauError } from '../../protocol/failure.ts'
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { RecordOfType } from './records.ts'
@@ -26,8 +26,8 @@ export interface Partition {
   readonly leaderRecoveryState: number
   readonly leaderEpoch: LeaderEpoch
   readonly partitionEpoch: number
-  /** Eligible leader replicas (KIP-966). They left the in-sync set when it became smaller than min.insync.replicas, so
-   *  they have all committed records. */
+  /** Eligible leader replicas (KIP-966). These replicas left the in-sync set when the set became smaller than
+   *  min.insync.replicas, so they have all committed records. */
   readonly elr: readonly BrokerId[]
   readonly lastKnownElr: readonly BrokerId[]
 }
@@ -62,13 +62,13 @@ export function isDirectoryOnline(partition: Partition, brokerId: BrokerId, logD
 const NO_BROKERS: readonly BrokerId[] = []
 
 /** A cache that lets partitions share equal lists of brokers or directories: ten thousand partitions have only a few
- *  distinct lists. A full cache is simply cleared, which is safe because it only saves memory. */
+ *  distinct lists. A full cache is simply cleared, which is safe because the cache only serves to save memory. */
 const LISTS_MAX = 4096
 const lists = new Map<BrokerId | string, readonly unknown[]>()
 
 function sharedList<T extends BrokerId | Uuid>(list: readonly T[]): readonly T[] {
   // The key must be unique for each list. A one-element list uses its element as the key. All other keys contain a
-  // space, which no element does.
+  // space, and an element never contains a space.
   const key = list.length === 1 ? (list[0] as T) : `${typeof list[0]} ${list.join(' ')}`
   const known = lists.get(key)
   if (known !== undefined) return known as readonly T[]

@@ -1,6 +1,6 @@
 // Creates metadata records with all fields. The finalised metadata.version determines the version of a record, so that
-// every node of the cluster can read it (server-common/.../MetadataVersion.java). Each new record is encoded and
-// decoded again, so that the image contains exactly the values that a node reads from the log after a restart.
+// every node of the cluster can read the record (server-common/.../MetadataVersion.java). Each new record is encoded
+// and decoded again, so that the image contains exactly the values that a node reads from the log after a restart.
 import {
   decodeMetadataRecord,
   encodeMetadataRecord,

@@ -1,8 +1,8 @@
-// Decides in which log directory a broker opens a replica, and what it tells the controller about it (KIP-858). Records
-// are written to a replica only after the metadata has assigned it a directory. So if the assigned directory is online
-// and no directory has files of the replica, the replica is known to be empty. If the assigned directory is missing,
-// the records may be lost, and the broker does not open an empty log until the controller has withdrawn the replica's
-// right to lead.
+// Decides in which log directory a broker opens a replica, and which directory the broker reports to the controller
+// (KIP-858). Records are written to a replica only after the metadata has assigned a directory to the replica. So if
+// the assigned directory is online and no directory has files of the replica, the replica is known to be empty. If the
+// assigned directory is missing, the records may be lost, and the broker does not open an empty log until the
+// controller has withdrawn the replica's right to lead.
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from './partition.ts'
 
@@ -12,8 +12,8 @@ export interface ReplicaFacts {
   /** The directories that were opened at the start. Some may have failed since. */
   readonly known: readonly Uuid[]
   readonly online: readonly Uuid[]
-  /** True if a directory could not be opened at startup. Its id is then unknown, so it could be the assigned
-   *  directory. */
+  /** True if a directory could not be opened at startup. That directory's id is then unknown, so it could be the
+   *  assigned directory. */
   readonly hasUnopened: boolean
   /** The directory in which the log is open; at the end of a move between directories, the destination. Null if the log
    *  is not open. */
@@ -27,10 +27,10 @@ export interface ReplicaFacts {
 }
 
 export type DirectoryPlan =
-  /** The replica is in this directory. If the metadata names a different directory, the broker reports this one to the
-   *  controller. */
+  /** The replica is in this directory. If the metadata names a different directory, the broker reports `directory` to
+   *  the controller. */
   | { readonly kind: 'use'; readonly directory: Uuid }
-  /** The replica is new. The broker chooses a directory, and waits until the metadata names it. */
+  /** The replica is new. The broker chooses a directory, and waits until the metadata names that directory. */
   | { readonly kind: 'choose' }
   /** The replica is offline. `report` is the directory to send to the controller. */
   | { readonly kind: 'offline'; readonly report: Uuid | null }
@@ -60,7 +60,7 @@ export function planDirectory(facts: ReplicaFacts): DirectoryPlan {
     return facts.hasOtherLeader && !isAnyOffline ? { kind: 'offline', report: UNASSIGNED_DIRECTORY } : WAITS
   }
   // The replica was created at a metadata.version that does not record directories. Its files may be in the offline
-  // directory, so it counts as lost.
+  // directory, so the replica counts as lost.
   if (assigned === ZERO_UUID && isAnyOffline) return LOST
   if (assigned === UNASSIGNED_DIRECTORY) return { kind: 'choose' }
   // The replica counts as lost if only the partial copy of an unfinished move exists, or if several directories have a

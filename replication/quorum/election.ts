@@ -1,7 +1,7 @@
-// Requesting and granting votes (KIP-595, KIP-996). Invariants: a node votes only once in an epoch, never for a
-// candidate with a shorter log, and never while its directory is empty, because it may have voted before it lost its
-// disk. At kraft.version 1 a node votes even if the voter set in its log lacks the node itself or the candidate,
-// because its log may be behind. The candidate counts only the votes of its own set of voters.
+// Requesting and granting votes (KIP-595, KIP-996). Invariants: a node votes only once in an epoch, and never for a
+// candidate with a shorter log. A node with an empty directory never votes, because it may have voted before it lost
+// its disk. At kraft.version 1 a node votes even if the voter set in its log lacks the node itself or the candidate,
+// because the node's log may be behind. The candidate counts only the votes of its own set of voters.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BrokerId, ZERO_UUID } from '../../protocol/types.ts'
 import { addressingError, heardOf } from './follower.ts'
@@ -33,8 +33,9 @@ export function onVoteRequested(context: StepContext, input: VoteRequested): voi
   const { quorum, effects } = context
   const errorCode = voteError(quorum, input)
   if (errorCode === ErrorCode.NONE && input.epoch > quorum.epoch) enterEpoch(context, input.epoch)
-  // A candidate at kraft.version 0 sends no directory id and identifies voters by node id alone. It would count this
-  // node's vote even if the node has a new directory and is not a voter, so only a voter may vote for it.
+  // A candidate at kraft.version 0 gets this node's vote only if this node is a voter. That candidate sends no
+  // directory id and identifies voters by node id alone. So it would count the vote even if this node has a new
+  // directory and is no longer a voter.
   const mayVote = input.voterDirectoryId !== ZERO_UUID || isSelfVoter(quorum)
   const isGranted =
     errorCode === ErrorCode.NONE &&
@@ -51,7 +52,7 @@ function voteError(
   if (quorum.role.kind === 'absent') return ErrorCode.BROKER_NOT_AVAILABLE
   if (candidateId === quorum.nodeId || lastOffset < 0 || lastOffsetEpoch < 0) return ErrorCode.INVALID_REQUEST
   // A vote request contains a new epoch, so the candidate's log cannot have records of that epoch. A pre-vote request
-  // contains the current epoch, and the log may have records of it.
+  // contains the current epoch, and the log may have records of the current epoch.
   if (lastOffsetEpoch > epoch || (lastOffsetEpoch === epoch && !isPreVote)) return ErrorCode.INVALID_REQUEST
   const errorCode = addressingError(quorum, candidateId, voterDirectoryId)
   if (errorCode !== ErrorCode.NONE) return errorCode
@@ -117,8 +118,8 @@ function onGranted(context: StepContext, role: Election & { kind: string }, from
 }
 
 /** Called when all voters have reported that their directories are empty. That means the cluster is starting for the
- *  first time, so this node may vote. It cannot have voted before a disk loss, because the candidate would have stored
- *  that epoch and would not be empty. */
+ *  first time, so this node may vote. This node cannot have voted and then lost its disk: the candidate would have
+ *  stored the epoch of that vote, so the candidate's directory would not be empty. */
 function becomeVoter({ quorum, at }: StepContext): void {
   quorum.isFresh = false
   quorum.leaderId = -1
@@ -142,7 +143,7 @@ function onRejected(context: StepContext, role: Election & { kind: string }, fro
   }
 }
 
-/** Repeats the vote requests when that is due, and ends the candidacy at its deadline. */
+/** Repeats the vote requests when they are due again, and ends the candidacy at its deadline. */
 export function onElectionTicked(context: StepContext, role: Election & { kind: string }): void {
   const { quorum, at } = context
   if (at.nowMs >= role.deadlineMs) {

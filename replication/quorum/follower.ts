@@ -26,8 +26,8 @@ export function heardOf(context: StepContext, epoch: LeaderEpoch, leaderId: Brok
   const { quorum } = context
   if (epoch < quorum.epoch) return
   if (epoch > quorum.epoch) enterEpoch(context, epoch)
-  // A leader or resigned leader of this epoch ignores the report, because an epoch has only one leader. So does a node
-  // that is not taking part in the quorum.
+  // A leader or resigned leader of this epoch ignores the report, because an epoch has only one leader. A node that is
+  // not taking part in the quorum ignores the report too.
   const { kind } = quorum.role
   if (kind === 'leader' || kind === 'resigned' || kind === 'absent') return
   // The leader need not be among the voters that this node knows, because this node's log may be behind.
@@ -54,8 +54,8 @@ function mayJoin({ quorum, at }: StepContext): boolean {
   return at.nowMs >= startedMs + 2 * timeouts.electionMs + CHECK_QUORUM_FACTOR * timeouts.fetchMs
 }
 
-/** Handles another node's report of the epoch and leader. If the report comes from the leader itself and says that it
- *  no longer leads, this node treats the leader as dead. */
+/** Handles another node's report of the epoch and leader. If the report comes from the leader itself and shows that the
+ *  leadership has ended, this node treats the leader as dead. */
 export function onLeaderTold(context: StepContext, { from, epoch, leaderId }: Input & { kind: 'leader-told' }): void {
   const { quorum } = context
   const isFromLeader = epoch === quorum.epoch && from === quorum.leaderId && from !== -1
@@ -64,8 +64,8 @@ export function onLeaderTold(context: StepContext, { from, epoch, leaderId }: In
   else if (epoch >= quorum.epoch) heardOf(context, epoch, leaderId)
   else if (quorum.isController && quorum.leaderId === -1 && leaderId !== -1 && quorum.role.kind !== 'candidate') {
     // A failed election has left this node in a later epoch than the leader's. Epochs never decrease, so the leader has
-    // to learn of the later epoch, but it does not contact nodes that are not voters. This node therefore sends it a
-    // pre-vote request, which carries the epoch.
+    // to learn of the later epoch, but the leader contacts only voters. This node therefore sends the leader a pre-vote
+    // request, which carries the epoch.
     askForVotes(context, [leaderId])
   }
 }
@@ -150,8 +150,8 @@ export function follow({ quorum, effects }: StepContext): void {
     quorum.highWatermark = to
     effects.push({ kind: 'advance-high-watermark', to })
   }
-  // Before it lost its disk, this node may have acknowledged records. Those that were committed are below `joinedAt`.
-  // Once the log is synced up to `joinedAt`, the node has them again and becomes a normal voter.
+  // Before it lost its disk, this node may have acknowledged records. The committed records among them are below
+  // `joinedAt`. Once the log is synced up to `joinedAt`, the node has those records again and becomes a normal voter.
   if (quorum.isFresh && role.joinedAt !== -1 && syncedEndOffset >= role.joinedAt) quorum.isFresh = false
 }
 

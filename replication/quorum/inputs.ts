@@ -1,13 +1,13 @@
 // Inputs and effects of the metadata quorum's step function. The caller of step() passes one input at a time. Before
-// the next input, it performs all effects of the previous one, in order. A `store` must be on the disk before the next
-// effect begins, because all later effects depend on the stored state.
+// the next input, the caller performs all effects of the previous input, in order. A `store` must be on the disk before
+// the next effect begins, because all later effects depend on the stored state.
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import type { VoterSet } from './voters.ts'
 
 /** The monotonic time of an input, and one random number for it. */
 export interface At {
   readonly nowMs: number
-  /** A random number, 0 <= chance < 1. Each call gets a new one. */
+  /** A random number, 0 <= chance < 1. Each call gets a new number. */
   readonly chance: number
 }
 
@@ -69,10 +69,10 @@ export type Input =
       readonly preferredSuccessors: readonly BrokerId[]
     }
   /** Another node has reported an epoch and its leader. `leaderId` is -1 if that node knows no leader. `from` is -1 if
-   *  the node's id is unknown because it was contacted by address only. */
+   *  the node's id is unknown because the node was contacted by address only. */
   | { readonly kind: 'leader-told'; readonly from: BrokerId; readonly epoch: LeaderEpoch; readonly leaderId: BrokerId }
-  /** The leader has responded to a Fetch or FetchSnapshot. `highWatermark` is the value in the response. It is -1 if
-   *  the response has no high watermark, or if it contains a diverging epoch or a snapshot. */
+  /** The leader has responded to a Fetch or FetchSnapshot. `highWatermark` is the value in the response. The value is
+   *  -1 if the response has no high watermark, or if the response contains a diverging epoch or a snapshot. */
   | {
       readonly kind: 'fetch-answered'
       readonly from: BrokerId
@@ -147,6 +147,6 @@ export type Effect =
   /** This node no longer leads `epoch`. Append nothing more, and serve no fetches. This effect comes before `store`,
    *  because it does not depend on the stored state. */
   | { readonly kind: 'resigned'; readonly epoch: LeaderEpoch }
-  /** Everything before this offset is committed. It is synced on this node or, if this node is the leader, on a
-   *  majority. Never decreases. */
+  /** Everything before this offset is committed. Those records are synced on this node or, if this node is the leader,
+   *  on a majority. The offset never decreases. */
   | { readonly kind: 'advance-high-watermark'; readonly to: Offset }

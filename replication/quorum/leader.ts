@@ -23,8 +23,8 @@ export type Leader = Role & { kind: 'leader' }
 export const OBSERVER_SESSION_MS = 300_000
 const OBSERVERS_MAX = 1000
 
-/** A leader that has removed itself from the voters resigns this long after the removal is committed. The delay lets it
- *  first send the RemoveRaftVoter response and the new high watermark. */
+/** A leader that has removed itself from the voters resigns this long after the removal is committed. The delay gives
+ *  the leader time to send the RemoveRaftVoter response and the new high watermark. */
 const HAND_OVER_MS = 20
 
 export function onFetched(context: StepContext, input: Input & { kind: 'fetched' }): void {
@@ -136,8 +136,8 @@ function beginAgain(context: StepContext, role: Leader): void {
   role.beginMs = at.nowMs + (isKnownToAll ? intervalMs : Math.min(intervalMs, backoffMs(context, role.begins)))
 }
 
-/** Ends the leadership. This node votes for no other candidate in this epoch. It asks the other voters to elect a new
- *  leader, preferably the voter with the most complete log. */
+/** Ends the leadership. This node votes for no other candidate in this epoch. This node also asks the other voters to
+ *  elect a new leader, preferably the voter with the most complete log. */
 export function resign({ quorum, at, effects }: StepContext): void {
   const { epoch, nodeId, role } = quorum
   if (role.kind !== 'leader') return
@@ -145,7 +145,8 @@ export function resign({ quorum, at, effects }: StepContext): void {
   const preferredSuccessors = others(quorum).sort((left, right) => endOf(right) - endOf(left))
   quorum.leaderId = -1
   quorum.votedId = nodeId
-  // A removed voter gets no BeginQuorumEpoch from the next leader, so it starts searching for the leader at once.
+  // A removed voter gets no BeginQuorumEpoch from the next leader, so the removed voter starts searching for the leader
+  // at once.
   const pauseMs = role.handOverMs === Infinity ? quorum.timeouts.electionMs * (1 + at.chance) : 0
   quorum.role = { kind: 'resigned', deadlineMs: at.nowMs + pauseMs }
   for (const to of others(quorum)) effects.push({ kind: 'send-end', to, epoch, preferredSuccessors })

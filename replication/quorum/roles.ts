@@ -1,7 +1,8 @@
 // How a node enters each role of the quorum, and how long it waits in that role (raft/.../QuorumState.java,
 // KafkaRaftClient.java). These functions change the state. After each step, step.ts compares the new state with the old
 // one, and derives what to do: end a leadership, write the quorum-state file, or follow a leader. Invariant: a process
-// leads an epoch only if it was a candidate in that epoch. So a restarted node does not continue its old leadership.
+// leads an epoch only if that same process was a candidate in that epoch. So a restarted node does not continue its old
+// leadership.
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { At, Effect } from './inputs.ts'
 import { type Election, isSelfVoter, newReplica, type Quorum, type Role } from './state.ts'
@@ -40,9 +41,9 @@ export function isStaticVoter(quorum: Quorum): boolean {
   return quorum.voterSet.kraftVersion === 0 && isSelfVoter(quorum)
 }
 
-/** Whether this node may become a candidate. A removed voter still may, until it knows that its removal is committed.
- *  Otherwise the quorum could stall: voters that lack the removal record may need this node's vote, and this node would
- *  refuse it because their logs are shorter. */
+/** Whether this node may become a candidate. A removed voter may still become a candidate until it knows that its
+ *  removal is committed. Otherwise the quorum could stall: voters that lack the removal record may need this node's
+ *  vote, and this node would refuse to vote for them because their logs are shorter. */
 function mayStand(quorum: Quorum): boolean {
   const { highWatermark, isController, isFresh, voterSet } = quorum
   if (isFresh || !isController) return false
@@ -208,7 +209,7 @@ function election(context: StepContext, losses: number): Election {
 }
 
 /** Sends each voter a Vote request for the current role. A node with an empty directory sends offset 0 and epoch 0 as
- *  the end of its log, so every node with records refuses its request. */
+ *  the end of its log, so every node with records refuses the request. */
 export function askForVotes({ quorum, effects }: StepContext, to: readonly BrokerId[]): void {
   const { epoch, isFresh, role } = quorum
   const lastOffset = isFresh ? 0 : quorum.logEndOffset

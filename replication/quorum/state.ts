@@ -1,6 +1,6 @@
 // The state of the metadata quorum on one node: epoch, leader, vote, role, and the end of the log. Only step() changes
-// it. The state changes before the effects are performed. For example, a node has a new role before the role is on the
-// disk. So the caller of step() must act on the effects, and may read this state only to report it.
+// this state. The state changes before the effects are performed. For example, a node has a new role before the role is
+// on the disk. So the caller of step() must act on the effects, and may read this state only for reporting.
 import { type BrokerId, type LeaderEpoch, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { findVoter, isOnlyVoter, type ReplicaKey, type VoterSet } from './voters.ts'
 
@@ -46,8 +46,8 @@ export interface Replica {
 export interface Election {
   readonly granting: Set<BrokerId>
   readonly rejecting: Set<BrokerId>
-  /** The time at which to repeat the vote requests. A candidate sends them again to voters that have not responded. A
-   *  node that requests pre-votes sends them again to all voters that have not granted a pre-vote. */
+  /** The time at which to repeat the vote requests. A candidate resends its requests to voters that have not responded.
+   *  A prospective node resends its requests to all voters that have not granted a pre-vote. */
   resendMs: number
   resends: number
   /** The time at which this node ends its candidacy. */
@@ -68,7 +68,7 @@ export type Role =
       /** The leader's high watermark in this epoch, -1 until the leader has reported one. */
       leaderHighWatermark: Offset
       /** Used only if this node's directory was empty: the first high watermark that the leader has reported in this
-       *  epoch. Once the log has reached it, the node is a normal voter. */
+       *  epoch. Once the log has reached this offset, the node is a normal voter. */
       joinedAt: Offset
     }
   /** Requests pre-votes (KIP-996). */
@@ -110,14 +110,14 @@ export interface Quorum extends ReplicaKey {
   /** -1 if the leader of this epoch is unknown. */
   leaderId: BrokerId
   /** The candidate that this node has voted for in this epoch, -1 for none. If the node may have voted but does not
-   *  know for which candidate, this is its own id, which keeps it from voting again in this epoch. */
+   *  know for which candidate, the value is the node's own id, which prevents a second vote in this epoch. */
   votedId: BrokerId
   /** The directory id of the candidate `votedId`, ZERO_UUID if it is unknown. */
   votedDirectoryId: Uuid
   role: Role
-  /** True if this node started with an empty directory. It may have lost its disk, together with votes that it cast and
-   *  records that it acknowledged. So it neither votes nor starts a candidacy until it has caught up with a leader, or
-   *  has learned that all voters are empty. */
+  /** True if this node started with an empty directory. The node may have lost its disk, together with votes that it
+   *  cast and records that it acknowledged. So the node neither votes nor starts a candidacy until it has caught up
+   *  with a leader, or has learned that the directories of all voters are empty. */
   isFresh: boolean
   /** Used only if this node started with an empty directory. Before losing its disk, the node may have voted in an
    *  election that is still running. That election ends at most two election timeouts after this process started.
@@ -140,7 +140,7 @@ export interface Quorum extends ReplicaKey {
   lastEpoch: LeaderEpoch
   syncedEndOffset: Offset
   /** This node knows that all records before this offset are committed. The node has also synced these records itself,
-   *  unless it is or was the leader. -1 if this process knows no such offset. Never decreases. */
+   *  unless it is or was the leader. -1 if this process knows no committed offset. Never decreases. */
   highWatermark: Offset
 }
 
@@ -193,7 +193,8 @@ export function isSelfVoter(quorum: Quorum): boolean {
 }
 
 /** The directory id that this node sends in its fetches. A node that is in the voter set but runs without the
- *  controller role cannot vote. It sends ZERO_UUID, so that the leader does not count it as a running voter. */
+ *  controller role cannot vote. That node sends ZERO_UUID, so that the leader does not count the node as a running
+ *  voter. */
 export function fetchingDirectory(quorum: Quorum): Uuid {
   return !quorum.isController && findVoter(quorum.voterSet.voters, quorum) ? ZERO_UUID : quorum.directoryId
 }
@@ -209,8 +210,8 @@ export function leaderHighWatermark(quorum: Quorum): Offset {
 }
 
 /** The high watermark for a Fetch response, -1 if it is unknown. A new leader sends -1 until a record of its own epoch
- *  is committed. Until then, its high watermark may be lower than one that the previous leader has already sent
- *  (LeaderState). */
+ *  is committed. Until then, the new leader's high watermark may be lower than a value that the previous leader has
+ *  already sent (LeaderState). */
 export function toldHighWatermark(quorum: Quorum): Offset {
   return quorum.role.kind === 'leader' ? quorum.role.highWatermark : -1
 }

@@ -1,7 +1,7 @@
 // The step function of the metadata quorum. It takes one input, changes the state of this node and returns effects
 // (raft/.../KafkaRaftClient.java, QuorumState.java with the table of transitions, KIP-595, KIP-853, KIP-996).
 // Invariant: votes and epochs are durable before they are used or sent, so `store` comes before all effects that depend
-// on it.
+// on the stored state.
 import { onElectionTicked, onVoteAnswered, onVoteRequested } from './election.ts'
 import {
   follow,
@@ -185,8 +185,8 @@ function isAttached(role: Role): boolean {
 /** Whether the quorum-state file must be written because it lacks the current epoch, vote or leader.
  *
  *  A node that started with an empty directory writes no file until it may vote, so that a restart still finds the
- *  directory empty. A node in the role 'absent' writes none either. No write is needed to clear the stored leader, or
- *  to add the node's vote for itself if the file already names it as the leader. */
+ *  directory empty. A node in the role 'absent' writes no file either. No write is needed to clear the stored leader,
+ *  or to add the node's vote for itself if the file already names this node as the leader. */
 function mustStore({ epoch, isFresh, leaderId, nodeId, role, stored, votedId }: Quorum): boolean {
   if (isFresh || role.kind === 'absent') return false
   if (stored === null || epoch !== stored.leaderEpoch) return true

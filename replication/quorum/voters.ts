@@ -1,8 +1,8 @@
 // The voters of the metadata quorum, and their history in the log (KIP-853). At kraft.version 0 the settings name the
-// voters, and a node id identifies a voter. At kraft.version 1 the log names them, and a voter is a node id together
-// with a directory id. So a node with a new disk counts as a different node, and is no longer a voter. Invariant: a
-// voter set takes effect when it is appended, not when it is committed, and truncating it from the log restores the
-// previous set.
+// voters, and a node id identifies a voter. At kraft.version 1 the log names the voters, and a voter is a node id
+// together with a directory id. So a node with a new disk counts as a different node, and is no longer a voter.
+// Invariant: a voter set takes effect when it is appended, not when it is committed, and the previous set applies again
+// if a truncation removes the new set.
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 
 export const KRAFT_VERSION = 'kraft.version'

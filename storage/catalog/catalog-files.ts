@@ -1,7 +1,7 @@
 // The checkpoint files of a log directory: recovery points, log start offsets, high watermarks, synced ends and cleaner
 // offsets of all logs. The synced end of a log is the offset below which all of its data is synced. The recovery points
-// and synced ends in the files are never higher than the actual ones: they are lowered durably before a log is
-// truncated, and removed before another log gets the same name.
+// and synced ends in the files are never higher than the actual values. To ensure this, the entries are lowered durably
+// before a log is truncated, and removed before another log gets the same name.
 import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
@@ -21,8 +21,8 @@ import { METADATA_TOPIC, partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
 
-/** A limit for the offsets that are written for a log during a truncation. The log itself still reports higher offsets
- *  until the truncation is complete. */
+/** While a log is being truncated, the offsets in its checkpoint entries are capped at this limit. The log itself still
+ *  reports higher offsets until the truncation is complete. */
 interface Cap {
   readonly to: Offset
   /** How many truncations of the log had been completed when this truncation began. */
@@ -61,7 +61,8 @@ export class CatalogFiles {
     this.#highWatermarks = highWatermarks
     this.#syncedEnds = syncedEnds
     this.#cleanerPoints = cleanerPoints
-    // Keep the recorded synced ends: if a log's directory is missing, they are the only evidence that the log existed.
+    // Keep the recorded synced ends: if a log's directory is missing, its synced end is the only evidence that the log
+    // existed.
     this.retain(syncedEnds.names())
   }
 
@@ -103,7 +104,7 @@ export class CatalogFiles {
   }
 
   /** Called before a new log is created. Throws if the checkpoint files show that this partition of the same topic
-   *  already had synced records, because a new log would assign their offsets again. This happens if the old log's
+   *  already had synced records, because a new log would assign the same offsets again. This happens if the old log's
    *  directory is missing, or if its partition.metadata is damaged and names another topic. */
   checkNothingLost(name: string, topicId: Uuid | null, found: Uuid | null | undefined): void {
     const entry = this.#syncedEnds.entry(name)
@@ -224,7 +225,7 @@ export class CatalogFiles {
   }
 
   /** Syncs the log directory, so that created and renamed entries in it are durable. Concurrent calls share one sync,
-   *  but never one that is already running, because a running sync may not cover the caller's changes. */
+   *  but never join a sync that is already running, because that sync may not cover the caller's changes. */
   syncDirectory(): Promise<void> {
     this.#nextDirectorySync ??= this.#directorySync.then(() => {
       this.#nextDirectorySync = null
@@ -238,8 +239,8 @@ export class CatalogFiles {
   #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
     const entries: OffsetEntry[] = []
     for (const [name, log] of logs) {
-      // Skip logs that are not on disk yet. `isUnmade` alone does not identify them, because it is also true while
-      // writes are paused for a move to another log directory.
+      // Skip logs that are not on disk yet. `isUnmade` alone is not enough to identify these logs, because the flag is
+      // also true while writes are paused for a move to another log directory.
       if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
       const { topic, partition } = log.topicPartition
       entries.push({ topic, partition, offset: offsetOf(log, name) })
@@ -251,9 +252,9 @@ export class CatalogFiles {
     return entries
   }
 
-  /** Caps an offset at the target of the log's running truncation, if there is one. The end of the truncation is
-   *  detected by the count of completed truncations. The log end offset would not do, because appends can restore its
-   *  old value. */
+  /** Caps an offset at the target of the log's running truncation, if a truncation is running. The end of the
+   *  truncation is detected by the count of completed truncations. The log end offset cannot be used for this, because
+   *  appends can raise it to its old value again. */
   #capped(log: Log, offset: Offset): Offset {
     const { name } = log
     const cap = this.#caps.get(name)

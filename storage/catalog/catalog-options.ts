@@ -10,7 +10,7 @@ import { TailCache } from '../log/tail-cache.ts'
 import type { FlushPolicy } from '../log/writer.ts'
 import type { OpenKeyStore } from './snapshot-cache.ts'
 
-/** The catalog reads a setting each time it needs it. Pass getters for settings that may change while the broker
+/** The catalog reads each setting again at every use. Pass getters for settings that may change while the broker
  *  runs. */
 export interface CatalogSettings {
   /** producer.id.expiration.ms */
@@ -73,7 +73,7 @@ export interface CatalogOptions {
   readonly isWithoutMetadata?: boolean
   readonly bootstrapCheckpoint: () => Uint8Array
   /** Directories outside of the log directory, preferably on other disks. The file that lists logs with a failed sync
-   *  is written there too, in case the failed disk does not accept it (suspects.ts). */
+   *  is also written to these directories, in case the failed disk refuses the write (suspects.ts). */
   readonly markPlaces?: readonly string[]
   readonly openKeyStore?: OpenKeyStore
   readonly onEvent: (level: 'info' | 'warn' | 'error', event: CatalogEvent, data: object) => void

@@ -1,4 +1,4 @@
-// Creates and connects the components of one log directory. catalog.ts and future-log.ts work with them.
+// Creates and connects the components of one log directory. catalog.ts and future-log.ts use these components.
 import path from 'node:path'
 import type { DiskSpace } from '../files/disk-space.ts'
 import type { Files } from '../files/files.ts'

@@ -46,7 +46,7 @@ export class Catalog {
   readonly #o: CatalogOptions
   readonly #home: LogDirectory
   readonly parts: CatalogParts
-  /** The paths of the copies of logs that are being moved here, by partition (future-log.ts). */
+  /** For each partition that is being moved to this directory, the path of the copy of its log (future-log.ts). */
   readonly futures: Map<string, string>
   /** Partition directories found at startup whose logs are not open yet. */
   readonly #unclaimed: Set<string>
@@ -206,7 +206,7 @@ export class Catalog {
     return this.#turns.isBusy(name) || this.parts.suspects.has(name) || this.parts.checkpoints.knows(name)
   }
 
-  /** Whether the partition has a directory here whose log is not open. */
+  /** Whether this log directory contains the partition's directory, and the partition's log is not open. */
   holdsUnopened(name: string): boolean {
     return this.#unclaimed.has(name) || this.#refused.has(name)
   }
@@ -215,7 +215,7 @@ export class Catalog {
     return log.state.options.diskSpace === this.diskSpace
   }
 
-  /** Called when an open log has moved to another catalog. Its old files stay until `remove`. */
+  /** Called when an open log has moved to another catalog. The log's old files stay until `remove` is called. */
   release(name: string): void {
     this.parts.logs.delete(name)
     this.#unclaimed.add(name)
@@ -254,9 +254,9 @@ export class Catalog {
     })
   }
 
-  /** Call this when all partitions of this broker are known from the metadata. The remaining directories belong to
-   *  deleted topics; they are renamed to `-stray` and kept, as in Kafka (LogManager.loadLog). Directories already
-   *  marked for deletion are deleted. */
+  /** Call this when all partitions of this broker are known from the metadata. Directories that none of these
+   *  partitions uses belong to deleted topics; they are renamed to `-stray` and kept, as in Kafka (LogManager.loadLog).
+   *  Directories already marked for deletion are deleted. */
   async setAsideStrays(isNeeded: (name: string) => boolean = () => false): Promise<void> {
     for (const leftover of this.#leftovers.splice(0)) this.parts.deletions.schedule(leftover, 0)
     for (const name of [...this.#unclaimed]) {
@@ -289,14 +289,14 @@ export class Catalog {
         await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
       }
     } finally {
-      // If a sync has failed, wait until that is recorded on disk, so that the next startup knows about it.
+      // If a sync has failed, wait until the failure is recorded on disk for the next startup.
       await this.parts.failure.settled()
       await this.snapshots.close()
     }
   }
 
-  /** Whether the shutdown may be marked as clean. After a clean shutdown, the next start takes the recovery point of
-   *  each log as its end. This is correct only if this process has opened every log, or if the previous shutdown was
+  /** Whether the shutdown may be marked as clean. After a clean shutdown, the next start assumes that each log ends at
+   *  its recovery point. This is correct only if this process has opened every log, or if the previous shutdown was
    *  clean too. */
   #mayCallItClean(): boolean {
     const unseen = [...this.#unclaimed].filter(name => parseDirectoryName(name)?.topic !== METADATA_TOPIC)
@@ -345,13 +345,13 @@ export class Catalog {
     this.#o.onEvent('error', 'log-corrupt', { directory: path.join(this.directory, name), err: error })
   }
 
-  /** The topic id of the partition's log, or null if its directory has none in partition.metadata. */
+  /** The topic id of the partition's log, or null if the partition has no partition.metadata with a topic id. */
   async topicIdOf(name: string): Promise<Uuid | null> {
     const open = this.parts.logs.get(name)
     return open ? open.state.options.topicId : await readTopicId(this.#o.files, path.join(this.directory, name))
   }
 
-  /** A unique path for a directory of the partition that is not in service (`-delete`, `-stray` or `-future`). */
+  /** A unique path for an out-of-service directory of the partition (`-delete`, `-stray` or `-future`). */
   pathFor(topicPartition: TopicPartition, fate: DirectoryFate): string {
     const uniqueHex = Buffer.from(this.#o.random.uuid(), 'base64url').toString('hex')
     return path.join(this.directory, fateName(topicPartition, fate, uniqueHex))

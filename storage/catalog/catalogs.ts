@@ -16,7 +16,7 @@ export type CatalogsOptions = CatalogOptions & DirectorySet
 export class Catalogs {
   /** The catalog that contains the metadata log. */
   readonly ofMetadata: Catalog
-  /** The catalogs for partitions, including those that have failed since the start. */
+  /** The catalogs that store partitions. The list includes catalogs that have failed since startup. */
   readonly members: Catalog[] = []
   /** The directories that could not be opened at the start, with the error. Their ids are unknown. */
   readonly unopened = new Map<string, MoldauError>()
@@ -108,7 +108,7 @@ export class Catalogs {
   }
 
   /** Writes the cluster id of the metadata directory durably to the other directories. Must be called before partitions
-   *  are created in them. */
+   *  are created in those directories. */
   async shareClusterId(): Promise<void> {
     const { clusterId } = this
     if (clusterId !== null) for (const each of this.online) await each.adoptClusterId(clusterId)
@@ -178,7 +178,7 @@ export class Catalogs {
     }
   }
 
-  /** Closes all directories, even if one of them fails. */
+  /** Closes all directories, even if closing one of them fails. */
   async close(o: { brokerEpoch: number }): Promise<void> {
     const results = await Promise.allSettled(this.#all.map(each => each.close(o)))
     for (const each of results) if (each.status === 'rejected') throw each.reason

@@ -1,6 +1,6 @@
 // Parses and formats the small files of a log directory and its partitions: offset checkpoints (CheckpointFile.java),
-// meta.properties, partition.metadata and .kafka_cleanshutdown. They are written atomically. A parse error names the
-// file and the line, and the caller decides how to handle it.
+// meta.properties, partition.metadata and .kafka_cleanshutdown. These files are written atomically. A parse error names
+// the file and the line, and the caller decides how to handle it.
 import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
@@ -21,8 +21,8 @@ const UUID = /^[A-Za-z0-9_-]{22}$/
 
 export interface OffsetEntry extends TopicPartition {
   readonly offset: Offset
-  /** Present only in the SYNCED_ENDS file. It keeps the entry of a deleted topic from being applied to a new topic with
-   *  the same name. */
+  /** Present only in the SYNCED_ENDS file. The topic id prevents the entry of a deleted topic from being applied to a
+   *  new topic with the same name. */
   readonly topicId?: Uuid
   /** The active segment when the entry was written. Present only together with a topic id. */
   readonly active?: ActiveSegment
@@ -39,7 +39,8 @@ export function formatOffsets(entries: readonly OffsetEntry[]): string {
   return text
 }
 
-/** A file that was created but not written yet has no version or count. Such a file yields no entries, as in Kafka. */
+/** A file that was created but not written yet has no version or count. An empty file yields no entries, as in
+ *  Kafka. */
 export function parseOffsets(text: string, file: string): OffsetEntry[] {
   const lines = text.split(/\r?\n/)
   if (lines.at(-1) === '') lines.pop()
@@ -118,8 +119,8 @@ export function formatPartitionMetadata(topicId: Uuid): string {
   return `version: 0\ntopic_id: ${topicId}`
 }
 
-/** Throws ERR_LOG_CORRUPT for an invalid partition.metadata. That code affects only this log, whose topic id is then
- *  unknown, and not the whole directory. */
+/** Throws ERR_LOG_CORRUPT for an invalid partition.metadata. The log's topic id is then unknown. This error affects
+ *  only this log, not the whole log directory. */
 export function parsePartitionMetadata(text: string, file: string): Uuid {
   const [first, second] = text.split(/\r?\n/)
   const refuse = (line: number, what: string) => new MoldauError('ERR_LOG_CORRUPT', `${file}, line ${line}: ${what}`)
@@ -145,7 +146,7 @@ export function formatCleanShutdown(brokerEpoch: number): string {
   return `{"version":0,"brokerEpoch":${brokerEpoch}}`
 }
 
-/** The broker epoch of the process that was shut down cleanly. It is -1 if an older Kafka has left an empty file
+/** The broker epoch of the process that was shut down cleanly. The epoch is -1 if an older Kafka has left an empty file
  *  (CleanShutdownFileHandler.java). */
 export function parseCleanShutdown(text: string): number {
   try {

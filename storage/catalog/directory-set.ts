@@ -77,7 +77,7 @@ export async function checkDirectories(
     throw new MoldauError(
       'ERR_WRONG_DIRECTORY',
       `log directory ${first.directory}: it has no readable metadata, but ${used.directory} holds partitions, ` +
-        'and no other node has their metadata'
+        'and no other node has the metadata of those partitions'
     )
   }
   return clusterId

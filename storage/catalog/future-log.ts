@@ -1,7 +1,8 @@
 // Moves a running log to another log directory (KIP-113). Its files are copied to a directory with the suffix
-// `-future`. While the last bytes are copied, the log's writes are paused: it accepts batches, but only queues them.
-// Then the copy is renamed to the partition's name, the original is renamed for deletion, and the queued batches are
-// written to the copy. So after a crash, every directory with the partition's name contains all acknowledged records.
+// `-future`. While the last bytes are copied, the log's writes are paused: the log accepts batches, but only queues
+// them. Then the copy is renamed to the partition's name, the original is renamed for deletion, and the queued batches
+// are written to the copy. So after a crash, every directory with the partition's name contains all acknowledged
+// records.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
@@ -14,8 +15,8 @@ import { partitionName } from './partition-names.ts'
 
 /** The log is copied in rounds. The copy counts as caught up when a round has copied at most this many bytes. */
 const CAUGHT_UP_BYTES = 4 * 1024 * 1024
-/** Under heavy load, rounds may never get as small as CAUGHT_UP_BYTES. Once they stop shrinking, a round of at most
- *  this size also counts as caught up. */
+/** Under heavy load, rounds may never get as small as CAUGHT_UP_BYTES. Once the rounds stop shrinking, a round of at
+ *  most this size also counts as caught up. */
 const STEADY_BYTES = 64 * 1024 * 1024
 
 export class FutureLog {
@@ -35,7 +36,8 @@ export class FutureLog {
     this.copy = new LogCopy(log.state, this.#directory)
   }
 
-  /** Durably creates the empty directory of the copy. From now on, a restart finds the move and begins it again. */
+  /** Durably creates the empty directory of the copy. From now on, a restart finds the move and starts copying
+   *  again. */
   create(): Promise<void> {
     return this.#onTarget(async () => {
       await this.#target.remove(this.#log.topicPartition, 'stray')
@@ -48,7 +50,7 @@ export class FutureLog {
   /** Copies the log, and then replaces it by the copy. `beforeSwitch` is called when the copy has caught up. If the
    *  promise rejects, the log is still in its old directory. */
   async move(pace: Pace, beforeSwitch: () => Promise<void>): Promise<void> {
-    // Pause compaction of this log during the move, because it would replace segments that are already copied.
+    // Pause compaction of this log during the move, because compaction would replace segments that are already copied.
     const cleaners = [this.#source.cleaner, this.#target.cleaner]
     try {
       for (const cleaner of cleaners) await cleaner.pause(this.#log)
@@ -82,7 +84,7 @@ export class FutureLog {
   async #trySwitch(pace: Pace): Promise<boolean> {
     const log = this.#log.state
     const { first } = log.segments
-    // This also waits for the last sync of segments that retention has removed.
+    // The checkpoint also waits for the last sync of segments that retention has removed.
     await checkpoint(log)
     await this.#catchUp(pace)
     await checkpointsIdle(log)
@@ -97,11 +99,11 @@ export class FutureLog {
         log.options = options
       })
     })
-    // If the log start offset changes during the switch, delay recording it until the switch is over, so that it goes
-    // to the checkpoint file of the right log directory.
+    // If the log start offset changes during the switch, record the new offset only after the switch, so that the
+    // offset goes to the checkpoint file of the right log directory.
     log.options = { ...options, recordLogStart: () => held.then(() => log.options.recordLogStart?.()) }
     await held
-    // Start the syncs that became due while writes were paused. If they fail, the writer reports that itself.
+    // Start the syncs that became due while writes were paused. If a sync fails, the writer reports the failure.
     log.writer.flush().catch(() => {})
     await switched
     return this.#target.owns(this.#log)
@@ -132,8 +134,8 @@ export class FutureLog {
     try {
       await checkpoints.syncDirectory()
     } catch (error) {
-      // The rename may or may not be durable, so it is unknown which directory the next startup will use. Keep both,
-      // and take the log offline so that neither gets more records.
+      // The rename may or may not be durable, so it is unknown which directory the next startup will use. Keep both
+      // directories, and take the log offline so that neither directory gets more records.
       this.#source.refuse(this.#name, asFailure(error))
       log.state.writer.fail(error, 'sync')
       return await failure.lose(asFailure(error))

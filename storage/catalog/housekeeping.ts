@@ -12,8 +12,8 @@ import type { CatalogFiles } from './catalog-files.ts'
 import type { CatalogSettings } from './catalog-options.ts'
 import { METADATA_TOPIC, partitionName } from './partition-names.ts'
 
-/** The delay before the recovery points are written to their file, when a log advances its recovery point between two
- *  periodic checkpoints. */
+/** If a log advances its recovery point between two periodic checkpoints, the recovery points are written to their file
+ *  after this delay. */
 const RECORD_MS = 500
 /** The number of logs to process before yielding to the event loop. */
 const SLICE = 256

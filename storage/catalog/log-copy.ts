@@ -13,7 +13,7 @@ const CHUNK_BYTES = 1024 * 1024
 /** The copy is synced after this many bytes, because one long sync would delay the other logs of its disk. */
 const SYNC_BYTES = 16 * CHUNK_BYTES
 
-/** Called before each chunk is copied. It can delay the copy to throttle it, or reject to abort it. */
+/** Called before each chunk is copied. A delay in this function throttles the copy, and a rejection aborts the copy. */
 export type Pace = (bytes: number) => Promise<void>
 
 const UNPACED: Pace = () => Promise.resolve()
@@ -75,7 +75,7 @@ export class LogCopy {
     return bytes
   }
 
-  /** Copies the rest. The whole copy is durable when the promise resolves. */
+  /** Copies everything that earlier rounds have not copied. The whole copy is durable when the promise resolves. */
   async finish(): Promise<void> {
     await this.#copySegments(UNPACED)
     const names = await this.#smallFiles()
@@ -101,7 +101,7 @@ export class LogCopy {
       try {
         await this.#extend(nameOf(segment), segment.writtenBytes, pace)
       } catch (error) {
-        // Ignore the read error if retention or a truncation has removed the bytes meanwhile. That cannot be the cause
+        // Ignore the read error if retention or a truncation has removed the bytes meanwhile. No bytes can be removed
         // while the move has paused the log's writes (`isUnmade`).
         const isRemoved = this.isOutdated || segment.baseOffset < this.#log.segments.first.baseOffset
         if (!isFailure(error, 'ERR_LOG_CORRUPT') || !isRemoved || this.#log.isUnmade) throw error
@@ -110,7 +110,7 @@ export class LogCopy {
     return bytes
   }
 
-  /** Appends the missing bytes of a file, up to position `end`, to its copy, and syncs the copy. */
+  /** Extends the copy of a file up to position `end`, and syncs the copy. */
   async #extend(name: string, end: number, pace: Pace): Promise<void> {
     const files = this.#files
     let position = Math.min(this.#copied.get(name) ?? 0, end)

@@ -60,7 +60,7 @@ export interface LogDirectory {
   adopt(clusterId: Uuid): Promise<void>
 }
 
-/** Creates and formats the directory if it is missing or empty, locks it, and checks its owner. */
+/** Locks the directory and checks its owner. A missing or empty directory is created and formatted. */
 export async function openLogDirectory(o: LogDirectoryOptions): Promise<LogDirectory> {
   const directory = path.resolve(o.directory)
   const store = await lock(o, directory)
@@ -83,8 +83,8 @@ function opened(home: Omit<LogDirectory, 'adopt'> & { readonly meta: MetaPropert
   return { ...home, adopt: async clusterId => refuseOtherCluster(home.path, home.meta.clusterId, clusterId) }
 }
 
-/** Returns the id of a directory that cannot be formatted yet, and stores a new id at once. The id must survive a
- *  restart, because it is part of the name of the file that records failed syncs (suspects.ts). */
+/** Returns the id of a directory that cannot be formatted yet, and stores the id at once if it is new. The id must
+ *  survive a restart, because it is part of the name of the file that records failed syncs (suspects.ts). */
 async function pendingId(o: LogDirectoryOptions, directory: string): Promise<Uuid> {
   const file = path.join(directory, PENDING_ID)
   const text = (await o.files.readFile(file))?.toString('utf8') ?? ''
@@ -142,8 +142,8 @@ export async function formatAhead(
   }
 }
 
-/** Reads and deletes the clean-shutdown file, so that the next start does not find it if this process crashes. Returns
- *  null if there is no such file (LogManager.loadLogs). */
+/** Reads and deletes the clean-shutdown file, so that the next start does not find the file if this process crashes.
+ *  Returns null if there is no such file (LogManager.loadLogs). */
 export async function takeCleanShutdown(files: Files, directory: string): Promise<{ brokerEpoch: number } | null> {
   const file = path.join(directory, CLEAN_SHUTDOWN)
   const bytes = await files.readFile(file)
@@ -188,7 +188,8 @@ function removedAtClose(store: KeyStore, files: Files, directory: string): KeySt
   return { ...store, close }
 }
 
-/** True if the directory holds no log yet, at most the files that formatting writes. `names` are its entries. */
+/** True if the directory holds no log yet, at most the files that formatting writes. `names` are the directory's
+ *  entries. */
 export async function holdsNoLog(files: Files, directory: string, names: readonly string[]): Promise<boolean> {
   const [first, second] = takeStock(names).partitions
   if (first === undefined) return true
@@ -241,8 +242,8 @@ function refuseOtherCluster(directory: string, own: string, other: string): void
   )
 }
 
-/** Writes meta.properties last, so its existence proves that formatting is complete. If the directory was written by
- *  Kafka before 3.7, only the missing directory id is added. */
+/** Writes meta.properties last, so that the file's existence proves that formatting is complete. If the directory was
+ *  written by Kafka before 3.7, only the missing directory id is added. */
 async function format(
   o: Omit<LogDirectoryOptions, 'openKeyStore'>,
   directory: string,

@@ -1,7 +1,7 @@
 // Opens logs for the catalog. Passes three things to each log: the components that all logs share, the offsets of the
 // log from the checkpoint files, and callbacks for failures. A log without data on the disk is opened without disk
 // access. Its directory and partition.metadata are created durably before the first batch is written (LogOptions.make).
-// If no batch is ever written, they are not created.
+// If no batch is ever written, the directory is never created.
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
@@ -17,7 +17,7 @@ import type { Suspects } from './suspects.ts'
 
 /** Number of directories that are created concurrently. */
 const MADE_AT_ONCE = 16
-/** Number of recovered logs that are synced concurrently. Each uses up to two threads, and some threads must remain
+/** Number of recovered logs that are synced concurrently. Each log uses up to two threads, and some threads must remain
  *  free for appends and for the metadata log. */
 const SYNCED_AT_ONCE = 6
 

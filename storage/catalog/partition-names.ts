@@ -11,9 +11,9 @@ export { METADATA_TOPIC, partitionName } from '../log/partition-name.ts'
 const NAME_MAX = 255
 const NO_HEX = '0'.repeat(32)
 
-/** The directory with the empty key store that locks a log directory which has no metadata log. It is removed at a
- *  clean shutdown. It is named like a deleted partition, so that Kafka deletes a leftover: Kafka refuses to start if a
- *  directory's name is not a partition name. */
+/** The directory with an empty key store, used to lock a log directory that has no metadata log. A clean shutdown
+ *  removes this directory. Its name is that of a deleted partition, so that Kafka deletes the directory if a crash
+ *  leaves it behind. Kafka refuses to start if a directory's name is not a partition name. */
 export const LOCK_DIRECTORY: string = `moldau-lock-0.${NO_HEX}-delete`
 
 export type DirectoryFate = 'delete' | 'stray' | 'future'

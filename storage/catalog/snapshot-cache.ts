@@ -53,7 +53,7 @@ export class SnapshotCache {
     }
   }
 
-  /** Encodes the value immediately, and writes it later together with others. */
+  /** Encodes the value immediately, and writes it later together with other values. */
   put(key: string, value: unknown): void {
     const packed = this.#packr.pack(value)
     const bytes = Buffer.allocUnsafe(CHECKSUM_BYTES + packed.length)
@@ -111,13 +111,13 @@ export class SnapshotCache {
   }
 }
 
-/** The directories whose store this process has open. This check must come before LevelDB's own check for a second
- *  open, which opens and closes the lock file again. That would release the lock, because POSIX drops all of a
- *  process's locks on a file when the process closes any descriptor of it. */
+/** The directories whose store this process has open. This set must be checked before LevelDB is asked to open a store
+ *  a second time. LevelDB would open and close the lock file again. That would release the lock, because POSIX drops
+ *  all of a process's locks on a file when the process closes any descriptor of it. */
 const held = new Set<string>()
 
-/** The store on disk. Its LOCK file is a hard link to `lockFile`. Kafka locks this file too, so moldau and Kafka cannot
- *  use the directory at the same time. */
+/** The store on disk. Its LOCK file is a hard link to `lockFile`. Kafka locks `lockFile` too, so moldau and Kafka
+ *  cannot use the directory at the same time. */
 export const openLevelStore: OpenKeyStore = async (directory, lockFile) => {
   if (held.has(directory)) throw locked(lockFile)
   held.add(directory)

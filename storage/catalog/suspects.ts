@@ -2,17 +2,17 @@
 // that is not on the disk, and a later sync would wrongly report that data as durable. So the next start copies
 // everything beyond the recovery point of a marked log to new files. When the copies are durable, the mark is removed.
 //
-// The marks are stored in one file, which is written to every configured directory, because the failed disk may not
-// accept it. Its name contains the id of the log directory, because several log directories may use the same places. If
-// the file cannot be written anywhere, for example because the disk is full, an empty file is created instead, which
-// needs no free disk block. The empty file marks all logs of the directory.
+// The marks are stored in one file, which is written to every configured directory, because the failed disk may refuse
+// the write. The file's name contains the id of the log directory, because several log directories may use the same
+// configured directories. If the file cannot be written anywhere, for example because the disk is full, an empty file
+// is created instead, which needs no free disk block. The empty file marks all logs of the directory.
 import path from 'node:path'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 export interface Suspect extends TopicPartition {
-  /** The log's synced end offset at the time of the failure. Data beyond it may be lost. */
+  /** The log's synced end offset at the time of the failure. Data beyond this offset may be lost. */
   readonly durableEndOffset: Offset
   readonly reason: string
 }

@@ -1,12 +1,12 @@
-// Combines events about many partitions of a topic into one log event with the number of partitions, because a topic
-// may have thousands. The log event is emitted one second after the last partition was reported.
+// Combines events about many partitions of a topic into one logged event that counts the partitions, because a topic
+// may have thousands of them. The event is logged one second after the last partition was reported.
 import type { StorageClock } from '../files/storage-clock.ts'
 
 const QUIET_MS = 1000
 
 interface Count {
   partitions: number
-  /** Extra fields of the log event, taken from the first partition that was reported. */
+  /** Extra fields of the logged event, taken from the first partition that was reported. */
   readonly data: object
 }
 
@@ -29,7 +29,7 @@ export class TopicCounts {
     this.#timer = this.#clock.after(QUIET_MS, () => this.flush())
   }
 
-  /** Emits the pending log events. */
+  /** Passes the pending events to the logger. */
   flush(): void {
     this.#timer?.cancel()
     this.#timer = null

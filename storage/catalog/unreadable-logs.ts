@@ -1,5 +1,5 @@
-// The open logs from which a read has failed. They stay open, because other parts of them may be readable.
-// broker/partitions/damaged-logs.ts decides how to repair them, because it knows the other replicas.
+// The open logs from which a read has failed. Each of these logs stays open, because other parts of it may be readable.
+// The repair is decided in broker/partitions/damaged-logs.ts, which knows the other replicas.
 import type { MoldauError } from '../../protocol/failure.ts'
 
 /** Error codes of temporary shortages, which do not indicate a damaged disk. */

@@ -1,4 +1,4 @@
-// Watches the free space of a log directory with the catalog's settings, and reports changes as log events.
+// Watches the free space of a log directory, using the catalog's settings, and reports changes to the logger.
 import { DiskSpace } from '../files/disk-space.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 

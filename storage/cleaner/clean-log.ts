@@ -172,8 +172,8 @@ class Round {
       const isChanged = await this.#copy(group, cleaned)
       this.bytesKept += cleaned.sizeInBytes
       if (isChanged) {
-        // Delete the producer snapshots from before the removed markers. A recovery that started from one would never
-        // see those transactions end.
+        // Delete the producer snapshots that are older than the removed markers. A recovery that started from one of
+        // those snapshots would never see the markers' transactions end.
         await this.#log.snapshots.deleteBelow(this.#compaction.removedMarkerOffset + 1)
         await cleaned.finish()
         // If the group could not be replaced, abandon the compaction. Continuing could remove a tombstone in a later
@@ -189,7 +189,7 @@ class Round {
   }
 
   /** Copies the records that survive compaction from a group of segments. Returns true if the copy differs from the
-   *  original. The last batch is always kept, even if it becomes empty. Otherwise there could be a gap between
+   *  original. The last batch is always kept, even if it becomes empty. Without that batch there could be a gap between
    *  segments, which recovery would mistake for an incomplete write. (Kafka keeps only the batch that ends at the high
    *  watermark, and accepts gaps.) consumer-read.ts moves consumers past these empty batches. */
   async #copy(group: Segment[], cleaned: CleanedSegment): Promise<boolean> {
@@ -216,7 +216,7 @@ class Round {
   /** Yields the verified batches of a segment from a position on. Other work can run between two batches. */
   async *#batchesOf(segment: Segment, from: number): AsyncGenerator<FoundBatch, void, undefined> {
     const { files, openFiles } = this.#log.options
-    // A deleted segment must not be opened, because that would create its file again.
+    // A deleted segment must not be opened, because opening would create the segment's file again.
     if (this.#isOvertaken || this.#log.segments.indexOf(segment) < 0) throw abandoned()
     const { segments, logEndOffset } = this.#log
     const end = segments.at(segments.indexOf(segment) + 1)?.baseOffset ?? logEndOffset

@@ -1,5 +1,5 @@
-// A compacted segment that replaces one or more others. It is written with the suffix `.cleaned`, synced, renamed to
-// `.swap`, and renamed to its final name after the old segments are marked as deleted. The directory is synced after
+// A compacted segment that replaces one or more old segments. It is written with the suffix `.cleaned`, synced, renamed
+// to `.swap`, and renamed to its final name after the old segments are marked as deleted. The directory is synced after
 // each step, so a crash at any moment leaves either the old segments or the new one (leftovers.ts).
 import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, maxTimestamp } from '../../protocol/records/batch.ts'
@@ -83,9 +83,9 @@ export class CleanedSegment {
     await files.syncDirectory(this.#directory)
   }
 
-  /** Replaces the group by this segment. If retention has removed a part of the group, changes nothing and returns
-   *  false. Throws `abandoned` if the log was closed, moved or truncated. Any other failure takes the log offline,
-   *  because the replacement cannot be undone. */
+  /** Replaces the group by this segment. Returns false without any change if retention has removed a part of the group.
+   *  Throws `abandoned` if the log was closed, moved or truncated. Any other failure takes the log offline, because the
+   *  replacement cannot be undone. */
   async replace(group: readonly Segment[]): Promise<boolean> {
     this.#check()
     if (this.#placeOf(group) < 0) return false
@@ -117,8 +117,9 @@ export class CleanedSegment {
     this.#checkPlace()
     const index = this.#placeOf(group)
     if (index < 0) {
-      // Retention has removed part of the group, so the copy will be discarded. Rename it back first: a crash while
-      // `.swap` files are being deleted could leave an index that recovery would install over an old segment's index.
+      // Retention has removed part of the group, so the copy will be discarded. Rename the copy back to `.cleaned`
+      // first: a crash while `.swap` files are being deleted could leave an index that recovery would install over an
+      // old segment's index.
       this.#rename('swap', 'cleaned')
       await files.syncDirectory(this.#directory)
       return false
@@ -161,8 +162,8 @@ export class CleanedSegment {
     if (isCutSince(this.#log, this.#cuts)) throw abandoned()
   }
 
-  /** Throws `abandoned` if the log was closed or moved. Unlike #check, it ignores truncations, because a truncation
-   *  that begins during the swap waits for the swap to finish. */
+  /** Throws `abandoned` if the log was closed or moved. Unlike #check, this method ignores truncations, because a
+   *  truncation that begins during the swap waits for the swap to finish. */
   #checkPlace(): void {
     if (this.#isGone) throw abandoned()
   }

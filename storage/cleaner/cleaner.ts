@@ -1,6 +1,6 @@
 // Chooses which log to compact next. Logs are compacted one at a time, the log with the highest dirty ratio first. When
-// no log needs compaction, the cleaner pauses. A log that cannot be compacted does not stop the others: it is retried
-// after a delay, and its last error stays visible. Settings and choice follow Kafka (LogCleaner.java,
+// no log needs compaction, the cleaner pauses. A log that cannot be compacted does not block other logs: its compaction
+// is retried after a delay, and its last error stays visible. Settings and choice follow Kafka (LogCleaner.java,
 // LogCleanerManager.java).
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
@@ -12,7 +12,7 @@ import { type CleanResult, cleanLog, viewOf } from './clean-log.ts'
 import { type Cleanable, cleanableOf } from './compaction.ts'
 import { OffsetMap } from './offset-map.ts'
 
-/** The cleaner reads a setting each time it needs it. Pass getters for settings that may change while the broker
+/** The cleaner reads each setting again at every use. Pass getters for settings that may change while the broker
  *  runs. */
 export interface CleanerSettings {
   /** log.cleaner.enable */

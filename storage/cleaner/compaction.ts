@@ -60,7 +60,8 @@ export interface Cleanable {
 }
 
 /** Determines which part of the log can be compacted, like Kafka's LogCleanerManager.cleanableOffsets and LogToClean.
- *  `recorded` is the offset at which the last compaction ended. It is ignored if it lies outside of the log. */
+ *  `recorded` is the offset at which the last compaction ended. That offset is ignored if it lies outside of the
+ *  log. */
 export function cleanableOf(
   log: LogView,
   recorded: Offset | undefined,
@@ -143,8 +144,8 @@ export interface CompactionRules {
 }
 
 /** Whether a batch must be kept even if all its records are removed, because producer state is rebuilt from its header.
- *  That applies to the last batch of a known producer, which has its last sequence number. It also applies to a marker
- *  with the producer's current epoch, if the producer has written no batch in that epoch. */
+ *  True for the last batch of a known producer, because that batch has the producer's last sequence number. Also true
+ *  for a marker with the producer's current epoch, if the producer has written no batch in that epoch. */
 export function holdsProducerState(producers: ProducerStates, buffer: Buffer, at: number): boolean {
   const state = producers.get(producerId(buffer, at))
   if (state === undefined) return false

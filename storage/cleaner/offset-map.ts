@@ -1,7 +1,7 @@
 // Maps each key in a part of a log to its newest offset, in limited memory (OffsetMap in Kafka's log cleaner). The map
 // stores 16 bytes of a key's SHA-256 instead of the key. A collision would lose a record, but with SHA-256 clients
-// cannot construct one. An entry takes 24 bytes outside the JavaScript heap. A large map consists of shards, which grow
-// one at a time, so that growing does not block the event loop for long.
+// cannot construct a collision. An entry takes 24 bytes outside the JavaScript heap. A large map consists of shards,
+// which grow one at a time, so that growing does not block the event loop for long.
 import { hash } from 'node:crypto'
 import type { Offset } from '../../protocol/types.ts'
 

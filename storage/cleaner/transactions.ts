@@ -1,7 +1,7 @@
-// Compaction of transactions, without I/O (CleanedTransactionMetadata.java). Committed records are compacted like all
-// others, and aborted records are removed. A marker and its entry in the index of aborted transactions are kept if this
-// compaction has seen any batch of the transaction. Empty batches count, and so do batches that this compaction
-// removes.
+// Compaction of transactions, without I/O (CleanedTransactionMetadata.java). Committed records are compacted like
+// non-transactional records, and aborted records are removed. A marker and its entry in the index of aborted
+// transactions are kept if this compaction has seen any batch of the transaction. Empty batches count, and so do
+// batches that this compaction removes.
 import {
   baseOffset,
   isControl,
@@ -43,8 +43,8 @@ export class TransactionCompaction {
     const rules = this.#rules
     if (!isTransactional(buffer, at)) return { batch: compactBatch(buffer, at, rules, keepsEmpty), aborted: null }
     const original = buffer.subarray(at, at + sizeInBytes(buffer, at))
-    // The last segment may extend beyond the range being compacted. Transactions may still be open there, so those
-    // batches are kept unchanged.
+    // The last segment may extend beyond the range being compacted. Transactions may still be open there, so batches
+    // beyond the range are kept unchanged.
     const isBeyond = baseOffset(buffer, at) > rules.map.latestOffset
     if (isControl(buffer, at)) {
       const hasBatches = recordCount(buffer, at) > 0 && this.#withBatches.delete(producerId(buffer, at))

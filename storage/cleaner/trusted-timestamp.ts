@@ -1,7 +1,7 @@
 // Verifies the age of segments before retention deletes them, because a wrong timestamp would delete records too early
 // on all replicas. The known timestamps can be wrong for two reasons. First, the time index has no checksum. Second,
 // moldau up to 0.1 stored the timestamps that clients sent in batch headers, even if they were wrong. This replica may
-// have copied such batches from its leader.
+// have copied batches with wrong timestamps from its leader.
 import { isFailure } from '../../protocol/failure.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -23,12 +23,12 @@ import { matchesBatch } from '../log/trusted-time-entry.ts'
 
 /** The number of bytes to decompress and check before yielding to the event loop. */
 const SLICE_BYTES = 64 * 1024
-/** A batch that decompresses to more bytes than this is not checked, because that would block the event loop. The time
- *  of the segment's last write is used as the batch's timestamp instead. */
+/** A batch that decompresses to more bytes than this is not checked, because checking it would block the event loop.
+ *  The time of the segment's last write is used as the batch's timestamp instead. */
 const DECOMPRESSED_BYTES = 4 * 1024 * 1024
 
 /** Verifies the segments that look older than retention.ms, beginning with the oldest, and corrects their timestamps.
- *  Call it before deleteOldSegments, because that function does not delete unverified segments by age. */
+ *  Call this function before deleteOldSegments, which does not delete unverified segments by age. */
 export async function checkAges({ state: log }: Log, highWatermark: Offset, nowMs: TimestampMs): Promise<void> {
   for (const segment of [...log.segments]) {
     const next = log.segments.at(log.segments.indexOf(segment) + 1)
@@ -62,8 +62,8 @@ async function isSettled(log: LogState, segment: Segment, nowMs: TimestampMs): P
 
 /** A shortcut that avoids reading the whole segment: returns true if the file's modification time is older than
  *  retention.ms and the segment's largest timestamp is confirmed. Records are normally older than the last write to
- *  their file, unless they have timestamps in the future. To catch those, the largest timestamp in the time index is
- *  compared with the batch that it points to. */
+ *  their file, unless they have timestamps in the future. To detect future timestamps, the largest timestamp in the
+ *  time index is compared with the batch to which its index entry points. */
 async function isOldByItsFile(log: LogState, segment: Segment, nowMs: TimestampMs): Promise<boolean> {
   const { files } = log.options
   const stat = await files.stat(segment.file.path)

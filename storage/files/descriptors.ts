@@ -1,5 +1,6 @@
-// Divides the file descriptors of the process (ulimit -n) between log files and connections. The rest stays free for
-// files that are open only briefly: checkpoints, directories during a sync, and the files of the snapshot cache.
+// Divides the file descriptors of the process (ulimit -n) between log files and connections. The remaining descriptors
+// stay free for files that are open only briefly: checkpoints, directories during a sync, and the files of the snapshot
+// cache.
 
 /** If the process may open fewer files than this, a busy broker may refuse connections, or close and reopen log files
  *  all the time. */

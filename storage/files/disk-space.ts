@@ -1,8 +1,8 @@
 // Detects that the disk has less free space than its reserve (moldau.disk.reserve.bytes). The broker then refuses
-// records from clients before they get an offset. It continues to write its own records, to read and to delete (rule 8
-// in storage/README.md). Free space is queried at most once a second and only while clients append, so an idle broker
-// makes no system calls. The next query is made earlier if a large part of the free space has been appended, because a
-// fast client can fill more than the reserve within a second.
+// records from clients before they get an offset. The broker still writes its own records, serves reads and deletes
+// data (rule 8 in storage/README.md). Free space is queried at most once a second and only while clients append, so an
+// idle broker makes no system calls. The next query is made earlier if appends have used a large part of the free
+// space, because a fast client can fill more than the reserve within a second.
 import type { DiskUsage, Files } from './files.ts'
 import type { StorageClock } from './storage-clock.ts'
 
@@ -15,8 +15,8 @@ const CLEARANCE = 1.1
 /** `onFilling` is called when free space falls below the reserve times this factor. With the default reserve, that
  *  threshold is 10 % of the disk or 2.5 GiB, whichever is smaller. */
 const WARNING = 10
-/** Free space is checked again after appends have used this fraction of the free space above the reserve, and at least
- *  BYTES_BEFORE_CHECK_MIN bytes. */
+/** Free space is checked again after appends have used this fraction of the free space above the reserve, or
+ *  BYTES_BEFORE_CHECK_MIN bytes if that is more. */
 const SHARE_BEFORE_CHECK = 0.25
 const BYTES_BEFORE_CHECK_MIN = 1024 * 1024
 
@@ -59,8 +59,8 @@ export class DiskSpace {
     return this.#isLow || isBeyond
   }
 
-  /** Whether free space was below the reserve at the last check. While it was, reading this property triggers new
-   *  checks: appends, which normally trigger them, are being refused. */
+  /** Whether free space was below the reserve at the last check. If so, reading this property triggers new checks.
+   *  Normally appends trigger the checks, but appends are refused while space is low. */
   get wasLow(): boolean {
     if (this.#isLow && this.#isDue()) void this.check()
     return this.#isLow

@@ -1,5 +1,5 @@
 // An in-memory disk that behaves like a real one. Data is durable only after a sync, and a crash keeps an arbitrary
-// part of the unsynced data. A sync covers only what was written before the sync began, and takes effect when it
+// part of the unsynced data. A sync covers only what was written before the sync began, and takes effect when the sync
 // completes. Any operation can be made to fail. `crash` and `abandon` end the simulated process and return a new object
 // for the next one. After that, operations of the old object have no effect.
 import path from 'node:path'

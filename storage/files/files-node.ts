@@ -66,7 +66,7 @@ export class NodeFiles implements Files {
     this.#relieve = relieve
   }
 
-  /** Runs `work`, which opens a file. If no descriptor is left, tries to free one and runs `work` again. */
+  /** Runs `work`, which opens a file. If no descriptor is left, tries to free a descriptor and runs `work` again. */
   #opening<T>(work: () => T): T {
     for (;;) {
       try {
@@ -98,8 +98,8 @@ export class NodeFiles implements Files {
   close(fd: number): void {
     // Errors from close(2) are ignored, because durability depends only on fdatasync.
     this.#paths.delete(fd)
-    // A descriptor stays open while its close is pending. So beyond CLOSING_MAX pending calls, files are closed
-    // synchronously.
+    // Close synchronously if CLOSING_MAX asynchronous calls are pending, because each pending call keeps a descriptor
+    // open.
     if (this.#closing >= CLOSING_MAX) {
       fs.closeSync(fd)
       return
@@ -382,8 +382,8 @@ export function removeEntries(directory: string, doomed: (name: string) => boole
   }
 }
 
-/** Creates a directory and its parents. Does not use `recursive: true`, because that never returns if an existing
- *  parent cannot contain directories (/proc). */
+/** Creates a directory and its parents. Does not use `recursive: true`, because with that option mkdir never returns if
+ *  an existing parent, such as /proc, cannot contain new directories. */
 async function makeDirectory(directory: string): Promise<void> {
   try {
     await fs.promises.mkdir(directory)

@@ -1,8 +1,8 @@
 // Simulates what remains of a file and of a directory after a crash. A file tracks which sectors are durable and which
 // are only in the page cache. A directory tracks its durable entries and the changes since its last sync. In a crash
 // each unsynced sector is kept or lost independently, so writes can be torn. The file size after the crash is anywhere
-// between the durable and the newest size. A directory keeps a random number of its unsynced changes. These are always
-// the oldest ones, as in a file system with a journal.
+// between the durable and the newest size. A directory keeps a random number of its unsynced changes. The changes that
+// are kept are always the oldest, as in a file system with a journal.
 
 export interface Dice {
   /** A random integer with 0 <= n < limit. */
@@ -90,7 +90,8 @@ export class MemoryFile {
       if (this.#dirty.get(index) === version) this.#dirty.delete(index)
     }
     this.#durableSize = sync.sizeInBytes
-    // The blocks beyond the durable end are free now. If the file grows again, their old content does not return.
+    // The blocks beyond the durable end are free now. If the file grows again, the old content of those blocks does not
+    // return.
     this.#durable.fill(0, sync.sizeInBytes)
     if (this.#sizeVersion === sync.sizeVersion) this.#isSizeDirty = false
   }

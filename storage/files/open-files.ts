@@ -22,8 +22,8 @@ const CHECKPOINTS_AT_ONCE = 16
 export class OpenFiles {
   readonly #files: Files
   readonly #limitMax: number
-  /** The current limit on open files. It is lower than #limitMax for some time after the system has refused to open a
-   *  file. */
+  /** The current limit on open files. The limit is lower than #limitMax for some time after the system has refused to
+   *  open a file. */
   #limit: number
   /** Open files that are not pinned, least recently used first. */
   readonly #idle = new Set<OpenFile>()
@@ -82,8 +82,8 @@ export class OpenFiles {
     return this.#count - this.#idle.size >= this.#limit
   }
 
-  /** Whether few enough files are pinned to pin one more for as long as a client takes to receive its bytes. The limit
-   *  keeps slow clients from making syncs wait. */
+  /** Whether one more file may be pinned until a client has received the file's bytes. False if too many files are
+   *  pinned already, so that slow clients do not make syncs wait. */
   get hasPinsToSpare(): boolean {
     return this.#count - this.#idle.size < this.#limit / 4
   }

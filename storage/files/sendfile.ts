@@ -1,5 +1,5 @@
-// sendfile(2) of Linux, which passes pages of the page cache to a socket without copying them. Node.js has no function
-// for it, so it is called through ffi-rs. The library is loaded for the first large fetch.
+// sendfile(2) of Linux, which passes pages of the page cache to a socket without copying them. Node.js does not expose
+// sendfile, so this module calls it through ffi-rs, which is loaded at the first large fetch.
 import { createRequire } from 'node:module'
 
 export interface Sendfile {
@@ -7,8 +7,8 @@ export interface Sendfile {
   cachedBytes(fd: number, position: number, length: number): number
   /** Returns the number of bytes that the socket has accepted, or -1. */
   send(socket: number, fd: number, position: number, length: number): number
-  /** Switches the socket to the congestion control Reno, which does not pace packets. Linux always includes Reno, and
-   *  by default lets every user select it. If the call fails, the socket keeps its congestion control. */
+  /** Switches the socket to the Reno congestion control algorithm, which does not pace packets. Linux always includes
+   *  Reno, and by default lets every user select it. If the call fails, the socket keeps its current algorithm. */
   disablePacing(socket: number): void
 }
 
@@ -35,7 +35,7 @@ export function sendfile(): Sendfile | null {
 function load(libc: 'gnu' | 'musl'): Sendfile | null {
   if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch)) return null
   try {
-    // Load the native binding directly, bypassing the main module of ffi-rs. That module detects the C library with
+    // Load the native binding directly, bypassing the main module of ffi-rs. The main module detects the C library with
     // process.report, which blocks the event loop while it looks up the host name of every connected peer.
     const besideEntry = createRequire(createRequire(import.meta.url).resolve('ffi-rs'))
     return callerOf(besideEntry(`@yuuang/ffi-rs-linux-${process.arch}-${libc}`))

@@ -4,7 +4,8 @@ import fs from 'node:fs'
 const SPARES = 32
 const spares: number[] = []
 
-/** The limit on open files of this process. It is read only on Linux; other systems offer no cheap way to read it. */
+/** The limit on open files of this process. The limit is known only on Linux, because other systems offer no cheap way
+ *  to query it. */
 export function openFilesLimit(): number {
   try {
     const [, soft] = /^Max open files +(\d+)/m.exec(fs.readFileSync('/proc/self/limits', 'latin1')) ?? []

@@ -1,4 +1,4 @@
-// The part of the broker's clock that storage uses. It is always passed in, so that tests control time.
+// The part of the broker's clock that storage uses. The clock is always passed in, so that tests control time.
 import type { TimestampMs } from '../../protocol/types.ts'
 
 export interface StorageClock {

@@ -1,6 +1,6 @@
 // The index of aborted transactions of a segment (`.txnindex`; TransactionIndex.java, AbortedTxn.java). An entry has an
-// int16 version and four int64. It belongs to the segment that contains the abort marker, so entries are sorted by the
-// offset of the marker. A segment without an abort marker has no such file.
+// int16 version and four int64. Each entry belongs to the segment that contains the abort marker, so entries are sorted
+// by the offset of the marker. A segment without an abort marker has no `.txnindex` file.
 import { int64, putInt64 } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
@@ -37,7 +37,8 @@ export class AbortedIndex extends IndexFile {
     return lastOffset > Math.max(previous, firstOffset) && lastStableOffset <= lastOffset + 1
   }
 
-  /** Adds an aborted transaction, unless the index already covers it: recovery may read the same marker again. */
+  /** Adds an aborted transaction, unless the index already has it. That can happen because recovery may read the same
+   *  marker again. */
   append({ producerId, firstOffset, lastOffset, lastStableOffset }: AbortedTransaction): void {
     if (this.count > 0 && lastOffset <= lastOffsetIn(this.bytes, this.count - 1)) return
     const at = this.push()

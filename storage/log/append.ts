@@ -49,8 +49,8 @@ export type AppendResult =
       readonly bytes: number
     }
   | {
-      /** The producer has sent this batch before. It gets the same response as the first time, once the original batch
-       *  is committed. */
+      /** The producer has sent this batch before. The producer gets the same response as the first time, once the
+       *  original batch is committed. */
       readonly kind: 'duplicate'
       readonly baseOffset: Offset
       readonly lastOffset: Offset
@@ -146,7 +146,7 @@ function take(log: LogState, batch: Buffer, base: Offset, last: Offset, timestam
 }
 
 /** Checks the batch against the last five batches of its producer. After a restart, some of those five may not be in
- *  memory. In that case they are read from the log, and a refused batch is checked again. */
+ *  memory. In that case the missing batches are read from the log, and a refused batch is checked again. */
 function checkProducer(log: LogState, batch: Buffer, origin: AppendOptions['origin']): ProducerVerdict {
   const verdict = log.producers.check(batch, 0, origin)
   const lacking = verdict.kind === 'refused' ? log.producers.lackingOf(batch, 0) : null
@@ -187,12 +187,14 @@ export function appendAsFollower(log: LogState, records: Buffer, leaderEpoch: Le
     const batch = records.subarray(at, at + sizeInBytes(records, at))
     const last = lastOffset(batch, 0)
     if (last < base)
-      throw new MoldauError('ERR_CORRUPT_BATCH', `the batch at offset ${base} ends at the lower offset ${last}`)
+      throw new MoldauError(
+        'ERR_CORRUPT_BATCH',
+        `the batch at offset ${base} is invalid: its last offset ${last} is lower`
+      )
     const timestamp = maxTimestamp(batch, 0)
     const refusal = roll(log, { size: batch.length, last, maxTimestamp: timestamp, nowMs: log.options.clock.nowMs() })
     if (refusal) throw new MoldauError('ERR_LOG_OFFLINE', refusal.errorMessage ?? 'the log is offline')
-    // This call comes first, because it parses transaction markers and may throw. If it throws, nothing else has
-    // changed yet.
+    // Call updateProducer before changing anything else, because it parses transaction markers and may throw.
     updateProducer(log, batch)
     log.epochs.assign(epoch, base)
     take(log, batch, base, last, timestamp)

@@ -1,7 +1,7 @@
 // Checks whether a range of a segment file is in the page cache, and remembers the result for VALID_MS. A query takes
-// three system calls (mmap, mincore, munmap), so it also covers the bytes that the consumer will read next. If the
-// kernel evicts a page while the result is remembered, sendfile(2) blocks the event loop to read the page from disk,
-// but still sends the correct bytes.
+// three system calls (mmap, mincore, munmap), so each query also covers the bytes that the consumer will read next. If
+// the kernel evicts a page while the result is remembered, sendfile(2) blocks the event loop to read the page from
+// disk, but still sends the correct bytes.
 import type { Segment } from './segment.ts'
 import type { LogState } from './state.ts'
 

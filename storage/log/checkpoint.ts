@@ -1,6 +1,6 @@
 // Advances the recovery point of a log. The recovery point advances to an offset only when the log, its indexes, its
-// epochs and a producer snapshot are all durable up to this offset (rule 3 in storage/README.md). Their contents are
-// captured at the same time, synchronously, so that they are consistent. During the syncs, appends continue.
+// epochs and a producer snapshot are all durable up to this offset (rule 3 in storage/README.md). The contents of all
+// four are captured in one synchronous step, so that they are consistent. During the syncs, appends continue.
 import path from 'node:path'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -98,8 +98,8 @@ async function writeDown(log: LogState): Promise<Offset> {
 }
 
 /** Writes the indexes to their files. First adds the active segment's largest timestamp to its time index: recovery
- *  reads only the records after this checkpoint, so it would otherwise miss a largest timestamp before the
- *  checkpoint. */
+ *  reads only the records after this checkpoint, so recovery would otherwise miss the largest timestamp if that belongs
+ *  to an earlier record. */
 function writeIndexes(log: LogState): Segment[] {
   const written: Segment[] = []
   for (const segment of log.segments) {
@@ -111,9 +111,10 @@ function writeIndexes(log: LogState): Segment[] {
   return written
 }
 
-/** Whether the log's files are up to date, which means that no record was appended since the last checkpoint, or ever.
- *  The leader-epoch-checkpoint file may still lack an epoch that begins at the log end offset. That is harmless: the
- *  next leader's epoch would begin at the same offset and replace the missing one (LeaderEpochFileCache.assign). */
+/** Whether the log's files are up to date, which means that no record was appended since the last checkpoint, or that
+ *  the log never had a record. The leader-epoch-checkpoint file may still lack an epoch that begins at the log end
+ *  offset. That is harmless: the next leader's epoch would begin at the same offset and replace the missing epoch
+ *  (LeaderEpochFileCache.assign). */
 export function isWrittenDown(log: LogState): boolean {
   if (log.isOffline || log.recoveryPoint !== log.logEndOffset) return false
   if (log.isUnmade) return true

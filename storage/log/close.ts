@@ -25,8 +25,8 @@ export async function discard(log: LogState): Promise<void> {
 
 /** Closes the log and renames its directory. The caller deletes the files later. */
 export async function remove(log: LogState, renamed: string): Promise<void> {
-  // If the log's directory is being created right now, `discard` waits until it exists. If the log is still unmade
-  // after that, nothing was ever appended, and there is no directory to rename.
+  // If the log's directory is being created right now, `discard` waits until the directory exists. If `isUnmade` is
+  // still true after that, nothing was ever appended, and there is no directory to rename.
   if (log.isUnmade) await discard(log)
   if (!log.isUnmade) log.options.files.rename(log.directory, renamed)
   log.directory = renamed

@@ -42,8 +42,8 @@ export function abortedIn(log: LogState, from: Offset, read: Readonly<Fetched>):
 type Fetched = Pick<ReadResult, 'endOffset'> & { records: readonly Buffer[] }
 
 /** Sorts aborted transactions by the position of their first record in the response. The protocol requires no order,
- *  but kafkajs needs this one: for each record it looks only at the front of the list, so with any other order it
- *  delivers aborted records to the application. */
+ *  but kafkajs depends on this order: for each record, kafkajs looks only at the front of the list. With any other
+ *  order, kafkajs delivers aborted records to the application. */
 function inOrderOfRecords(found: AbortedTransaction[], records: readonly Buffer[]): AbortedTransaction[] {
   const finder = new AbortFinder(found)
   const ordered = new Set<AbortedTransaction>()

@@ -1,7 +1,8 @@
 // Reads for consumers, skipping batches that compaction has emptied. Compaction can remove all records of a batch, or
-// its last ones. The batch may then have no "record for the consumer", that is, none at or after the fetch offset. A
-// consumer that receives only such batches may fetch the same offset forever (kafkajs does). So the result always
-// begins with a batch that has a record for the consumer, if there is one. Followers receive all batches.
+// only the last records. The batch may then have no "record for the consumer", that is, none at or after the fetch
+// offset. A consumer that receives only batches without a record for it may fetch the same offset forever (kafkajs
+// does). So the result always begins with a batch that has a record for the consumer, if the log has such a batch.
+// Followers receive all batches.
 import { baseOffset, lastOffsetDelta, recordCount, sizeInBytes } from '../../protocol/records/batch.ts'
 import { isBadBatch, RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -62,8 +63,8 @@ function lastBatch({ records }: ReadResult): Buffer {
   return bytes.subarray([...positionsIn(bytes)].pop())
 }
 
-/** Whether a batch has a record at or after `from`. The batch ends at or after `from`, so it always has one unless it
- *  was compacted. */
+/** Whether a batch has a record at or after `from`. The batch ends at or after `from`, so the result can be false only
+ *  for a compacted batch. */
 function hasRecordFrom(buffer: Buffer, at: number, from: Offset): boolean {
   const count = recordCount(buffer, at)
   if (count === 0) return false

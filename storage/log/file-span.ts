@@ -1,6 +1,6 @@
-// A span is a range of whole batches in a segment file, which sendfile(2) sends to a socket without reading it into
-// this process. The file stays open while the span is held, so retention and compaction cannot affect its bytes. A
-// truncation can, so after a truncation `send` and `read` throw.
+// A span is a range of whole batches in a segment file, which sendfile(2) sends to a socket without copying the bytes
+// into this process. The file stays open while the span is held, so retention and compaction cannot affect its bytes. A
+// truncation can change the bytes, so after a truncation `send` and `read` throw.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Holdable } from '../../protocol/memory-pool.ts'
 import { CLOSED, type OpenFile, type OpenFiles } from '../files/open-files.ts'
@@ -37,8 +37,8 @@ export class FileSpan implements Holdable {
   }
 
   /** Returns the number of bytes that the socket has accepted. Returns 0 if the socket's send buffer is full, and also
-   *  after a socket or disk error. The caller finds out which by falling back to `read` and an ordinary socket
-   *  write. */
+   *  after a socket or disk error. The caller distinguishes these cases by falling back to `read` and an ordinary
+   *  socket write. */
   send(socket: number, from: number, length: number): number {
     this.#checkUnchanged()
     return Math.max(0, this.#log.options.files.sendfile?.send(socket, this.#fd, this.#position + from, length) ?? 0)

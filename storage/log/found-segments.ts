@@ -19,7 +19,8 @@ export async function findSegments(o: LogOptions, names: ReadonlySet<string>): P
     const parsed = parseFileName(name)
     if (parsed === null) continue
     const { kind, baseOffset } = parsed
-    // A crash during a segment's deletion can leave its .txnindex. A new segment with that base offset must not use it.
+    // Delete a .txnindex file that has no segment, so that a new segment with the same base offset does not use it. A
+    // crash during the deletion of a segment can leave this file behind.
     if (kind === 'txnindex' && !names.has(fileName(baseOffset, 'log'))) await files.unlink(path.join(directory, name))
     const stat = kind === 'log' ? await files.stat(path.join(directory, name)) : null
     if (!stat) continue
@@ -42,8 +43,8 @@ function prepareIndexes({ recoveryPoint }: LogOptions, segment: Segment, names: 
     aborted.reset()
     return false
   }
-  // Entries at or beyond the recovery point may refer to abort markers that a crash has lost, so they are dropped.
-  // Recovery adds them again for the markers that it finds in the log.
+  // Entries at or beyond the recovery point may refer to abort markers that a crash has lost, so these entries are
+  // dropped. Recovery adds entries again for the markers that it finds in the log.
   aborted.truncateTo(recoveryPoint)
   aborted.unload()
   return true

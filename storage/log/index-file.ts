@@ -1,8 +1,8 @@
 // Base class of a segment's three indexes (offsets, timestamps, aborted transactions): sorted entries of fixed size. An
-// index is loaded on first use and kept in memory while the segment is in use. It is written to its file when the
-// segment is rolled, at checkpoints, and when the log is closed. moldau writes only the entries. Kafka preallocates 10
-// MB, so a file from Kafka may end with zeros, which are dropped on loading. An index has no checksum, so after a crash
-// only the entries below the recovery point are used.
+// index is loaded on first use and kept in memory while the segment is in use. The index is written to its file when
+// the segment is rolled, at checkpoints, and when the log is closed. moldau writes only the entries. Kafka preallocates
+// 10 MB, so a file from Kafka may end with zeros, which are dropped on loading. An index has no checksum, so after a
+// crash only the entries below the recovery point are used.
 import assert from 'node:assert/strict'
 import type { Files } from '../files/files.ts'
 
@@ -125,7 +125,7 @@ export abstract class IndexFile {
     this.#isSynced = false
   }
 
-  /** Syncs the bytes from `write` to disk. */
+  /** Syncs the bytes that `write` has written to disk. */
   async sync(urgent = false): Promise<void> {
     if (this.#isSynced) return
     const fd = this.#files.open(this.path, 'create')

@@ -1,6 +1,6 @@
 // Completes or removes what a crash has left unfinished in the partition's directory. Runs before the log is loaded
 // (LogLoader.java). `.cleaned`, `.deleted` and `.tmp` files are deleted. A `.swap` file was complete and synced before
-// it got this name, so it replaces the segments with the same offsets.
+// it got this name, so the file replaces the segments with the same offsets.
 import path from 'node:path'
 import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -21,8 +21,8 @@ export async function settleLeftovers(files: Files, directory: string, names: st
     else kept.add(name)
   }
   if (swaps.length > 0) await finishSwaps(files, directory, kept, swaps, cleaned)
-  // The `.cleaned` files are deleted last: if the broker crashes again before this point, the next startup needs them
-  // to tell which `.swap` files are incomplete.
+  // The `.cleaned` files are deleted last: if the broker crashes again before this point, the next startup needs the
+  // `.cleaned` files to tell which `.swap` files are incomplete.
   for (const name of cleaned) await files.unlink(nameIn(directory, name))
   return [...kept]
 }

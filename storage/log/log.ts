@@ -25,8 +25,8 @@ export type { ReadResult } from './read-result.ts'
 type OffsetListener = (endOffset: Offset) => void
 
 export class Log {
-  /** The state of the log. Functions outside of this class take it as their first parameter, for example lookups by
-   *  timestamp, retention and checkpoints. */
+  /** The state of the log. Functions outside of this class take this state as their first parameter, for example
+   *  lookups by timestamp, retention and checkpoints. */
   readonly state: LogState
   /** The name of the partition. Cached, because building and hashing the string for each append would be slow. */
   readonly name: string
@@ -84,8 +84,8 @@ export class Log {
     return this.state.logEndOffset
   }
 
-  /** With the flush policy group-commit, everything below this offset is synced. With page-cache, it is only
-   *  written. */
+  /** With the flush policy group-commit, everything below this offset is synced. With the policy page-cache, the data
+   *  is written but may not be synced. */
   get syncedEndOffset(): Offset {
     return this.state.syncedEndOffset
   }

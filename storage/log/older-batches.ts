@@ -1,7 +1,7 @@
 // Stores the metadata of each producer's recent batches, so that a retried batch is recognized as a duplicate after a
-// restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four batches
-// before it in a second file next to each snapshot, which Kafka ignores. That file is not synced and may be lost in a
-// power failure. If it is missing, older-search.ts finds the batches in the log.
+// restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four previous
+// batches in a second file next to each snapshot. Kafka ignores the second file. That file is not synced and may be
+// lost in a power failure. If the file is missing, older-search.ts finds the batches in the log.
 import { decodeProducerSnapshot, encodeProducerSnapshot } from '../../protocol/cluster/producer-snapshot.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { type ProducerBatch, type ProducerStates, prependBatch } from './producers.ts'

@@ -1,6 +1,6 @@
-// Searches the log for the batches that a producer sent before its newest one. This is the fallback if the file that
-// lists them is missing (older-batches.ts). It runs when the producer sends a batch that may be a retry of an older
-// one.
+// Searches the log for the batches that a producer sent before its newest batch. The search is the fallback if the file
+// that lists these batches is missing (older-batches.ts). The search runs when the producer sends a batch that may be a
+// retry of an older batch.
 import { isFailure } from '../../protocol/failure.ts'
 import { isControl, producerEpoch, producerId } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -15,8 +15,8 @@ import { bearsOut } from './trusted-position.ts'
 const LOOK_BACK_BYTES = 32 * 1024 * 1024
 const SLICE_BYTES = 1024 * 1024
 
-/** Searches the log backwards for those of the producer's last five batches that are not in memory after a restart.
- *  Runs at most once per producer. */
+/** After a restart, some of the producer's last five batches may not be in memory. Searches the log backwards for the
+ *  missing batches. Runs at most once per producer. */
 export function findOlderBatches(log: LogState, state: ProducerState): void {
   const [oldest] = state.batches
   if (oldest === undefined) return

@@ -1,8 +1,8 @@
 // The producer snapshot files of one log. `<offset>.snapshot` contains the state of all producers after the batches
 // below that offset. A snapshot is written when a segment is rolled, at checkpoints, and when the log is closed. The
-// snapshots at the base offset of a segment and the newest two are kept. If the log is truncated and grows again, a
-// snapshot beyond its end would be wrong. So recovery and truncation delete such snapshots. An optional second file
-// contains older batches of the producers (older-batches.ts).
+// two newest snapshots are kept, and so is every snapshot at the base offset of a segment. If the log is truncated and
+// grows again, a snapshot beyond its end would be wrong. So recovery and truncation delete the snapshots beyond the log
+// end. An optional second file contains older batches of the producers (older-batches.ts).
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
@@ -35,7 +35,8 @@ export class ProducerSnapshots {
     this.#offsets = [...offsets].sort((a, b) => a - b)
   }
 
-  /** Called when the log's directory was renamed. A new log may take the old name, so later writes must not use it. */
+  /** Called when the log's directory was renamed. A new log may take the old name, so later writes must not use the old
+   *  path. */
   moveTo(directory: string): void {
     this.#directory = () => directory
   }
@@ -49,8 +50,8 @@ export class ProducerSnapshots {
     return this.#offsets.filter(known => known <= offset).reverse()
   }
 
-  /** Replaces the state in `producers` by the snapshot at `offset`. If the snapshot cannot be read, changes nothing and
-   *  returns false. */
+  /** Replaces the state in `producers` by the snapshot at `offset`. Returns false without any change if the snapshot
+   *  cannot be read. */
   async load(offset: Offset, producers: ProducerStates): Promise<boolean> {
     const snapshot = await this.#files.readFile(this.#path(offset))
     if (snapshot === null) return false

@@ -1,8 +1,8 @@
-// The state of idempotent producers in one log (KIP-98). It contains the last five batches of each producer. So if a
-// producer sends a batch again, it gets the original offsets, and a batch with a gap in the sequence numbers is
-// refused. `check` only checks a batch; `update` adds it once its offsets are assigned. The rules are those of Kafka's
-// ProducerAppendInfo.java and ProducerStateEntry.java. Kafka's snapshot files contain only the last batch of each
-// producer. The others come from a second file (older-batches.ts) or from the log (older-search.ts).
+// The state of idempotent producers in one log (KIP-98). The state contains the last five batches of each producer. So
+// if a producer sends a batch again, the response has the original offsets. A batch with a gap in the sequence numbers
+// is refused. `check` only checks a batch; `update` adds the batch once the offsets are assigned. The rules are those
+// of Kafka's ProducerAppendInfo.java and ProducerStateEntry.java. Kafka's snapshot files contain only the last batch of
+// each producer. The four earlier batches come from a second file (older-batches.ts) or from the log (older-search.ts).
 import { EPOCH_PER_TRANSACTION, type Marker, readMarker } from '../../protocol/cluster/marker.ts'
 import {
   decodeProducerSnapshot,
@@ -131,13 +131,13 @@ export class ProducerStates {
     const state = this.#states.get(marker.producerId)
     if (state === undefined) return ErrorCode.NONE
     // With transaction version 2, each marker bumps the producer epoch. So a marker with the same epoch as the open
-    // transaction is a late retry for the previous transaction, and must not end the open one (KIP-1228).
+    // transaction is a late retry for the previous transaction, and must not end the open transaction (KIP-1228).
     const needsHigherEpoch = marker.transactionVersion >= EPOCH_PER_TRANSACTION && state.currentTxnFirstOffset >= 0
     if (marker.producerEpoch < state.producerEpoch + (needsHigherEpoch ? 1 : 0)) return ErrorCode.INVALID_PRODUCER_EPOCH
     return marker.coordinatorEpoch < state.coordinatorEpoch ? ErrorCode.TRANSACTION_COORDINATOR_FENCED : ErrorCode.NONE
   }
 
-  /** Adds a batch to the state of its producer after its offsets were assigned. Ignores batches without a producer
+  /** Adds a batch to its producer's state. The batch must already have its offsets. Ignores batches without a producer
    *  id. If the batch aborts a transaction, returns the entry for the index of aborted transactions. */
   update(buffer: Buffer, at: number): AbortedTransaction | null {
     const id = producerId(buffer, at)
@@ -193,7 +193,7 @@ export class ProducerStates {
     return state
   }
 
-  /** Removes producers without an open transaction that were inactive for producer.id.expiration.ms. */
+  /** Removes producers that were inactive for producer.id.expiration.ms, unless they have an open transaction. */
   expire(nowMs: TimestampMs, expirationMs = this.#expirationMs): void {
     for (const state of this.#states.values()) {
       if (state.currentTxnFirstOffset >= 0 || nowMs - state.lastTimestamp < expirationMs) continue
@@ -247,8 +247,8 @@ export class ProducerStates {
     for (const entry of open) this.#begin(this.#stateOf(entry.producerId), entry.currentTxnFirstOffset)
   }
 
-  /** Called for a refused batch. Returns the state of its producer if that state may lack some of the last five
-   *  batches, so that the refused batch could still be a duplicate. Otherwise returns null. */
+  /** Called for a refused batch. Returns the producer's state if it may lack some of the last five batches; the refused
+   *  batch could then still be a duplicate. Returns null if the state is complete. */
   lackingOf(buffer: Buffer, at: number): ProducerState | null {
     const state = this.#states.get(producerId(buffer, at))
     if (state === undefined || state.producerEpoch !== producerEpoch(buffer, at)) return null
@@ -284,7 +284,7 @@ export function prependBatch(state: ProducerState, batch: ProducerBatch): boolea
 function notOfThisLog(lastOffset: Offset, offset: Offset): MoldauError {
   return new MoldauError(
     'ERR_MALFORMED',
-    `a producer snapshot of the offsets below ${offset} contains offset ${lastOffset}`
+    `a producer snapshot should cover only offsets below ${offset}, but contains offset ${lastOffset}`
   )
 }
 
@@ -312,8 +312,8 @@ function checkSequence(state: ProducerState, epoch: number, buffer: Buffer, at: 
   const first = baseSequence(buffer, at)
   const id = state.producerId
   if (epoch !== state.producerEpoch) {
-    // A new epoch must begin with sequence 0. A producer that this log does not know is exempt, because retention may
-    // have deleted its earlier batches.
+    // A new epoch must begin with sequence 0. An unknown producer is exempt, because retention may have deleted that
+    // producer's earlier batches.
     if (first === 0 || state.producerEpoch === NO_EPOCH) return OK
     const errorMessage = `producer ${id} begins its epoch ${epoch} with sequence ${first}, not 0`
     return refused(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, errorMessage)

@@ -13,12 +13,12 @@ import { bearsOut, entryBefore } from './trusted-position.ts'
 
 /** Limit on a single disk read, whatever the client requests. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
-/** Reads of at least this size use pooled memory, where each gets a slab of its own. A smaller read would get part of a
- *  shared slab, and a slow client could then keep that whole slab in use. */
+/** Reads of at least this size use pooled memory, where each read gets a slab of its own. A smaller read would get part
+ *  of a shared slab, and a slow client could then keep that whole slab in use. */
 const POOLED_BYTES_MIN = 512 * 1024 + 1
 
 /** Reads batches of one segment, starting with the batch that contains `from`. `known`: the position of that batch, if
- *  an earlier read has ended there. */
+ *  an earlier read has ended at that batch. */
 export async function readFromDisk(
   log: LogState,
   from: Offset,
@@ -60,8 +60,8 @@ async function readSegment(
     segment.loadIndexes()
     let entry = start === null ? entryBefore(segment, from) : null
     let position = start ?? entry?.position ?? 0
-    // The read begins at an index entry, so it also needs space for the bytes between that entry and the requested
-    // batch.
+    // The read begins at an index entry, so the buffer also needs space for the bytes between that entry and the
+    // requested batch.
     const wanted = Math.min(o.maxBytes, READ_BYTES_MAX) + (start === null ? log.config.indexIntervalBytes : 0)
     let size = Math.max(wanted, BATCH_HEADER_BYTES)
     while (position < segment.writtenBytes) {

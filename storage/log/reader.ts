@@ -1,5 +1,5 @@
-// Reads from a log: from the tail cache if it has the batch, otherwise from the files. If the log was truncated during
-// a disk read, the read is repeated.
+// Reads from a log: from the tail cache if the batch is cached, otherwise from the files. If the log was truncated
+// during a disk read, the read is repeated.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { readFromDisk } from './read.ts'
@@ -78,8 +78,8 @@ async function readPiece(log: LogState, from: Offset, o: ReadOptions): Promise<R
   return result
 }
 
-/** Adds the results of further disk reads to a large response. If one of them fails, the response contains the records
- *  that were read before, and the next request reports the error. */
+/** Adds the results of further disk reads to a large response. If one of these reads fails, the response contains the
+ *  records that were read before, and the next request reports the error. */
 async function readOn(log: LogState, first: ReadResult, o: ReadOptions): Promise<ReadResult> {
   const records = [...first.records]
   let { sizeInBytes, endOffset } = first
@@ -108,7 +108,7 @@ async function undisturbed<T>(
 ): Promise<T> {
   const { places, writer } = log
   for (;;) {
-    // `look` reads the segment files, so all queued batches must be written to them first.
+    // `look` reads the segment files, so all queued batches must be written to those files first.
     if (log.isUnmade) await writer.made()
     writer.write()
     checkReadable(log, from)
@@ -121,7 +121,7 @@ async function undisturbed<T>(
     } catch (error) {
       if (!isFailure(error)) throw error
       if (generation !== places.generation) continue
-      // The log stays online, because other parts of it may be readable.
+      // The log stays online, because other parts of the log may be readable.
       const isUnreadable = isFailure(error, 'ERR_STORAGE') || isFailure(error, 'ERR_LOG_CORRUPT')
       if (isUnreadable) log.options.onReadFailure?.(error)
       throw error

@@ -24,7 +24,7 @@ import { type RecordsSummary, summarizeRecords } from '../../protocol/records/su
 import type { TimestampMs } from '../../protocol/types.ts'
 import type { LogConfig } from './config.ts'
 
-/** Compressing data takes this many times longer than decompressing it. */
+/** Compressing data takes this many times as long as decompressing it. */
 const COMPRESSION_COST = 8
 
 export interface RecordError {
@@ -51,8 +51,8 @@ export function refuse(errorCode: number, errorMessage: string, recordErrors: re
   return { kind: 'refused', errorCode, errorMessage, recordErrors }
 }
 
-/** Whether the individual records of the batch must be validated. They are skipped only if the batch is compressed,
- *  moldau.check.compressed.batches is false, and no setting of the topic requires a look at the records. */
+/** Whether the individual records of the batch must be validated. Their validation is skipped only if the batch is
+ *  compressed, moldau.check.compressed.batches is false, and no setting of the topic requires a look at the records. */
 export function needsRecords(batch: Buffer, config: LogConfig, nowMs: TimestampMs): boolean {
   if (config.checksCompressedBatches || compressionOf(batch, 0) === 'none') return true
   if (config.compacts || config.maxDecompressedMessageBytes < MAX_DECOMPRESSED_BYTES) return true
@@ -136,7 +136,7 @@ function checkEach(cursor: RecordCursor, batch: Buffer, config: LogConfig, nowMs
     if (cursor.sizeInBytes > longest) {
       errors.add(index, `it has ${cursor.sizeInBytes} bytes, max.decompressed.message.bytes is ${longest}`)
     }
-    if (config.compacts && cursor.keyLength < 0) errors.add(index, 'a compacted topic accepts no record without a key')
+    if (config.compacts && cursor.keyLength < 0) errors.add(index, 'a record for a compacted topic must have a key')
     const timestamp = base + cursor.timestampDelta
     const wrong = timestampError(timestamp, isAppendTime, config, nowMs)
     if (wrong !== undefined) errors.addTimestamp(index, wrong)

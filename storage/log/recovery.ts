@@ -1,9 +1,10 @@
 // Recovers a log at startup (LogLoader.java). After a clean shutdown, recovery reads only file names and sizes, the
-// epochs and one producer snapshot. For an empty log, file names and sizes are enough. After a crash, it checks every
-// batch beyond the recovery point and rebuilds indexes, epochs and producer state from there. The log ends before the
-// first invalid batch. If that batch is beyond the synced end in the checkpoint file, it is a torn tail and is
-// truncated. If it is below the synced end, the log is corrupt: it is not opened, and nothing is changed. The checked
-// data counts as durable only after a sync, either here or later by the log's writer.
+// epochs and one producer snapshot. For an empty log, file names and sizes are enough. After a crash, recovery checks
+// every batch beyond the recovery point and rebuilds indexes, epochs and producer state from there. The log ends before
+// the first invalid batch. If that batch is beyond the synced end in the checkpoint file, the batch is an incomplete
+// write (a torn tail) and is truncated. If the batch is below the synced end, the log is corrupt: the log is not
+// opened, and nothing is changed. The checked data counts as durable only after a sync, either here or later by the
+// log's writer.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { baseOffset, partitionLeaderEpoch, sizeInBytes } from '../../protocol/records/batch.ts'
@@ -198,7 +199,7 @@ class Recovery {
     return (await this.#producers.load(recoveryPoint)) ? recoveryPoint : null
   }
 
-  /** Returns the end of the log if it has a single, empty segment, otherwise null. Such a log has no torn tail, even
+  /** Returns the end of the log if it has a single, empty segment, otherwise null. An empty log has no torn tail, even
    *  after a crash. */
   async #endOfEmptyLog(): Promise<Offset | null> {
     const [only, second] = this.#segments as [Segment, Segment?]
@@ -224,8 +225,8 @@ class Recovery {
     this.#wasWalked = true
     const from = await this.#walkStart()
     this.#epochs.truncateFromEnd(from)
-    // If a segment begins exactly at `from`, the segment before it is checked too, because it may still have zeros at
-    // its end.
+    // If a segment begins exactly at `from`, the previous segment is checked too, because its file may still end with
+    // zeros.
     const start = Math.max(
       0,
       this.#segments.findLastIndex(segment => segment.baseOffset < from)
@@ -270,7 +271,7 @@ class Recovery {
   }
 
   /** Syncs the rebuilt indexes of aborted transactions. This must precede the writing of new producer snapshots: the
-   *  next recovery would begin at such a snapshot, and would not rebuild the indexes before it. */
+   *  next recovery would begin at a new snapshot, and would not rebuild the indexes of earlier segments. */
   async #syncRebuiltAborts(): Promise<void> {
     for (const segment of this.#segments) {
       if (this.#hasIndexes(segment) || segment.abortedIndex === null) continue
@@ -325,8 +326,8 @@ class Recovery {
 
   /** Whether a segment may begin at `base` although the previous segment's batches end at `end`. A gap is accepted
    *  below the recovery point. In a compacted log it is also accepted below the recorded synced end, because compaction
-   *  leaves gaps; a log written by Kafka has no recorded synced end, and thus no such limit. Any other gap means a torn
-   *  tail, and so does a gap after a segment that recovery has to truncate (`cuts`). */
+   *  leaves gaps; a compacted log written by Kafka has no recorded synced end, so gaps are accepted at any offset. Any
+   *  other gap means a torn tail, and so does a gap after a segment that recovery has to truncate (`cuts`). */
   #mayHaveHole(base: Offset, end: Offset, cuts: Map<Segment, number>): boolean {
     if (base < end || cuts.size > 0) return false
     const { recoveryPoint, syncedEnd = Number.POSITIVE_INFINITY, config } = this.#o
@@ -334,7 +335,7 @@ class Recovery {
   }
 
   /** Throws if a segment other than the last one is empty, because moldau never rolls an empty segment. Kafka's cleaner
-   *  leaves such segments, but only on compacted topics. */
+   *  does leave empty segments, but only on compacted topics. */
   #checkNoneEmptied(): void {
     const { config, recoveryPoint } = this.#o
     if (config.compacts) return

@@ -27,8 +27,8 @@ export function advanceLogStartOffset(log: LogState, to: Offset): void {
   log.epochs.truncateFromStart(log.logStartOffset)
 }
 
-/** Removes the oldest segments by log start offset, size and age, and returns their number. The age of a segment is
- *  used only if checkAges has verified it. */
+/** Removes the oldest segments by log start offset, size and age, and returns how many were removed. The age of a
+ *  segment is used only if checkAges has verified that age. */
 export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: TimestampMs): number {
   if (log.isOffline || log.truncation.isRunning || log.isUnmade) return 0
   const { segments, logStartOffset, logEndOffset } = log
@@ -44,8 +44,8 @@ export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: T
   return count
 }
 
-/** How many segments may be deleted, counted from the oldest one. If this is the number of all segments, the caller
- *  must first start a new one. */
+/** How many segments may be deleted, counted from the oldest one. If all segments may be deleted, the caller must first
+ *  start a new segment. */
 function countDeletable(view: RetentionView, config: LogConfig): number {
   const byStart = countWhile(view, (_, end) => end <= view.logStartOffset)
   // Retention by age and size applies only if cleanup.policy contains `delete`. The policy may be empty (KIP-1161).

@@ -13,7 +13,7 @@ interface SegmentFiles {
 
 const COPY_BYTES = 1024 * 1024
 
-/** Syncs only the log file, not the indexes and the directory. */
+/** Syncs only the log file, not the indexes or the directory. */
 export async function syncSegment(o: SegmentFiles, segment: Segment): Promise<void> {
   const fd = await o.openFiles.pinSoon(segment.file)
   try {
@@ -51,7 +51,7 @@ export async function deleteSegmentFiles(o: SegmentFiles, segment: Segment): Pro
   for (const kind of SEGMENT_KINDS) await o.files.unlink(filePath(o.directory, segment.baseOffset, kind))
 }
 
-/** Renames the existing files to `.deleted`. If this process does not delete them, the next start does. */
+/** Renames the existing files to `.deleted`. Files that this process does not delete are deleted at the next start. */
 export function markSegmentDeleted(o: SegmentFiles, segment: Segment): void {
   o.openFiles.close(segment.file)
   for (const kind of SEGMENT_KINDS) {

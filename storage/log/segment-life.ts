@@ -69,7 +69,7 @@ export function trim(log: LogState, segment: Segment): void {
 }
 
 /** Deletes the files of segments that were removed from the log. First flushes the log, including the removed segments:
- *  a crash can bring them back, and if one of them were incomplete, recovery would truncate the log there. Then renames
+ *  a crash can bring those segments back, and recovery would truncate the log at an incomplete segment. Then renames
  *  the files to `.deleted`, and deletes them after file.delete.delay.ms, because reads may still use them. */
 export async function retireSegments(log: LogState, removed: readonly Segment[]): Promise<void> {
   const { files, openFiles, clock } = log.options

@@ -131,8 +131,8 @@ export class Segment {
       this.#maxTimestamp = timestamp
       this.#maxTimestampOffset = last
     }
-    // `canHold` is needed because a segment cannot be rolled while the log's directory does not exist yet. Only then
-    // can an offset become too large for the index.
+    // Check `canHold`, because an offset can become too large for the index. That happens only while the log's
+    // directory does not exist yet, when the segment cannot be rolled.
     if (this.#bytesSinceIndexEntry > indexIntervalBytes && this.offsetIndex.canHold(last)) {
       this.offsetIndex.append(last, this.sizeInBytes)
       this.timeIndex.append(this.maxTimestamp, this.#maxTimestampOffset)
@@ -170,8 +170,8 @@ export class Segment {
   }
 
   /** The age of the segment for segment.ms: the difference between the timestamps of its first and its newest records.
-   *  Because the wall clock is not used, old records that are copied to another topic are split into the same segments
-   *  there. If the records have no timestamps, the age is the time since the segment was created. */
+   *  The wall clock is not used. So if old records are copied to another topic, the copy gets the same segment
+   *  boundaries. If the records have no timestamps, the age is the time since the segment was created. */
   #waitedMs(newest: TimestampMs, nowMs: TimestampMs): number {
     return this.firstTimestamp >= 0 ? newest - this.firstTimestamp : nowMs - this.createdMs
   }
@@ -205,7 +205,7 @@ export class Segment {
     if (this.abortedIndex?.isLoaded === false) this.abortedIndex.load()
   }
 
-  /** Empties the offset index and the time index, for a new file or before its batches are read again. */
+  /** Empties the offset index and the time index, for a new file or before the segment's batches are read again. */
   resetIndexes(): void {
     this.offsetIndex.reset()
     this.timeIndex.reset()

@@ -76,8 +76,8 @@ export function readSpan(log: LogState, from: Offset, o: SpanOptions): SpanRead 
     const found = findEnds({ log, segment, fd: openFiles.use(segment.file) }, from, o)
     if (found === null) return null
     const { start, end } = found
-    // Two or more aborted transactions must be sorted by their first record in the response (committed-read.ts). That
-    // requires the batches in memory, so fall back to an ordinary read.
+    // Fall back to an ordinary read if the range has two or more aborted transactions. They must be sorted by their
+    // first record in the response (committed-read.ts), and sorting needs the batches in memory.
     if (o.isReadCommitted && abortedBetween(log, from, end.offset).length > 1) return null
     const span = new FileSpan(log, segment.file, start.position, end.position - start.position)
     const result = { records: [], span, sizeInBytes: span.length, endOffset: Math.min(end.offset, o.upto) }
@@ -101,8 +101,8 @@ function findEnds(source: Source, from: Offset, o: SpanOptions): { start: Bounda
   // bytes are assumed to be in the page cache too.
   if (!isInPageCache(log, segment, near.position, bytes)) return null
   const start = findBatch(source, near, header => lastOffset(header, 0) >= from)
-  // If compaction has removed records from the first batch, it may have to be skipped. Leave that to the ordinary read
-  // (consumer-read.ts).
+  // If compaction has removed records from the first batch, that batch may have to be skipped. Leave this case to the
+  // ordinary read (consumer-read.ts).
   if (!start?.header || recordCount(start.header, 0) <= lastOffsetDelta(start.header, 0)) return null
   const isBeyond = (header: Buffer, position: number): boolean =>
     lastOffset(header, 0) >= o.upto || position + sizeInBytes(header, 0) > start.position + o.maxBytes

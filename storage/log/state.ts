@@ -1,6 +1,6 @@
-// The state of one partition's log. The functions that append, read, truncate and so on take it as their first
-// parameter. Only code in storage/ changes it. Other code calls these functions, or the methods of Log for the most
-// frequent operations.
+// The state of one partition's log. The functions that append, read, truncate and so on take this state as their first
+// parameter. Only code in storage/ changes the state. Other code calls these functions, or the methods of Log for the
+// most frequent operations.
 import type { Offset } from '../../protocol/types.ts'
 import type { LogConfig } from './config.ts'
 import type { LeaderEpochs } from './epochs.ts'
@@ -27,7 +27,7 @@ export interface TruncationState {
   /** Appends are not allowed while a truncation is running. */
   isRunning: boolean
   /** Number of completed truncations. While a truncation runs, the catalog caps the offsets that it writes to the
-   *  checkpoint files at the truncation's target. It lifts the cap when this number changes. */
+   *  checkpoint files at the truncation's target. The catalog lifts the cap when this number changes. */
   count: number
   /** Resolves when the last truncation has ended, successfully or not. */
   last: Promise<void>
@@ -101,8 +101,8 @@ export class LogState {
     if (recovered.isDirectoryDirty) this.writer.created()
   }
 
-  /** With the flush policy group-commit, everything below this offset is synced. With page-cache, it is only
-   *  written. */
+  /** With the flush policy group-commit, everything below this offset is synced. With the policy page-cache, the data
+   *  is written but may not be synced. */
   get syncedEndOffset(): Offset {
     return this.writer.publishedEnd
   }

@@ -1,6 +1,7 @@
-// A sync round syncs all files of a log that have unsynced data, and the log's directory if it has new files. The syncs
-// run in parallel, and all files stay pinned (held open) until the last sync has ended. Each failure is reported
-// immediately, and the end of the round after the last sync. The common round of one file allocates only two promises.
+// A sync round syncs all files of a log that have unsynced data, and the log's directory if the directory has new
+// files. The syncs run in parallel, and all files stay pinned (held open) until the last sync has ended. Each failure
+// is reported immediately, and the end of the round is reported after the last sync. In the common case of one file, a
+// round allocates only two promises.
 import assert from 'node:assert/strict'
 import type { Files } from '../files/files.ts'
 import type { OpenFile, OpenFiles } from '../files/open-files.ts'
@@ -39,7 +40,7 @@ export class SyncRound {
   }
 
   /** Syncs one file. If too many files are pinned (held open), the round waits before it pins its first file, but never
-   *  before later ones: two rounds that each waited while holding pinned files could deadlock. */
+   *  before it pins further files: two rounds that each waited while holding pinned files could deadlock. */
   #sync(file: OpenFile): Promise<void> {
     const { openFiles, isUrgent } = this.#o
     if (this.#firstPinned !== null) return this.#firstPinned.then(() => this.#pinAndSync(file))

@@ -1,8 +1,8 @@
 // Caches the newest batches of all logs in memory. So consumers and followers at the end of a log cause no disk reads.
 // A cached batch is part of a larger buffer, such as its request frame or a pool slab. The whole buffer stays in memory
-// until its last batch is evicted, so the limit counts buffers, not batches. If a batch is much smaller than its
-// buffer, it is copied, unless the buffer is from the pool. The oldest batches of all logs are evicted first. Only
-// appends add batches, so reads of older data never evict the newest ones.
+// until its last batch is evicted, so the limit counts buffers, not batches. A batch that is much smaller than its
+// buffer is copied, unless the buffer is from the pool. The oldest batches of all logs are evicted first. Only appends
+// add batches, so reads of older data never evict the newest batches.
 import assert from 'node:assert/strict'
 import { memoryPool, type Slab } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -209,7 +209,7 @@ export class LogTail {
     this.truncateTo(-1)
   }
 
-  /** Index of the batch that contains `from`. It is -1 if that batch is older than all cached ones. */
+  /** Index of the batch that contains `from`. The result is -1 if that batch is older than all cached batches. */
   #find(from: Offset): number {
     let low = this.#from
     let high = this.#batches.length

@@ -88,7 +88,7 @@ export class TimeIndex extends IndexFile {
     let high = this.count - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      // If an entry has exactly this timestamp, it refers to the first batch with that timestamp, so all earlier
+      // If an entry has exactly this timestamp, the entry refers to the first batch with that timestamp, so all earlier
       // batches are older.
       if (readTimestamp(this.bytes, middle * TIME_ENTRY_BYTES) <= timestamp) low = middle
       else high = middle - 1

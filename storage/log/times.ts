@@ -38,8 +38,8 @@ export async function findByTimestamp(
   }
 }
 
-/** Finds the first record with offset >= `from` that has the largest timestamp. Normally the indexes show where it is.
- *  If DeleteRecords or compaction has removed the record that they refer to, all records of the segment are read. */
+/** Finds the first record with offset >= `from` that has the largest timestamp. Normally the indexes point to that
+ *  record. If DeleteRecords or compaction has removed the indexed record, all records of the segment are read. */
 export async function findNewest(log: LogState, from: Offset): Promise<TimestampOffset | null> {
   const bounds = new Map<Segment, TimestampMs>()
   for (const segment of [...log.segments]) {

@@ -22,7 +22,7 @@ export interface Cut {
   readonly newest: { readonly timestamp: TimestampMs; readonly last: Offset }
 }
 
-/** Finds the first batch to remove: the one that ends at or after `offset`. It is removed completely. */
+/** Finds the first batch to remove: the one that ends at or after `offset`. That batch is removed completely. */
 export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
   const index = Math.max(0, log.segments.floorIndex(offset - 1))
   const segment = log.segments.at(index) as Segment
@@ -109,7 +109,8 @@ export async function rebuildProducers(log: LogState, end: Offset): Promise<void
 
 async function loadSnapshot(log: LogState, end: Offset): Promise<Offset> {
   for (const offset of log.snapshots.atOrBelow(end)) {
-    // A snapshot below the first segment cannot be brought up to date, because the batches after it were deleted.
+    // A snapshot below the first segment cannot be brought up to date, because the batches after that snapshot were
+    // deleted.
     if (offset < log.segments.first.baseOffset) break
     if (await log.snapshots.load(offset, log.producers)) return offset
   }

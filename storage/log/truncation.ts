@@ -17,7 +17,7 @@ export class Truncation {
   async truncateTo(offset: Offset): Promise<Offset> {
     const log = this.#log
     if (offset >= log.logEndOffset) {
-      // The epochs that began at or beyond `offset` are removed, because this log contains no batch of them
+      // The epochs that began at or beyond `offset` are removed, because this log contains no batch from those epochs
       // (UnifiedLog.truncateTo).
       log.epochs.truncateFromEnd(offset)
       return log.logEndOffset

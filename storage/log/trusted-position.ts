@@ -1,7 +1,7 @@
 // Finds the position at which a search in a segment file starts. The position comes from the offset index. Index files
 // have no checksum, and a flipped bit could make a reader skip records. So the entry is compared with the batch at its
-// position. If they do not match, the entry is removed, and the search starts at an earlier one. The batches themselves
-// have checksums.
+// position. If they do not match, the entry is removed, and the search starts at an earlier entry. The batches
+// themselves have checksums.
 import { BATCH_HEADER_BYTES, baseOffset, lastOffset, MAGIC, magic, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'

@@ -29,8 +29,8 @@ export async function trustedStart(
   return entry.offset
 }
 
-/** Verifies the segment's largest timestamp against the log file. A search may skip the segment because of that
- *  timestamp only if the result is true. */
+/** Verifies the segment's largest timestamp against the log file. Only if the result is true may a search rely on that
+ *  timestamp to skip the segment. */
 export async function isNewestTrusted(files: Files, fd: number, segment: Segment): Promise<boolean> {
   const entry = segment.unverifiedNewest
   if (entry === null) return true

@@ -54,14 +54,14 @@ export interface ValidBatch {
   readonly logAppendTimeMs: TimestampMs
 }
 
-/** Validates the records that a client sent for one partition. May modify the bytes. The caller must not use them
- *  afterwards, because they belong to the log. */
+/** Validates the records that a client sent for one partition. May modify the bytes of `records`. Afterwards the bytes
+ *  belong to the log, and the caller must not use them. */
 export function validateClientBatch(records: Buffer, config: LogConfig, nowMs: TimestampMs): ValidBatch | Refusal {
   return validate(records, config, nowMs, Number.POSITIVE_INFINITY) as ValidBatch | Refusal
 }
 
-/** Like validateClientBatch, but if the validation would block the event loop for several milliseconds, it changes
- *  nothing and returns 'long-work'. */
+/** Like validateClientBatch, but returns 'long-work' without any change if the validation would block the event loop
+ *  for several milliseconds. */
 export function validateQuickly(
   records: Buffer,
   config: LogConfig,
@@ -86,8 +86,8 @@ function validate(
   return checked === 'long-work' || checked.kind === 'refused' ? checked : finish(checked, config, nowMs)
 }
 
-/** Whether the batch is compressed with Zstandard, which requires Produce version 7 (KIP-110). Older requests with such
- *  a batch get UNSUPPORTED_COMPRESSION_TYPE. */
+/** Whether the batch is compressed with Zstandard, which requires Produce version 7 (KIP-110). Older Produce versions
+ *  with a Zstandard batch get UNSUPPORTED_COMPRESSION_TYPE. */
 export function usesZstd(records: Buffer): boolean {
   return records.length >= BATCH_HEADER_BYTES && CODECS[codecNumber(records, 0)] === 'zstd'
 }

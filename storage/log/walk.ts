@@ -17,8 +17,8 @@ import type { LogConfig } from './config.ts'
 import { positionsIn, slicesOf } from './scan.ts'
 import type { Segment } from './segment.ts'
 
-/** Reads of at most this size are synchronous. A task in the thread pool would take longer than such a read, and a
- *  start checks thousands of logs. */
+/** Reads of at most this size are synchronous. A task in the thread pool would take longer than a read this small, and
+ *  startup checks thousands of logs. */
 const SMALL_BYTES = 4096
 
 interface WalkOptions {
@@ -61,8 +61,8 @@ function finish(segment: Segment, end: Offset): Offset {
   return end
 }
 
-/** Prepares the segment for the check. The segment keeps everything up to its last valid index entry below `from`;
- *  without such an entry it is emptied. Returns the position at which the check starts. */
+/** Prepares the segment for the check. The segment keeps everything up to its last valid index entry below `from`; if
+ *  there is no valid entry below `from`, the segment is emptied. Returns the position at which the check starts. */
 function resume(files: Files, fd: number, segment: Segment, from: Offset): number {
   if (from > segment.baseOffset) {
     segment.loadIndexes()

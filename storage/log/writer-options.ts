@@ -5,8 +5,8 @@ import type { Files } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 
-/** When an append is published, that is, may count toward the high watermark. group-commit: once it is synced.
- *  page-cache: once it is written (Kafka's default). */
+/** When an append is published, which means that it may count toward the high watermark. With 'group-commit', an append
+ *  is published once it is synced. With 'page-cache', it is published once it is written (Kafka's default). */
 export type FlushPolicy = 'group-commit' | 'page-cache'
 
 export type FailedOperation = 'write' | 'sync' | 'checkpoint'

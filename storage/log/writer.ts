@@ -1,8 +1,8 @@
 // Writes the appends of a log to its files and syncs them. Appends are queued, and soon written together. With the
 // flush policy group-commit, a new fdatasync starts when the previous one returns, and covers everything written since.
-// An end offset is published only when all files with data below it are synced, and the directory of a new file too. So
-// after a new segment has begun, nothing is published before the old one is durable. A failed write or sync is final:
-// it is never repeated, it is reported once, and nothing is published afterwards.
+// An end offset is published only when all files with data below that offset are synced, as well as the directory if a
+// file is new. So after a new segment has begun, nothing is published before the previous segment is durable. A failed
+// write or sync is final: it is never repeated, it is reported once, and nothing is published afterwards.
 import assert from 'node:assert/strict'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
@@ -163,7 +163,7 @@ export class LogWriter {
     this.#dirty.add(segment)
   }
 
-  /** True until the log's directory is created, and during `hold`. While it is true, batches stay in the queue. */
+  /** True until the log's directory is created, and during `hold`. In both cases, batches stay in the queue. */
   get isUnmade(): boolean {
     return this.#make !== null
   }
@@ -269,7 +269,7 @@ export class LogWriter {
     })
   }
 
-  /** Syncs everything that is written. If a sync is running, this happens when it ends. */
+  /** Syncs everything that is written. If a sync is running, the new sync starts when the running sync ends. */
   #sync(): void {
     if (this.#syncs.isRunning || this.#failure || this.#make !== null || this.#shortage !== null) return
     if (this.#wantedEnd <= this.#durableEnd && this.#waiters.length === 0) return
