@@ -50,7 +50,7 @@ export interface GroupShardParts extends ShardParts, AfterSeekParts {
 
 /** The maximum number of tombstones in one batch. This limit keeps a batch far below max.message.bytes. */
 const TOMBSTONES_PER_BATCH = 2_000
-/** The shard yields to the event loop after it has processed this many groups, or records of groups. */
+/** The number of groups, and the number of records, that the shard processes before it yields to the event loop. */
 const GROUPS_PER_SLICE = 256
 const RECORDS_PER_SLICE = 1_000
 /** A no-op record: a tombstone for an offset that cannot exist, because no topic has an empty name. */

@@ -25,8 +25,8 @@ async function comparePartition(stage: Stage, what: string): Promise<void> {
   await stage.call(what, fetch, 12, { isolationLevel: READ_COMMITTED, topics })
   const described = await stage.send(describeProducers, 0, { topics: [{ name: stage.tag, partitionIndexes: [0] }] })
   const producers = described.topics[0]?.partitions[0]?.activeProducers ?? []
-  // The timestamp of a marker comes from the broker's clock. So the comparison only checks whether the last timestamp
-  // is that of a record.
+  // Marker timestamps come from the broker's clock, so they differ between the brokers. Compare only whether
+  // `lastTimestamp` equals the fixed timestamp of the records.
   stage.keep(
     `${what}: producers`,
     producers.map(each => ({ ...each, lastTimestamp: each.lastTimestamp === RECORD_TIME }))

@@ -135,7 +135,7 @@ const rules = fc.record({
 })
 const headers = fc.array(fc.tuple(fc.nat(RECORDS - 1), fc.nat(40_000)), { maxLength: 40, size: 'max' })
 
-test('each record is delivered until it is finished, never early, and never while it is locked', async t => {
+test('an unfinished record is redelivered, but never before it is due or while it is locked', async t => {
   const property = fc.property(rules, headers, steps, (chosenRules, chosenHeaders, chosenSteps) => {
     const model = new Model(RECORDS, chosenRules, 4)
     for (const [offset, timeMs] of chosenHeaders) model.notBefore.set(offset, timeMs)

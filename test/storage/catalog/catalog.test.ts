@@ -213,7 +213,7 @@ test('a failed write takes the log directory offline once, and the next shutdown
   t.notOk(existsSync(join(life.directory, `moldau-suspect-${catalog.directoryId}.json`)), 'no log is suspect')
 })
 
-test('a log whose sync failed is marked as suspect, and the next start copies the affected data', async t => {
+test('after a failed sync, the next start rewrites the unsynced data of the log to a new file', async t => {
   const elsewhere = join(t.testdirName, 'elsewhere')
   const life = new Life(t, { markPlaces: [elsewhere] })
   mkdirSync(elsewhere)
