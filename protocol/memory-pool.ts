@@ -115,11 +115,12 @@ export class MemoryPool {
 
   /** Returns memory for `size` bytes. The caller holds the slab of this memory, and has to release it once. */
   take(size: number): Buffer {
-    const slab = size <= this.#slabBytes * SHARED_PART ? this.#withRoom(size) : this.#slab(ownSize(size))
-    const from = slab.used
-    slab.used += size
-    slab.hold()
-    return slab.bytes.subarray(from, from + size)
+    return size <= this.#slabBytes * SHARED_PART ? sliceOf(this.#withRoom(size), size) : this.takeUnshared(size)
+  }
+
+  /** Like `take`, but the slab contains nothing else. */
+  takeUnshared(size: number): Buffer {
+    return sliceOf(this.#slab(ownSize(size)), size)
   }
 
   /** The slab that contains the buffer. Null if the memory is not from this pool; such memory needs no release. */
@@ -198,6 +199,13 @@ export class MemoryPool {
   #forget(slab: Slab): void {
     if (this.#slabs.delete(slab.bytes.buffer)) this.#sizeInBytes -= slab.bytes.length
   }
+}
+
+function sliceOf(slab: Slab, size: number): Buffer {
+  const from = slab.used
+  slab.used += size
+  slab.hold()
+  return slab.bytes.subarray(from, from + size)
 }
 
 function ownSize(size: number): number {

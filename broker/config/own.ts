@@ -30,7 +30,7 @@ export const ownSettings = {
   ),
   'moldau.sendfile': boolean(
     true,
-    'Whether large fetches of consumers go from the page cache to the socket without a copy. This needs 64-bit Linux and a listener without TLS.',
+    'Whether large fetches of consumers go from the page cache to the socket without a copy, and small reads from the page cache skip the thread pool. This needs 64-bit Linux, and for Fetch a listener without TLS.',
     { update: 'cluster-wide' }
   ),
   'moldau.memory.bytes': long(

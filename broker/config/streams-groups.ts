@@ -54,7 +54,7 @@ export const streamsGroupsSettings = {
   'group.streams.min.session.timeout.ms': int(45000, 'The shortest session timeout that a group may set.', { min: 1 }),
   'group.streams.min.task.offset.interval.ms': int(
     15000,
-    'The shortest interval for reporting offsets that a group may set.',
+    'The shortest offset-reporting interval that a group may set.',
     {
       min: 1,
       internal: true

@@ -280,7 +280,7 @@ function readShared(
   maxBytes: number,
   minOneMessage: boolean
 ): SharedRead | ReadResult | Promise<ReadResult> {
-  const o = { upto, maxBytes, minOneMessage, holds }
+  const o = { upto, maxBytes, minOneMessage, holds, mayReadSync: sendsFiles && minOneMessage }
   // A follower cannot use the shared read: followers need every batch, but reads for consumers skip empty batches.
   if (replicaId >= 0) return partition.log.read(from, o)
   if (sendsFiles && holds && isLargeRead(partition.log.state, from, upto, maxBytes)) {

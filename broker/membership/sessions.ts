@@ -1,10 +1,11 @@
-// Detects dead brokers on the active controller. Every request of a broker renews its session. When a broker's
+// Runs on the active controller and detects dead brokers. Every request of a broker renews its session. When a broker's
 // connection ends, the controller tries to connect to the broker's registered address. If that connection is refused,
 // the session ends early; if the address does not respond, the session continues. Time in which the controller's own
-// process is paused does not count against a session. A broker is called "unheard" until it has contacted this
-// controller. If a dead broker shares an in-sync set only with unheard brokers, the dead broker's session lasts longer
-// (replication/controller/unheard.ts). The state is not stored: a new controller gives every broker a full session, and
-// checks each address once.
+// process is paused does not count against a session. The state is not stored: a new controller gives every broker a
+// full session, and checks each address once.
+//
+// A broker is called "unheard" until it has contacted this controller. If a broker stops responding while all other
+// members of one of its in-sync sets are unheard, the controller delays fencing it (replication/controller/unheard.ts).
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'

@@ -10,6 +10,8 @@ import type { TurnWork } from './turn-work.ts'
 
 /** Responses up to this size are joined into one buffer, which is cheaper than many small buffers in one write. */
 const JOIN_BELOW_BYTES = 64 * 1024
+/** Buffers with a larger average size are not joined, because the copy would cost more than it saves. */
+const JOINED_AVERAGE_BYTES = 8 * 1024
 const PIECE_BYTES = 1024 * 1024
 /** If at most this many bytes are left, they are sent as one piece. Otherwise a response with 1 MiB of records and a
  *  header would need a second, tiny piece. */
@@ -85,7 +87,7 @@ export class Outlet {
     this.#ready = []
     this.#readyBytes = 0
     this.#readyHolds = []
-    if (bytes <= JOIN_BELOW_BYTES && this.#parcels.length === 0) {
+    if (bytes <= Math.min(JOIN_BELOW_BYTES, buffers.length * JOINED_AVERAGE_BYTES) && this.#parcels.length === 0) {
       const isWhole = buffers.length === 1 && holds.length === 0
       this.#o.stream.write(isWhole ? (buffers[0] as Buffer) : Buffer.concat(buffers, bytes))
       letGo(holds)

@@ -6,7 +6,7 @@ import type { Clock, Timer } from './clock.ts'
 
 /** A deadline that can be passed to `cancel`. */
 export interface Deadline {
-  /** The time of expiry, as a multiple of `granularityMs`. */
+  /** The expiry time, in units of `granularityMs`. */
   readonly due: number
 }
 

@@ -151,7 +151,8 @@ export class SharePartition implements Waiting {
     }
     this.isReading = true
     try {
-      const read = this.partition.log.read(from, { upto, maxBytes, minOneMessage: demand.isFirst, holds })
+      const mayReadSync = demand.isFirst && this.#o.parts.config.get('moldau.sendfile')
+      const read = this.partition.log.read(from, { upto, maxBytes, minOneMessage: demand.isFirst, holds, mayReadSync })
       return read instanceof Promise ? read.then(done).catch(failed) : done(read)
     } catch (error) {
       return failed(error)

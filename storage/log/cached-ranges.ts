@@ -19,12 +19,14 @@ interface Range {
 const rangesOf = new WeakMap<Segment, Range[]>()
 
 export function isInPageCache({ options }: LogState, segment: Segment, position: number, bytes: number): boolean {
+  const { sendfile } = options.files
+  if (!sendfile) return false
   const nowMs = options.clock.monotonicMs()
   const ranges = rangesOf.get(segment) ?? []
   if (ranges.some(each => each.position <= position && position + bytes <= each.end && nowMs < each.untilMs))
     return true
   const asked = Math.min(bytes + AHEAD_BYTES, segment.writtenBytes - position)
-  const cached = options.files.sendfile?.cachedBytes(options.openFiles.use(segment.file), position, asked) ?? 0
+  const cached = sendfile.cachedBytes(options.openFiles.use(segment.file), position, asked)
   if (cached < bytes) return false
   rangesOf.set(segment, [
     { position, end: position + cached, untilMs: nowMs + VALID_MS },

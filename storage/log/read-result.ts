@@ -11,6 +11,9 @@ export interface ReadOptions {
   /** Keeps the memory of the records from being reused until the owner of `holds` releases it. If this is omitted, the
    *  memory is never reused, and the caller may keep the records forever. */
   readonly holds?: Holds | undefined
+  /** Allows a synchronous read from the page cache. A request sets this for only one of its partitions, so that the
+   *  request cannot block the event loop for long. */
+  readonly mayReadSync?: boolean
 }
 
 export interface ReadResult {

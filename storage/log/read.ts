@@ -1,10 +1,11 @@
 // Reads whole batches from the segment files if the tail cache does not have them. The memory is reused after the
 // response is sent. If a read continues where an earlier one ended, it needs no index lookup. If the log was truncated
 // during a read, the caller repeats the read (reader.ts).
-import { MoldauError } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { memoryPool } from '../../protocol/memory-pool.ts'
 import { BATCH_HEADER_BYTES, lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { isInPageCache } from './cached-ranges.ts'
 import type { DiskRead, Place } from './read-places.ts'
 import type { ReadOptions, ReadResult } from './read-result.ts'
 import type { Segment } from './segment.ts'
@@ -13,9 +14,39 @@ import { bearsOut, entryBefore } from './trusted-position.ts'
 
 /** Limit on a single disk read, whatever the client requests. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
-/** Reads of at least this size use pooled memory, where each read gets a slab of its own. A smaller read would get part
- *  of a shared slab, and a slow client could then keep that whole slab in use. */
-const POOLED_BYTES_MIN = 512 * 1024 + 1
+/** Limit on a synchronous read, which blocks the event loop while the bytes are copied. */
+const SYNC_READ_BYTES_MAX = 1024 * 1024
+/** Reads of at least this size use pooled memory. Smaller reads would waste most of a slab. */
+const POOLED_BYTES_MIN = 32 * 1024
+
+/** Continues an earlier read synchronously if the next bytes are in the page cache, which saves the round trip to the
+ *  thread pool. Returns null in all other cases and after any error. The caller then uses `readFromDisk`, which also
+ *  reports damage. */
+export function readFromPageCache(log: LogState, from: Offset, o: ReadOptions): ReadResult | null {
+  const known = o.mayReadSync ? log.places.get(from) : undefined
+  if (known === undefined || log.isUnmade || log.truncation.isRunning) return null
+  const { segment, position } = known
+  const size = Math.min(o.maxBytes, segment.writtenBytes - position)
+  if (size < BATCH_HEADER_BYTES || size > SYNC_READ_BYTES_MAX) return null
+  // Compaction may have replaced the segment since the earlier read.
+  if (segment !== log.segments.at(log.segments.floorIndex(from))) return null
+  const { files, openFiles } = log.options
+  let buffer: Buffer | null = null
+  try {
+    if (!isInPageCache(log, segment, position, size)) return null
+    buffer = memoryFor(size, o)
+    const found = pick(buffer.subarray(0, files.readSync(openFiles.use(segment.file), buffer, position)), from, o)
+    if (found.kind !== 'batches') return null
+    const read = given(found, segment, position, o)
+    log.places.note(from, read)
+    return read.result
+  } catch (error) {
+    if (isFailure(error)) return null
+    throw error
+  } finally {
+    if (buffer !== null) memoryPool.letGo(buffer)
+  }
+}
 
 /** Reads batches of one segment, starting with the batch that contains `from`. `known`: the position of that batch, if
  *  an earlier read has ended at that batch. */
@@ -96,9 +127,9 @@ async function readSegment(
 }
 
 /** Allocates the buffer for a read. Uses the pool only if the caller passes `holds`, and thus releases the memory
- *  later. Small reads never use the pool, so that a slow client does not keep a shared slab in use. */
+ *  later. Each read gets a slab of its own, so that a slow client does not keep a shared slab in use. */
 function memoryFor(size: number, o: ReadOptions): Buffer {
-  return o.holds && size >= POOLED_BYTES_MIN ? memoryPool.take(size) : Buffer.allocUnsafeSlow(size)
+  return o.holds && size >= POOLED_BYTES_MIN ? memoryPool.takeUnshared(size) : Buffer.allocUnsafeSlow(size)
 }
 
 function given(found: Found & { kind: 'batches' }, segment: Segment, position: number, o: ReadOptions): DiskRead {

@@ -2,7 +2,7 @@
 // during a disk read, the read is repeated.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import { readFromDisk } from './read.ts'
+import { readFromDisk, readFromPageCache } from './read.ts'
 import type { DiskRead } from './read-places.ts'
 import type { ReadOptions, ReadResult } from './read-result.ts'
 import type { Segment } from './segment.ts'
@@ -17,7 +17,7 @@ const LARGE_PIECE_BYTES = 4 * 1024 * 1024
 export function read(log: LogState, from: Offset, o: ReadOptions): ReadResult | Promise<ReadResult> {
   checkReadable(log, from)
   if (from >= Math.min(o.upto, log.logEndOffset)) return { records: [], sizeInBytes: 0, endOffset: from }
-  return log.tail.read(from, o) ?? readFiles(log, from, o)
+  return log.tail.read(from, o) ?? readFromPageCache(log, from, o) ?? readFiles(log, from, o)
 }
 
 /** Whether `from` is in an older segment than `upto`. */

@@ -1,4 +1,5 @@
-// The routes under /api/groups: list the groups; describe, move, configure or delete one; send dead letters back.
+// The routes under /api/groups: list the groups; describe, configure or delete a group; reset a group's offsets; send
+// dead letters back to their original topic.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { configureGroup, deleteGroup } from '../../operations/group-changes.ts'

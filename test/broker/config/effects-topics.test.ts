@@ -299,7 +299,7 @@ test('log.flush.start.offset.checkpoint.interval.ms: log start offsets are store
   }, 'the log start offset is written down')
 })
 
-test('metadata.log.max.record.bytes.between.snapshots, metadata.log.max.snapshot.interval.ms cause metadata snapshots', async t => {
+test('a snapshot is written at metadata.log.max.record.bytes.between.snapshots or metadata.log.max.snapshot.interval.ms', async t => {
   const snapshots = (world: World) =>
     readdirSync(`${world.directory}/__cluster_metadata-0`).filter(each => /^0*[1-9]\d*-.*\.checkpoint$/.test(each))
       .length

@@ -123,16 +123,19 @@ test('authorization between nodes that are not super users', async t => {
     )
   })
 
-  await t.test('after a full restart, nodes log the missing right, and start once made super users', async t => {
-    await Promise.all(nodes.map(each => each.kill()))
-    lines.length = 0
-    const starting = Promise.allSettled(nodes.map(each => each.start()))
-    await logged('access-denied-at-start')
-    await Promise.all([starting, ...nodes.map(each => each.kill())])
-    add('super.users=User:ANONYMOUS')
-    await Promise.all(nodes.map(each => each.start()))
-    t.ok(await until('a write', 60_000, () => write(nodes)))
-  })
+  await t.test(
+    'after a full restart, nodes log their missing right, and start after they are added to super.users',
+    async t => {
+      await Promise.all(nodes.map(each => each.kill()))
+      lines.length = 0
+      const starting = Promise.allSettled(nodes.map(each => each.start()))
+      await logged('access-denied-at-start')
+      await Promise.all([starting, ...nodes.map(each => each.kill())])
+      add('super.users=User:ANONYMOUS')
+      await Promise.all(nodes.map(each => each.start()))
+      t.ok(await until('a write', 60_000, () => write(nodes)))
+    }
+  )
 })
 
 test('after a restart of the whole cluster, the ACLs apply from the first request on', async t => {

@@ -27,7 +27,7 @@ function hold(held: HeldLocks, offset: number): Lock {
 const dueOffsets = (held: HeldLocks, nowMs: number) =>
   held.due(nowMs)?.partitions[0]?.locks.map(each => each.range.firstOffset)
 
-test('a worker fetches only jobs that it can start, and never long-polls a leader while holding its locks', async t => {
+test('a worker fetches only jobs that it can start, and never long-polls a leader from which it has jobs', async t => {
   const leader = fc
     .record({ requested: fc.nat(2), hasLocks: fc.boolean(), emptyFetches: fc.nat(3), fetchDueMs: fc.nat(3) })
     .map(each => ({ ...each, isBusy: each.requested > 0 }))

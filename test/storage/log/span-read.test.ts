@@ -1,5 +1,5 @@
-// Tests reads that return a span, which is a byte range of a segment file. These reads find the same batches as
-// ordinary reads, and a span notices changes of its file.
+// Tests reads from the page cache: spans, which are byte ranges of a segment file, and synchronous reads. Both find the
+// same batches as ordinary reads, and notice changes of the file.
 import fc from 'fast-check'
 import { test } from 'tap'
 import { Holds } from '../../../protocol/memory-pool.ts'
@@ -71,7 +71,7 @@ test('a read returns no file range if a batch header is damaged; a range of a sh
   t.throws(() => found?.span.read(900, 200), { code: 'ERR_STORAGE' })
 })
 
-test('unsent file ranges hold at most a quarter of the allowed open files, until they are released', async t => {
+test('unsent spans use at most a quarter of the open-file limit, and releasing a span frees its file', async t => {
   const { holds, spanAt } = await filled(4)
   t.ok(spanAt(0))
   t.equal(spanAt(600), null)
@@ -100,4 +100,46 @@ test('a read returns a file range only for data in the page cache; that check is
   t.equal(spanAt(240), null, 'partly beyond it')
   await clock.advance(500)
   t.equal(spanAt(0), null)
+})
+
+test('a read that continues in the page cache is synchronous, and returns the stored bytes', async t => {
+  const { log, holds } = await filled()
+  log.state.tail.clear()
+  const o = { maxBytes: 200_000, upto: log.logEndOffset, minOneMessage: true }
+  let [from, syncReads] = [0, 0]
+  while (from < log.logEndOffset) {
+    const reading = log.read(from, { ...o, holds, mayReadSync: true })
+    if (!(reading instanceof Promise)) syncReads++
+    const [actual, expected] = [await reading, await log.read(from, o)]
+    t.ok(Buffer.concat(actual.records).equals(Buffer.concat(expected.records)), `bytes from offset ${from}`)
+    from = actual.endOffset
+    holds.letGo()
+  }
+  t.ok(syncReads > 20)
+})
+
+test('a read uses the thread pool if its bytes are not in the page cache, or after a truncation', async t => {
+  const { log, files, clock } = await filled()
+  log.state.tail.clear()
+  const o = { maxBytes: 200_000, upto: 300, minOneMessage: true, mayReadSync: true }
+  const isSync = async (): Promise<boolean> => {
+    const reading = log.read(0, o)
+    await reading
+    return !(reading instanceof Promise)
+  }
+  t.same([await isSync(), await isSync()], [false, true], 'only the second read knows its position')
+  await log.truncateTo(600)
+  t.same([await isSync(), await isSync()], [false, true])
+  files.sendfile.cachedBytes = () => 0
+  await clock.advance(500)
+  t.equal(await isSync(), false)
+})
+
+test('damage that a synchronous read finds is reported as by any other read', async t => {
+  const { log, files } = await filled()
+  log.state.tail.clear()
+  const o = { maxBytes: 200_000, upto: 300, minOneMessage: true, mayReadSync: true }
+  const { endOffset, sizeInBytes } = await log.read(0, o)
+  files.writev(files.open(log.state.segments.first.file.path, 'write'), [Buffer.alloc(61)], sizeInBytes)
+  await t.rejects(async () => log.read(endOffset, o), { code: 'ERR_LOG_CORRUPT' })
 })
