@@ -209,7 +209,8 @@ function sliceOf(slab: Slab, size: number): Buffer {
 }
 
 function ownSize(size: number): number {
-  return Math.ceil(size / OWN_SLAB_STEP_BYTES) * OWN_SLAB_STEP_BYTES
+  const step = size < OWN_SLAB_STEP_BYTES ? OWN_SLAB_STEP_BYTES / 8 : OWN_SLAB_STEP_BYTES
+  return Math.ceil(size / step) * step
 }
 
 /** The pool of this process, shared by all its brokers. */

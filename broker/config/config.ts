@@ -331,12 +331,25 @@ function unknownIn(overrides: ReadonlyMap<string, string>): ReadonlyMap<string, 
   return new Map([...overrides].filter(([key]) => isKnown(key) === undefined && !isPrefixed(key)))
 }
 
+/** Returns one line for each of these dynamic settings that a broker ignores because it is read-only or invalid. */
+export function dynamicComplaints(overrides: ReadonlyMap<string, string>): string[] {
+  const complaints: string[] = []
+  usable(overrides, complaints)
+  return complaints
+}
+
 function usable(overrides: ReadonlyMap<string, string>, complaints: string[]): ReadonlyMap<string, string> {
   const kept = new Map<string, string>()
   for (const [key, text] of overrides) {
     const setting =
       settingOf('broker', isPrefixed(key) ? (keyOfListener(key) as string) : key) ?? settingOf('broker quota', key)
-    if (setting === undefined || setting.update === 'read-only') continue
+    if (setting === undefined) continue
+    if (setting.update === 'read-only') {
+      // The controller stores some of moldau's own read-only settings, such as the cluster id.
+      if (!key.startsWith('moldau.'))
+        complaints.push(`${key}: the dynamic value is ignored; set it in the settings file`)
+      continue
+    }
     try {
       parseSetting(key, setting, text)
       kept.set(key, text)

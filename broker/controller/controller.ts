@@ -218,7 +218,7 @@ export class Controller implements MachineState<MetadataRecord> {
 
   #rules(): Rules {
     const { config, random } = this.#o
-    return rulesOf(config, random, this.#sessions)
+    return rulesOf(config, random, this.#sessions, this.metadataLog.voters)
   }
 
   /** Like `decide`, but resolves when all live brokers know the change and this broker has applied it. Clients then see

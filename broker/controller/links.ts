@@ -2,7 +2,7 @@
 // enough other voters are running for a quorum.
 
 import type { BrokerId } from '../../protocol/types.ts'
-import { hasBrokerRole } from '../../replication/controller/activation.ts'
+import { combinedVoters } from '../../replication/controller/activation.ts'
 import { machineCount } from '../../replication/controller/placement.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -56,7 +56,7 @@ export function openChannel(
 function expectedMachines({ metadata, metadataLog }: Controller, config: BrokerConfig): number {
   const { image } = metadata
   const controllers = metadataLog.voters.length > 0 ? metadataLog.voters : [...image.controllers.keys()]
-  const combined = controllers.filter(id => hasBrokerRole(image, id) ?? config.isController)
+  const combined = combinedVoters(image, controllers, config.isController)
   const key = 'offsets.topic.replication.factor'
   if (combined.length === 0 && config.isGiven(key)) return config.get(key)
   return machineCount(image.brokers, [...combined, ...image.brokers.keys()])

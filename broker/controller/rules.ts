@@ -15,9 +15,16 @@ const SCOPE_OF: Readonly<Record<number, Scope>> = {
   [ResourceType.CLIENT_METRICS]: 'client metrics'
 }
 
-export function rulesOf(config: BrokerConfig, random: Random, reports: Pick<Rules, 'hasRoom' | 'loadOf'>): Rules {
+export function rulesOf(
+  config: BrokerConfig,
+  random: Random,
+  reports: Pick<Rules, 'hasRoom' | 'loadOf'>,
+  voters: Rules['voters']
+): Rules {
   return {
     random,
+    voters,
+    isCombined: config.isBroker,
     hasRoom: (brokerId, partition) => reports.hasRoom(brokerId, partition),
     loadOf: brokerId => reports.loadOf(brokerId),
     numPartitions: config.get('num.partitions'),

@@ -11,7 +11,7 @@ import { METADATA_LOG, type SurveyedDirectory, surveyDirectories } from '../../s
 import { takeStock } from '../../storage/catalog/partition-names.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
-import { type BrokerConfig, loadConfig } from '../config/config.ts'
+import { type BrokerConfig, dynamicComplaints, loadConfig } from '../config/config.ts'
 import type { Sources } from '../config/sources.ts'
 import { settingOf } from '../config/table.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
@@ -43,6 +43,8 @@ export async function checkData(config: BrokerConfig, files: Files): Promise<Dat
   if (damage !== null) found.notes.push(`the metadata was checked only in part: ${damage}`)
   checkLevels(image, config, found)
   checkTopics(image, config, found)
+  for (const name of ['', String(nodeId)])
+    found.notes.push(...dynamicComplaints(image.configs(ResourceType.BROKER, name)))
   for (const each of directories) await checkDirectory(files, each, found)
   for (const id of image.brokers.get(nodeId)?.logDirs ?? []) {
     if (directories.some(each => each.meta?.directoryId === id)) continue

@@ -13,12 +13,13 @@ export function usableCores(): number {
 
 /** Returns the directory of an additional broker. Normally this is a sibling of `first`, the first broker's directory.
  *  It is a subdirectory of `first` if `first` is a mount point, such as a container volume, or if no sibling can be
- *  created. An existing directory is reused. */
+ *  created. An existing directory is reused. If both exist, the subdirectory is used, because the sibling may be from a
+ *  start at which `first` was not mounted. */
 export function directoryOf(first: string, nodeId: number): string {
   if (!existsSync(first)) return `${resolve(first)}-${nodeId}`
   const real = realpathSync(first)
   const [beside, inside] = [`${real}-${nodeId}`, join(real, `moldau-broker.${nodeId}`)]
-  return [beside, inside].find(existsSync) ?? (hasRoomBeside(real) ? beside : inside)
+  return [inside, beside].find(existsSync) ?? (hasRoomBeside(real) ? beside : inside)
 }
 
 function hasRoomBeside(directory: string): boolean {

@@ -48,6 +48,10 @@ export interface Rules {
   readonly numPartitions: number
   readonly defaultReplicationFactor: number
   readonly deleteTopicEnable: boolean
+  /** The voters of the metadata quorum. */
+  readonly voters: readonly BrokerId[]
+  /** Whether the active controller is also a broker. */
+  readonly isCombined: boolean
   /** The min.insync.replicas that applies to a topic. `overrides` are the settings of the topic itself. */
   minInsyncReplicas(overrides: ReadonlyMap<string, string>): number
   /** The unclean.leader.election.enable that applies to a topic. `overrides` are the settings of the topic itself. */

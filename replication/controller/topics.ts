@@ -11,6 +11,7 @@ import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { combinedVoters } from './activation.ts'
 import {
   type Decision,
   DONE,
@@ -25,7 +26,7 @@ import {
   refused
 } from './decision.ts'
 import { newPartition } from './election.ts'
-import { Placement, replicasFault } from './placement.ts'
+import { machineCount, Placement, replicasFault } from './placement.ts'
 import { collisionKey, METADATA_TOPIC, mayCollide, topicNameFault } from './topic-names.ts'
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
@@ -157,10 +158,20 @@ function placerOf(image: MetadataImage, rules: Rules): Place {
   return (count, factor, present) => {
     placement ??= placementOf(image, rules)
     const placed = placement.place(count, factor, present)
-    if (typeof placed !== 'string') return placed.map(replicas => partitionOn(image, replicas, rules))
-    const message = `Unable to replicate the partition ${factor} time(s): ${placed}`
+    const fault = typeof placed === 'string' ? placed : missingMachines(image, factor, rules)
+    if (fault === null && typeof placed !== 'string') return placed.map(replicas => partitionOn(image, replicas, rules))
+    const message = `Unable to replicate the partition ${factor} time(s): ${fault}`
     return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
   }
+}
+
+/** Returns why a topic has to wait for machines that have not started yet, or null. With several brokers per machine,
+ *  the first machines have enough brokers for all replicas, but would then hold several replicas of each partition. */
+function missingMachines(image: MetadataImage, factor: number, { voters, isCombined }: Rules): string | null {
+  const missing = combinedVoters(image, voters, isCombined).filter(id => !image.brokers.has(id))
+  const machines = machineCount(image.brokers, image.brokers.keys())
+  if (missing.length === 0 || machines >= factor) return null
+  return `The brokers run on only ${machines} machine(s), and node ${missing.join(', ')} has not registered yet.`
 }
 
 function placementOf(image: MetadataImage, rules: Rules): Placement {

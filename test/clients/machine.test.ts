@@ -71,6 +71,8 @@ test("an additional broker's directory is on the same file system as the first b
   t.equal(directoryOf('/dev/shm', 1001), '/dev/shm/moldau-broker.1001')
   mkdirSync(`${first}/moldau-broker.1001`)
   t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`)
+  mkdirSync(`${first}-1001`)
+  t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`, 'even after a start without the mount')
 })
 
 test('merged metrics have one header per metric, and a node label in each sample', async t => {

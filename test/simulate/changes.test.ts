@@ -27,6 +27,16 @@ test('no invariant is violated while voters change, replicas move, and disks and
   }
 })
 
+test('no invariant is violated with 30 brokers under load while voters change and a directory fails', async t => {
+  const faults = faultsOf(['failed-directory', 'torn-write'], 1001)
+  const options = { seed: 1, ms: 8000, brokers: 30, features: FEATURES, kinds: [], faults }
+  const { violation, statistics } = await simulate({ ...options, clients: ['basic'] })
+  t.equal(violation?.message, undefined)
+  for (const name of ['voterChanges', 'directoryMoves', 'ackedRecords'] as const) {
+    t.ok(statistics[name] > 0, `${name}: ${statistics[name]}`)
+  }
+})
+
 test('32 brokers on 4 machines spread their replicas and leaders, and recover from the failure of a machine', async t => {
   const faults = faultsOf(['torn-write'], 100)
   const options = { seed: 1, ms: 1000, brokers: 32, machines: 4, kinds: [], faults, clients: [] }

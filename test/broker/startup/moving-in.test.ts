@@ -79,3 +79,19 @@ for (const isUsed of [false, true]) {
     t.same(contentOf(home), before)
   })
 }
+
+test('the check names dynamic broker settings of Kafka that moldau ignores', async t => {
+  const { home, config } = await formatted(t)
+  const set = (resourceName: string, name: string, value: string) =>
+    recordAt(METADATA_VERSION, 'ConfigRecord', { resourceType: ResourceType.BROKER, resourceName, name, value })
+  const records = [
+    set('1', 'listeners', 'PLAINTEXT://:9999'),
+    set('2', 'listeners', 'PLAINTEXT://:9998'),
+    set('', 'log.retention.ms', '1000'),
+    set('', 'message.max.bytes', 'many')
+  ]
+  writeFileSync(`${home}/a/__cluster_metadata-0/${fileName(0, 'log')}`, metadataBatch(records, 0, 0))
+  const { notes } = await checkData(config, new NodeFiles())
+  t.equal(notes.length, 2)
+  t.match(notes, ['message.max.bytes', 'listeners: the dynamic value is ignored'])
+})

@@ -38,6 +38,8 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
       numPartitions: 2,
       defaultReplicationFactor: 1,
       deleteTopicEnable: true,
+      voters: [],
+      isCombined: true,
       hasRoom: () => true,
       loadOf: () => 0,
       minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? 1),

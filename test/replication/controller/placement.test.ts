@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { machineOf, Placement, type UsableBroker } from '../../../replication/controller/placement.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { chance, cluster, register, run } from './cluster.ts'
@@ -96,4 +97,21 @@ test("CreateTopics places replicas according to the brokers' machines and report
   }
   t.ok(create('a', 12)?.every(replicas => replicas.includes(4)))
   for (const name of ['b', 'c', 'd']) t.same(create(name, 1), [[2, 4]])
+})
+
+test('CreateTopics does not put two replicas on one machine while the broker of a voter is unregistered', async t => {
+  const on = cluster([1, 1001, 2, 1002], { voters: [1, 2, 3] })
+  for (const id of [1, 1001, 2, 1002]) register(on, id, { machine: `node-${id % 1000}` })
+  const create = (name: string, replicationFactor: number) => {
+    const topics = [{ name, numPartitions: 1, replicationFactor, assignments: [], configs: [] }]
+    return run(on, decideCreateTopics(on.image, { topics, validateOnly: false }, on.rules))[0]
+  }
+  t.match(create('a', 3), {
+    errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
+    errorMessage: /node 3 has not registered/
+  })
+  t.equal(create('b', 2)?.errorCode, ErrorCode.NONE)
+  register(on, 3, { machine: 'node-3' })
+  t.equal(create('a', 3)?.errorCode, ErrorCode.NONE)
+  t.equal(create('c', 4)?.errorCode, ErrorCode.NONE, 'replicas share a machine if no further machine is expected')
 })
