@@ -56,7 +56,7 @@ export const groupsSettings = {
   }),
   'offsets.topic.replication.factor': short(
     3,
-    'The number of replicas with which the offsets topic is created. It is capped at the number of brokers.',
+    'The number of replicas with which the offsets topic is created. It is capped at the number of machines with brokers.',
     { min: 1 }
   ),
   'offsets.topic.segment.bytes': int(104857600, 'Size of a segment of the offsets topic.', { min: 1 })

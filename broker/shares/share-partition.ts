@@ -87,6 +87,7 @@ export class SharePartition implements Waiting {
       logger,
       rules: o.settings,
       initialOffset: () => initialOffset(partition, o.settings().offsetReset, parts),
+      logEndOffset: () => partition.logEndOffset,
       onChange: () => this.look(),
       onClose: () => this.#closed()
     })

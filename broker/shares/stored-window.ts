@@ -26,6 +26,7 @@ export interface StoredWindowOptions {
   readonly logger: ShareLogger
   readonly rules: () => Rules
   readonly initialOffset: () => Promise<Offset>
+  readonly logEndOffset: () => Offset
   readonly onChange: () => void
   readonly onClose: () => void
 }
@@ -141,6 +142,9 @@ export class StoredWindow {
     try {
       const isNew = startOffset < 0
       const window = restore(isNew ? await this.#o.initialOffset() : startOffset, stateBatches, this.#o.rules())
+      const logEndOffset = this.#o.logEndOffset()
+      if (window.startOffset > logEndOffset)
+        this.#o.logger.warn({ startOffset, logEndOffset }, 'share-offset-beyond-log')
       // The initial offset is stored before any delivery. Otherwise the next leader could choose a later offset.
       const outcome = this.#closedWith ?? (isNew ? await this.#write(window) : DONE)
       if (outcome === DONE && this.#closedWith === null) this.window = window

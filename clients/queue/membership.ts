@@ -4,6 +4,7 @@
 import type { Address } from '../../broker/net/network.ts'
 import type { Clock, Timer } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
 import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type ClusterMetadata, type Remote, ResponseError } from '../remote/remote.ts'
@@ -25,6 +26,7 @@ export interface MembershipOptions {
   readonly onRoutes: (routes: Routes) => void
   /** Called when a request fails. The request is retried later. */
   readonly onFailure: (error: Error) => void
+  readonly onWarning: (warning: Error) => void
 }
 
 type Heartbeat = ResponseOf<typeof shareGroupHeartbeat>
@@ -43,6 +45,8 @@ export class Membership {
   #routesTimer: Timer | null = null
   #isFindingRoutes = false
   #hasLeft = false
+  /** Topic name -> the id in the latest metadata. */
+  readonly #topicIds = new Map<string, string>()
 
   constructor(options: MembershipOptions) {
     this.#o = options
@@ -127,6 +131,7 @@ export class Membership {
     const partitions = topics.flatMap(({ name, topicId, errorCode, partitions: known }) => {
       const topic = name ?? ''
       if (errorCode !== ErrorCode.NONE) this.#o.onFailure(new ResponseError(errorCode, `topic ${topic}`, null, 'READ'))
+      else this.#warnIfRecreated(topic, topicId)
       const leaderIds = new Map(known.map(each => [each.partitionIndex, each.leaderId]))
       const assigned = this.#assignment.find(each => each.topicId === topicId)?.partitions ?? []
       return assigned.flatMap(partition => {
@@ -137,5 +142,13 @@ export class Membership {
       })
     })
     return { partitions, brokers }
+  }
+
+  #warnIfRecreated(topic: string, topicId: string): void {
+    const previousId = this.#topicIds.get(topic) ?? topicId
+    this.#topicIds.set(topic, topicId)
+    if (previousId === topicId) return
+    const message = `topic ${topic} was recreated; unless share.auto.offset.reset is set, its first records may be skipped`
+    this.#o.onWarning(new MoldauError('ERR_REQUEST_FAILED', message))
   }
 }

@@ -66,6 +66,8 @@ export class Session implements LeaderState {
   /** The throttle time of the last response. If the worker has exceeded a quota, the next response is delayed by this
    *  time. */
   #throttleMs = 0
+  /** The lock duration of the latest acquired records. */
+  #lockMs = 0
 
   constructor(address: Address, options: SessionOptions) {
     this.#address = address
@@ -195,6 +197,7 @@ export class Session implements LeaderState {
     }
     for (const part of acquiredIn(fetched.records ?? Buffer.alloc(0), fetched.acquiredRecords)) {
       this.emptyFetches = 0
+      this.#lockMs = lockMs
       const lock = new Lock(source, { firstOffset: part.firstOffset, lastOffset: part.lastOffset }, this.#o.onChange)
       lock.extend(this.#o.clock.monotonicMs(), lockMs)
       this.locks.add(lock)
@@ -221,7 +224,10 @@ export class Session implements LeaderState {
       })
     )
     const request = { ...this.#identity, isRenewAck: isRenewal, topics }
-    const response = await this.#connection().send(shareAcknowledge, SHARE_VERSION, request)
+    // The leader delays its response while the share coordinator is unavailable. A timeout closes the session and
+    // releases all its locks, so it gains nothing before those locks expire. A renewal does not need the coordinator.
+    const timeoutMs = Math.max(this.#o.requestTimeoutMs + this.#throttleMs, isRenewal ? 0 : this.#lockMs)
+    const response = await this.#connection().send(shareAcknowledge, SHARE_VERSION, request, timeoutMs)
     this.#advanceEpoch(response)
     const nowMs = this.#o.clock.monotonicMs()
     const results = byPartition(response.responses)

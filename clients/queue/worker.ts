@@ -176,15 +176,15 @@ export class Worker {
       groupId: this.#o.group,
       memberId: systemRandom.uuid(),
       clock: this.#clock,
-      onFailure: (error: Error) => this.#requestFailed(error)
+      onFailure: (error: Error) => this.#requestFailed(error),
+      onWarning: (warning: Error) => this.#warn(warning)
     }
     const sessions = new Sessions({
       ...connection,
       ...member,
       wanted: () => this.#wanted(),
       onDelivery: delivery => this.#receive(delivery),
-      onChange: () => this.#changed(),
-      onWarning: warning => this.#warn(warning)
+      onChange: () => this.#changed()
     })
     this.#sessions = sessions
     this.#membership = new Membership({ ...member, remote, topics: this.#topics, onRoutes: to => sessions.route(to) })

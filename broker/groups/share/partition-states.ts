@@ -82,12 +82,19 @@ export async function initialize(
     Array.from(offsets, ([partition, startOffset]) => ({ groupId: group.groupId, topicId, partition, startOffset }))
   )
   let storedEpoch = 0
+  const startedTopics = new Set<Uuid>()
   await callForEach(job, keys, failures, async key => {
     const stored = await persister.summary(key)
     storedEpoch = Math.max(storedEpoch, stored.stateEpoch)
     if (cause === 'subscription' && stored.stateEpoch > 0) key.startOffset = stored.startOffset
+    if (stored.startOffset >= 0) startedTopics.add(key.topicId)
     return stored
   })
+  // An interrupted reset may have set offsets for only some partitions of a topic. The topic's other partitions start
+  // at offset 0, because share.auto.offset.reset could skip records that the reset was meant to include.
+  for (const key of keys) {
+    if (cause === 'subscription' && key.startOffset < 0 && startedTopics.has(key.topicId)) key.startOffset = 0
+  }
   if (remaining().length === 0) return failures
   const stateEpoch = await job.run(() => {
     if (cause === 'reset') requireEmpty(group)

@@ -156,6 +156,15 @@ test('after a failed offset reset, each partition continues at either its old or
   t.equal(await group.offsets(), 'jobs 4+0 2+0')
 })
 
+test('if the first offset reset of a topic fails for one partition, that partition starts at offset 0', async t => {
+  const { group, persister } = await shareGroupOn(t)
+  failOnce(persister, 'initialize')
+  t.match(await group.alter('jobs', 4, 5), 'COORDINATOR_NOT_AVAILABLE')
+  await group.join('a')
+  await group.untilAssigned('a', '0,1')
+  t.equal(await group.offsets(), 'jobs 4+0 0+0')
+})
+
 test('a share group survives a failed deletion, and the next join or deletion finishes the cleanup', async t => {
   const { group, persister, key } = await shareGroupOn(t)
   const failDeletion = async (): Promise<void> => {

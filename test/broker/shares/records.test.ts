@@ -212,3 +212,12 @@ test('broker and group settings limit record locks, lock renewals, retry pauses 
   await a.acknowledge(0, 99, RELEASE)
   t.match(await view(), { exhausted: 100, startOffset: 100 })
 })
+
+test('the leader logs a warning if the start offset of a share group is above the log end offset', async t => {
+  const { world, worker, add, persister, key } = await queueOf(t)
+  await add(3)
+  await persister.initialize(key, { stateEpoch: 2, startOffset: 10 })
+  t.equal(await (await worker('a')).take(), '')
+  const warnings = world.lines.filter(each => each.msg === 'share-offset-beyond-log')
+  t.match(warnings, [{ startOffset: 10, logEndOffset: 3 }])
+})

@@ -10,6 +10,7 @@ import { Worker } from '../../../clients/queue/worker.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
 import { END, listedOffsets } from '../../../clients/remote/topics.ts'
+import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { until } from '../../interop/suite.ts'
 import { SCENARIOS, surviveFaults } from './scenarios.ts'
 import { LIMIT_MS, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
@@ -70,6 +71,31 @@ test('a worker continues after share session errors and group membership errors'
     })
     await stage.write(['b'])
     t.equal((await next()).text, 'b')
+  })
+})
+
+test('a worker keeps its locks while an acknowledgement takes longer than the request timeout', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a'])
+    const job = await stage.worker({ properties: { 'request.timeout.ms': 2000 } })()
+    broker.faults.delay('ShareAcknowledge', 2500)
+    await t.resolves(job.accept())
+  })
+})
+
+test('a worker warns if its topic is deleted and created again', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['a'])
+    await (await stage.worker()()).accept()
+    await stage.remote.any(deleteTopics, { topicNames: ['orders'], timeoutMs: LIMIT_MS }, { upTo: 5 })
+    await stage.fill([])
+    await t.resolves(
+      until('a warning', LIMIT_MS, async () => stage.warnings.find(each => /recreated/.test(each.message)))
+    )
   })
 })
 
