@@ -68,26 +68,26 @@ export const replicationSettings = {
   ),
   'moldau.balance.run': text(
     null,
-    'Set by moldau cluster balance, drain and replace: identifies the running command.',
+    'The id of the running balance, drain or replace command of moldau cluster, which sets this value.',
     {
       update: 'cluster-wide'
     }
   ),
   'moldau.balance.partitions': list(
     '',
-    'Set by moldau cluster balance, drain and replace: the partitions that are being moved, as topic:partition.',
+    'The partitions that a moldau cluster command is moving, as topic:partition. The command sets this value.',
     {
       update: 'cluster-wide'
     }
   ),
   'moldau.balance.cordoned': list(
     '',
-    'Set by moldau cluster drain and replace: the brokers that the running command has cordoned, each with its earlier cordoned.log.dirs.',
+    'The brokers that a running moldau cluster command has cordoned, each with its earlier cordoned.log.dirs. The command sets this value.',
     { update: 'cluster-wide' }
   ),
   'moldau.balance.rate': long(
     NEVER,
-    'Set by moldau cluster balance, drain and replace: the limit, in bytes per second, on what each broker sends and on what it fetches for the new replicas of moldau.balance.partitions.',
+    'The limit, in bytes per second, on what each broker sends and on what it fetches for the new replicas of moldau.balance.partitions. The moldau cluster commands set this value.',
     { update: 'cluster-wide', min: 0 }
   ),
   'num.replica.fetchers': int(

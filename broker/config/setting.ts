@@ -178,7 +178,7 @@ function offence(value: unknown, limits: Limits): string | null {
     const fold = (word: string) => (limits.ignoreCase ? word.toLowerCase() : word)
     const words = limits.oneOf.map(fold)
     const stranger = (Array.isArray(value) ? value : [value]).find(each => !words.includes(fold(String(each))))
-    if (stranger !== undefined) return `'${stranger}' is not one of the values`
+    if (stranger !== undefined) return `'${stranger}' is not an allowed value`
   }
   if (
     limits.pattern !== undefined &&

@@ -1,5 +1,5 @@
 // Computes how much counters have grown during the last one to two minutes. Used for metrics that Kafka computes over a
-// time window. The result depends only on the time at which /metrics is read, so several readers get the same values.
+// time window. The window advances at most once a minute, so additional readers of /metrics do not shorten it.
 
 const WINDOW_MS = 60_000
 

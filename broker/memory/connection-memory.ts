@@ -15,7 +15,7 @@ export interface ConnectionMemoryOptions {
   readonly bufferedBytes: () => number
   /** Response bytes that the operating system has not accepted yet. */
   readonly unsentBytes: () => number
-  /** False while the broker does not read from this connection because too many of its requests are in progress. */
+  /** True unless the broker has paused reading because this connection has too many requests in progress. */
   readonly isRead: () => boolean
   readonly resume: () => void
   readonly abandon: (reason: string) => void

@@ -15,7 +15,7 @@ const TOGETHER_BYTES_MAX = 1024 ** 3
  *  would never catch up. */
 const NEW_RECORDS_SHARE = 0.5
 
-/** Returns the waiting moves to start now. */
+/** Chooses which of the waiting moves can start now. */
 export function nextMoves(waiting: Iterable<Move>, running: readonly Move[], rate: number): Move[] {
   const bytesMax = Math.min(TOGETHER_BYTES_MAX, Math.max(TOGETHER_BYTES_MIN, rate * TOGETHER_SECONDS))
   const used = new Map<BrokerId, number>()

@@ -70,7 +70,7 @@ export function define(command: Command): void {
       .action((principal: string, flags: ChangeFlags) => add(permission, principal, flags))
   }
   withOperations(subcommand('remove'))
-    .description("Remove a user's ACLs for resources: for all operations and addresses, or for the given ones.")
+    .description("Remove a user's ACLs on resources. Name operations or addresses to remove only the ACLs for them.")
     .argument('<USER>', USER, parsePrincipal)
     .option('--prefix', PREFIX)
     .option('--host <ADDRESS>', 'only ACLs for this address; may be repeated', collectWords)

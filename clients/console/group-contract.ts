@@ -106,7 +106,7 @@ export const Group = Type.Object({
       cause: Type.String(),
       generation: count('The generation that the rebalance created'),
       tookMs: nullable(count('The duration of the rebalance; null while it is in progress')),
-      note: nullable(Type.String({ description: 'For example members that did not join in time' }))
+      note: nullable(Type.String({ description: 'Extra detail, such as which members did not rejoin in time' }))
     }),
     { description: 'Newest first. Lists only rebalances since the current coordinator took over the group.' }
   )

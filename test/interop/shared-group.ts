@@ -37,8 +37,8 @@ async function share(target: Target, group: Group): Promise<void> {
   await createTopic(kafkaOf(target), topic, PARTITIONS)
   const scene = new Scene(target, group, topic, remote, await RecordWriter.open(remote))
   try {
-    // The first member is the leader of the group, and computes the assignment. The other client takes this role first,
-    // and then moldau does.
+    // The first member is the leader of the group, and computes the assignment. At first, the leader is the kafkajs,
+    // Java or librdkafka consumer. After that consumer leaves, `moldau consume` is the leader.
     const stop = await scene.join()
     await scene.isShared(PARTITIONS)
     const first = scene.consume()

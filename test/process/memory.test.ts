@@ -26,7 +26,7 @@ const GIVE_UP_BYTES = 900e6
 const HEARTBEAT_MS = 1000
 const isLinux = process.platform === 'linux'
 
-/** Starts a broker with a member of a group, and watches its memory. */
+/** Starts a broker and one group member that sends heartbeats to it. Watches the broker's memory. */
 async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptions' | 'set'> = {}) {
   const set = { 'moldau.http.listener': '127.0.0.1:0', ...o.set }
   const broker = await BrokerProcess.start({ ...o, set, directory: join(t.testdir(), 'data') })

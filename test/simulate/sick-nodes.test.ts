@@ -160,7 +160,7 @@ test('if a leader cannot read an old segment, another replica leads, and the dam
   world.end()
 })
 
-test('after a power failure, other nodes take over from a node that stays silent once its session expires', async t => {
+test('if a node stays down after a power failure, the other nodes take over once its session expires', async t => {
   for (const silent of [1, 2, 3]) {
     const sick = new Sick(10 + silent, { 'min.insync.replicas': 1 })
     const { world } = sick

@@ -96,7 +96,7 @@ export class Acquisition {
     return this.#isStopped || this.count >= this.#maxRecords
   }
 
-  /** Reports that the log has no further record to deliver up to `last`. */
+  /** Skips the offsets up to and including `last`. The caller has found no record to deliver at these offsets. */
   skipTo(last: Offset): void {
     if (last < this.#offset) return
     this.#window.skip(this.#offset, last)

@@ -28,7 +28,7 @@ function findingOf({ group, type, members, lag, behindMs }: GroupLag, trend: num
   const text = trend === null ? behind : `${behind}, and does not catch up`
   const advice =
     type === 'share'
-      ? 'add workers, unless the page of the group shows that its oldest records are delayed or in work'
+      ? 'open the page of the group, and add workers unless the oldest records are "delayed" or "in work"'
       : 'add members up to the number of partitions, or look for what slows down its consumers'
   return [{ level: 'warning', text, advice }]
 }

@@ -141,7 +141,7 @@ test('a commit with an older epoch is accepted only for partitions that the memb
   t.equal((await scene.coordinator.fetchOffsets(fetch)).errorCode, E.STALE_MEMBER_EPOCH)
 })
 
-test('a group seek fences older commits even after a coordinator crash; members regain their partitions', async t => {
+test('after a group seek and a coordinator crash, stale commits fail and members regain their partitions', async t => {
   const { scene, a, b } = await pair()
   await scene.converge(a, b)
   t.equal(await scene.seek(77), 0)

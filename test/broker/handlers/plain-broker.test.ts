@@ -1,5 +1,5 @@
-// Requests about security, quotas and transactions. This broker uses none of these features. In every version, it
-// responds like an Apache Kafka broker that does not use them.
+// Tests requests about security, quotas and transactions on a broker that uses none of these features. For every
+// request version, the broker must respond as Apache Kafka does without these features.
 import { test } from 'tap'
 import { onDescribeClientQuotas } from '../../../broker/handlers/describe-client-quotas.ts'
 import { onDescribeUserScramCredentials } from '../../../broker/handlers/describe-user-scram-credentials.ts'

@@ -34,7 +34,7 @@ test('an invalid AssignReplicasToDirs request changes nothing', async t => {
   t.equal(partition(on), before)
 })
 
-test('a lost replica may start again empty only while another broker leads, and then cannot be elected', async t => {
+test('a lost replica can be recreated empty only if another broker leads; the new one is not electable', async t => {
   const on = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
   assign(on, 1, LOST_DIRECTORY)
   shows(t, partition(on), { leader: 2, isr: [2], elr: [1] })

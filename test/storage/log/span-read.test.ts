@@ -135,7 +135,7 @@ test('a read uses the thread pool if its bytes are not in the page cache, or aft
   t.equal(await isSync(), false)
 })
 
-test('damage that a synchronous read finds is reported as by any other read', async t => {
+test('a synchronous read reports a damaged batch with the same error as an asynchronous read', async t => {
   const { log, files } = await filled()
   log.state.tail.clear()
   const o = { maxBytes: 200_000, upto: 300, minOneMessage: true, mayReadSync: true }
