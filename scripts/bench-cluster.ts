@@ -24,6 +24,7 @@ const { values } = parseArgs({
     rate: { type: 'string', default: '10000' },
     partitions: { type: 'string', default: '12' },
     'load-partitions': { type: 'string', default: '3' },
+    'idle-partitions': { type: 'string', default: '0' },
     only: { type: 'string' },
     against: { type: 'string' },
     set: { type: 'string', multiple: true, default: [] },
@@ -44,6 +45,7 @@ if (values.help) {
   --rate N              records per second in the latency measurement (10000)
   --partitions N        partitions in the failure measurements (12)
   --load-partitions N   partitions in the load measurements (3, one led by each broker)
+  --idle-partitions N   further partitions that exist during the load measurements and get no records (0)
   --set KEY=VALUE       a broker setting
   --against kafka       also measure Apache Kafka, once with its defaults and once with moldau's session timeouts
   --against-rounds N    rounds for Apache Kafka (3); each takes about a minute
@@ -105,8 +107,12 @@ async function load(subject: Subject, kind: (typeof LOADS)[number]) {
   const [seconds, warm] = [Number(values.seconds), Number(values.warm)]
   const topic = `load-${++topics}`
   const count = Number(values['load-partitions'])
-  const leaders = Array.from({ length: count }, (_, index) => all[index % all.length] as number)
-  await makeTopic(subject, topic, leaders)
+  const withIdle = Array.from(
+    { length: count + Number(values['idle-partitions']) },
+    (_, index) => all[index % all.length] as number
+  )
+  await makeTopic(subject, topic, withIdle)
+  const leaders = withIdle.slice(0, count)
   await whole(subject)
   const figures =
     kind === 'throughput'

@@ -44,6 +44,8 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
   }
 
   look(): void {
+    const { targets, idle } = this.#plan
+    for (const target of idle?.takeWoken() ?? []) targets.push(target)
     let pass: Pass | Promise<Pass>
     try {
       pass = readAll(this.#plan, false)
@@ -72,9 +74,10 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
   /** Waits until a partition gets records that are newer than `results`, the timeout expires, or the connection
    *  ends. */
   #wait({ results, throttledMs }: Pass): void {
-    const { targets, services, context, responseMemory, replicaId, selectsReplicas } = this.#plan
+    const { targets, idle, services, context, responseMemory, replicaId, selectsReplicas } = this.#plan
     const among = [waitersFor(context.signal)]
-    let isNews = context.signal.aborted
+    if (idle) among.push(idle.waiters)
+    let isNews = context.signal.aborted || idle?.hasWoken === true
     for (let index = 0; index < targets.length; index++) {
       const { partition } = locate(targets[index] as FetchTarget, this.#plan)
       if (partition) among.push(replicaId < 0 ? partition.consumers : partition.followers)

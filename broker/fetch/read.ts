@@ -21,6 +21,7 @@ import type { Located, Partitions } from '../partitions/partitions.ts'
 import type { ByteLimit, ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { PacedWaiters } from '../runtime/waiters.ts'
+import type { IdleTargets } from './idle-targets.ts'
 import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
 import { failed, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
@@ -53,7 +54,9 @@ export interface FetchPlan {
   readonly request: RequestOf<typeof fetch>
   readonly context: RequestContext
   readonly services: FetchServices
-  readonly targets: readonly FetchTarget[]
+  readonly targets: FetchTarget[]
+  /** The partitions of a follower's session that are not in `targets`. */
+  readonly idle: IdleTargets<FetchTarget> | undefined
   /** Undefined if the client may read all topics. */
   readonly topicRefusal: TopicRefusal | undefined
   readonly maxBytes: number

@@ -5,6 +5,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { INT64_MAX } from '../../protocol/schema.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { IdleTargets } from './idle-targets.ts'
 
 /** A session that was unused for this long may be evicted (KafkaBroker.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS). */
 const EVICTION_MS = 120_000
@@ -29,6 +30,8 @@ export interface FetchTarget {
   toldHighWatermark: number
   toldLastStableOffset: number
   toldLogStartOffset: number
+  /** True while fetches skip this partition (idle-targets.ts). */
+  isIdle: boolean
 }
 
 export interface FetchedPartition {
@@ -57,6 +60,8 @@ interface Session {
   /** The partitions in the order in which they are served. A partition that has returned records moves to the end, so
    *  that the other partitions are served next. */
   readonly targets: Map<string, FetchTarget>
+  /** Only the sessions of followers have this. */
+  readonly idle: IdleTargets<FetchTarget> | undefined
 }
 
 export interface SessionRequest {
@@ -65,13 +70,15 @@ export interface SessionRequest {
   readonly usesTopicIds: boolean
   readonly isFollower: boolean
   readonly principal: string
-  readonly targets: readonly FetchTarget[]
+  readonly targets: FetchTarget[]
   readonly forgotten: readonly { topic: string | null; topicId: Uuid; partition: number }[]
 }
 
 /** The partitions that one request fetches. `finish` decides which of them the response includes. */
 export interface FetchContext {
-  readonly targets: readonly FetchTarget[]
+  /** A waiting fetch appends the partitions that stop being idle. */
+  readonly targets: FetchTarget[]
+  readonly idle?: IdleTargets<FetchTarget> | undefined
   /** Stores the results in the session, and returns the session id for the response. */
   finish(results: readonly FetchedPartition[]): { sessionId: number; include: readonly boolean[] }
 }
@@ -130,22 +137,24 @@ export class FetchSessions {
       createdMs: nowMs,
       lastUsedMs: nowMs,
       epoch: 1,
-      targets: new Map(request.targets.map(target => [target.key, target]))
+      targets: new Map(request.targets.map(target => [target.key, target])),
+      idle: request.isFollower ? new IdleTargets() : undefined
     })
     return id
   }
 
   #incremental(session: Session, request: SessionRequest, nowMs: number): FetchContext {
     for (const target of request.targets) update(session, target)
-    for (const target of request.forgotten) session.targets.delete(keyOf(target))
+    for (const target of request.forgotten) forget(session, keyOf(target))
     this.#sessions.delete(session.id)
-    const targets = [...session.targets.values()]
+    const targets = activeTargets(session)
     if (targets.length === 0) return sessionless(targets)
     session.lastUsedMs = nowMs
     session.epoch = session.epoch === 2 ** 31 - 1 ? 1 : session.epoch + 1
     this.#sessions.set(session.id, session)
     return {
       targets,
+      idle: session.idle,
       finish: results => ({
         sessionId: session.id,
         include: targets.map((target, index) => report(session, target, results[index] as FetchedPartition))
@@ -199,7 +208,8 @@ export function newTarget(
     reportedHighWatermark: wanted.highWatermark ?? INT64_MAX,
     toldHighWatermark: -1,
     toldLastStableOffset: -1,
-    toldLogStartOffset: -1
+    toldLogStartOffset: -1,
+    isIdle: false
   }
 }
 
@@ -208,8 +218,27 @@ function keyOf({ topic, topicId, partition }: { topic: string | null; topicId: U
   return topicId === ZERO_UUID ? `${topic}/${partition}` : `${topicId}:${partition}`
 }
 
-function sessionless(targets: readonly FetchTarget[]): FetchContext {
+function sessionless(targets: FetchTarget[]): FetchContext {
   return { targets, finish: () => ({ sessionId: 0, include: targets.map(() => true) }) }
+}
+
+/** The partitions that a fetch reads. The result is empty only if the session is empty. */
+function activeTargets({ targets, idle }: Session): FetchTarget[] {
+  const active: FetchTarget[] = []
+  for (const target of targets.values()) if (!target.isIdle) active.push(target)
+  const first = targets.values().next().value
+  if (active.length === 0 && first !== undefined) {
+    idle?.wake(first)
+    active.push(first)
+  }
+  idle?.takeWoken()
+  return active
+}
+
+function forget({ targets, idle }: Session, key: string): void {
+  const target = targets.get(key)
+  if (target !== undefined) idle?.wake(target)
+  targets.delete(key)
 }
 
 function update(session: Session, wanted: FetchTarget): void {
@@ -218,6 +247,7 @@ function update(session: Session, wanted: FetchTarget): void {
     session.targets.set(wanted.key, wanted)
     return
   }
+  session.idle?.wake(known)
   known.topic = wanted.topic ?? known.topic
   known.fetchOffset = wanted.fetchOffset
   known.partitionMaxBytes = wanted.partitionMaxBytes

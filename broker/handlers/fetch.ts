@@ -37,6 +37,8 @@ type Needs = Pick<
 type Request = RequestOf<typeof fetch>
 
 const STORAGE_ERROR_SINCE = 6
+/** Fetches of a follower skip an idle partition for at most this part of replica.lag.time.max.ms. */
+const IDLE_PART_OF_LAG = 1 / 100
 
 export const onFetch = handler(fetch, answer, true, isOfBroker)
 
@@ -56,6 +58,7 @@ function answer(
     context,
     services,
     targets: session.targets,
+    idle: session.idle,
     topicRefusal,
     maxBytes: Math.min(request.maxBytes, services.config.get('fetch.max.bytes')),
     responseMemory: context.responseMemory ?? WITHOUT_ACCOUNT,
@@ -64,8 +67,16 @@ function answer(
     sendsFiles: context.canSendFiles === true && services.config.get('moldau.sendfile'),
     selectsReplicas: selectsReplicas(services.config.get('replica.selector.class'))
   }
-  const respondWith = (results: readonly Result[]): Response<typeof fetch> =>
-    respond(request, context, session, results, services)
+  const reportedCount = session.targets.length
+  const respondWith = (results: readonly Result[]): Response<typeof fetch> => {
+    const response = respond(request, context, session, results, services)
+    // An empty response follows a timeout or an exceeded quota. In the second case the follower lacks the results.
+    if (session.idle && response.responses.length > 0) {
+      const untilMs = nowMs + services.config.get('replica.lag.time.max.ms') * IDLE_PART_OF_LAG
+      session.idle.mark(session.targets.slice(0, reportedCount), results, plan.replicaId, services.clock, untilMs)
+    }
+    return response
+  }
   const pass = readAll(plan, true)
   if (!(pass instanceof Promise) && pass.restsWith === null && isDone(pass)) return respondWith(pass.results)
   return new LongPoll(plan, respondWith).begin(pass)
@@ -124,7 +135,7 @@ function respond(
   session: FetchContext,
   results: readonly Result[],
   services: Needs
-): Response<typeof fetch> {
+): Response<typeof fetch> & { readonly responses: readonly TopicResponse[] } {
   const { targets } = session
   if (context.isOverQuota?.()) {
     // A client over its quota gets an empty response, so the session must not record the results as sent.

@@ -1,0 +1,66 @@
+// Tests that the fetches of a follower skip idle partitions, and that no event of such a partition is missed or late.
+import { type Test, test } from 'tap'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Cluster } from '../partitions/replication-fixture.ts'
+import { clusterOf } from '../partitions/replication-story.ts'
+
+const LAG_MS = 30_000
+const PARTITIONS = 4
+const SKIPPED = 3
+
+/** The time of the last fetch of broker 2 that the leader of the partition has noted. */
+function lastFetchMs(cluster: Cluster, index: number): number {
+  return cluster.node(1).partition(index).leadership?.followers.get(2)?.lastFetchMs ?? -1
+}
+
+async function produce(cluster: Cluster, index: number): Promise<void> {
+  await cluster.pass(1)
+  let errorCode: number | undefined
+  void cluster
+    .node(1)
+    .produce('record', { index })
+    .then(response => {
+      errorCode = response.errorCode
+    })
+  // The limit is far below the time for which a fetch waits or a partition is skipped.
+  await cluster.until(() => errorCode === ErrorCode.NONE, 'the record is acknowledged within 50 ms', 50)
+}
+
+/** Partition 0 gets records, and all other partitions are idle. */
+async function busyCluster(t: Test): Promise<Cluster> {
+  const cluster = await clusterOf(t, { partitions: PARTITIONS, set: [`replica.lag.time.max.ms=${LAG_MS}`] })
+  await cluster.node(1).produce('first', { index: SKIPPED })
+  for (let round = 0; round < 3; round++) await produce(cluster, 0)
+  return cluster
+}
+
+test('the fetches of a follower skip an idle partition, but read it again within the time limit', async t => {
+  const cluster = await busyCluster(t)
+  const before = lastFetchMs(cluster, SKIPPED)
+  for (let round = 0; round < 5; round++) await produce(cluster, 0)
+  t.equal(lastFetchMs(cluster, SKIPPED), before)
+  t.ok(lastFetchMs(cluster, 0) > before)
+  await cluster.pass(LAG_MS / 100)
+  await produce(cluster, 0)
+  t.ok(lastFetchMs(cluster, SKIPPED) > before)
+})
+
+test('an append to a skipped partition wakes the waiting fetches of the followers', async t => {
+  const cluster = await busyCluster(t)
+  await produce(cluster, SKIPPED)
+  t.equal(cluster.node(2).partition(SKIPPED).logEndOffset, 2)
+})
+
+test('the followers learn a new log start offset of a skipped partition at once', async t => {
+  const cluster = await busyCluster(t)
+  const leader = cluster.node(1).partition(SKIPPED)
+  leader.deleteRecordsBefore(1)
+  await t.resolves(cluster.until(() => leader.lowWatermark === 1, 'all replicas begin at offset 1', 50))
+})
+
+test('a skipped partition keeps no watcher after its followers have stopped', async t => {
+  const cluster = await busyCluster(t)
+  for (const id of [2, 3]) await cluster.node(id).crash()
+  await cluster.pass(1_000)
+  t.equal(cluster.node(1).partition(SKIPPED).followers.size, 0)
+})
