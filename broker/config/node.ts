@@ -20,7 +20,7 @@ export const nodeSettings = {
   ),
   'broker.session.timeout.ms': int(
     6000,
-    "A broker is fenced if it sends no heartbeat for this long. Kafka's default is 9000. In moldau a shorter time is enough: a broker sends twelve heartbeats in this time, and the controller notices at once if the broker process ends."
+    "A broker is fenced if it sends no heartbeat for this long. Kafka's default is 9000; moldau needs less, because a broker sends twelve heartbeats in this time, and the controller notices at once if the broker process ends."
   ),
   'initial.broker.registration.timeout.ms': int(
     60000,

@@ -191,7 +191,7 @@ function checkedSize(size: number, maxBytes: number): number {
     foreign === 'TLS' ? 'ERR_WRONG_PROTOCOL' : 'ERR_MALFORMED',
     foreign
       ? `the client uses ${foreign}, not Kafka's protocol`
-      : `the frame size ${size} is outside of the range 0 to ${maxBytes} (socket.request.max.bytes)`
+      : `a frame of ${size} bytes is outside of the range 0 to ${maxBytes} (socket.request.max.bytes)`
   )
 }
 
