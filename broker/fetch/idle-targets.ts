@@ -1,8 +1,9 @@
 // Lets the fetches of a follower skip the partitions in which nothing happens. Without this, each replicated batch
 // would cost time for every partition in the follower's session. A partition is skipped only after a response has told
 // the follower that it has all records and that they are committed. The partition is read again after any event that
-// wakes waiting followers, after a request that names it, and at the latest after a short time.
-import type { BrokerId, Offset } from '../../protocol/types.ts'
+// wakes waiting followers, after a request that names it, and at the latest after a short time. Retention wakes no
+// follower, so a log start offset that retention has moved can reach the follower that much later.
+import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Waiters, type Waiting } from '../runtime/waiters.ts'
@@ -16,6 +17,7 @@ interface Target {
 /** The part of a partition's result that shows whether the partition is idle. */
 interface Reported {
   readonly partition: Partition | null
+  readonly leaderEpoch: LeaderEpoch
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
   readonly divergingEpoch: object | null
@@ -85,6 +87,7 @@ export class IdleTargets<T extends Target> {
 function isIdle(target: Target, result: Reported, partition: Partition, replicaId: BrokerId): boolean {
   return (
     result.divergingEpoch === null &&
+    result.leaderEpoch === partition.leaderEpoch &&
     target.partitionMaxBytes > 0 &&
     target.fetchOffset === partition.logEndOffset &&
     result.highWatermark === partition.logEndOffset &&

@@ -37,8 +37,9 @@ type Needs = Pick<
 type Request = RequestOf<typeof fetch>
 
 const STORAGE_ERROR_SINCE = 6
-/** Fetches of a follower skip an idle partition for at most this part of replica.lag.time.max.ms. */
+/** The time for which a follower's fetches skip an idle partition: a part of replica.lag.time.max.ms, with a cap. */
 const IDLE_PART_OF_LAG = 1 / 100
+const IDLE_MS_MAX = 300
 
 export const onFetch = handler(fetch, answer, true, isOfBroker)
 
@@ -72,7 +73,7 @@ function answer(
     const response = respond(request, context, session, results, services)
     // An empty response follows a timeout or an exceeded quota. In the second case the follower lacks the results.
     if (session.idle && response.responses.length > 0) {
-      const untilMs = nowMs + services.config.get('replica.lag.time.max.ms') * IDLE_PART_OF_LAG
+      const untilMs = nowMs + Math.min(services.config.get('replica.lag.time.max.ms') * IDLE_PART_OF_LAG, IDLE_MS_MAX)
       session.idle.mark(session.targets.slice(0, reportedCount), results, plan.replicaId, services.clock, untilMs)
     }
     return response

@@ -183,6 +183,8 @@ export class Partition {
       this.#configureLeader(role.replicaLagTimeMaxMs)
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
       this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
+      // Fetches must not skip this partition for a follower that has to rejoin the in-sync set.
+      this.followers.wake()
       if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
       // Notify the coordinator of the new in-sync set: a loading coordinator waits for commits only if enough replicas
       // are in sync.

@@ -171,7 +171,7 @@ function missingMachines(image: MetadataImage, factor: number, { voters, isCombi
   const missing = combinedVoters(image, voters, isCombined).filter(id => !image.brokers.has(id))
   const machines = machineCount(image.brokers, image.brokers.keys())
   if (missing.length === 0 || machines >= factor) return null
-  return `The brokers run on only ${machines} machine(s), and node ${missing.join(', ')} has not registered yet.`
+  return `The brokers run on only ${machines} machine(s), and the broker of voter ${missing.join(', ')} is not registered.`
 }
 
 function placementOf(image: MetadataImage, rules: Rules): Placement {

@@ -58,6 +58,16 @@ test('the followers learn a new log start offset of a skipped partition at once'
   await t.resolves(cluster.until(() => leader.lowWatermark === 1, 'all replicas begin at offset 1', 50))
 })
 
+test('a follower that was fenced briefly rejoins the in-sync set of a skipped partition with its next fetch', async t => {
+  const cluster = await busyCluster(t)
+  cluster.fence(2)
+  await cluster.settled()
+  t.notOk(cluster.registered('a', SKIPPED).isr.includes(2))
+  cluster.unfence(2)
+  await produce(cluster, 0)
+  await t.resolves(cluster.until(() => cluster.registered('a', SKIPPED).isr.includes(2), 'broker 2 is in sync', 50))
+})
+
 test('a skipped partition keeps no watcher after its followers have stopped', async t => {
   const cluster = await busyCluster(t)
   for (const id of [2, 3]) await cluster.node(id).crash()

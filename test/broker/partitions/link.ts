@@ -1,4 +1,5 @@
 // A connection between two brokers of replication-fixture.ts. Tests can cut the connection.
+import { setMaxListeners } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
 import type { ReplicaLink } from '../../../broker/partitions/leader-link.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -54,6 +55,8 @@ export class Link implements ReplicaLink {
   ): Promise<ResponseOf<A>> {
     const { cluster, id } = this.#from
     const { signal } = this.#gone
+    // Each request adds a listener, which stays until the connection ends.
+    setMaxListeners(0, signal)
     if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'closed')
     cluster.requests.push({ from: id, to: this.#to, api: api.name, request, limitMs })
     const isCut = () => cluster.cuts.has(`${id}>${this.#to}`) || !cluster.node(this.#to).isUp

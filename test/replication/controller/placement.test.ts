@@ -108,7 +108,7 @@ test('CreateTopics does not put two replicas on one machine while the broker of 
   }
   t.match(create('a', 3), {
     errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
-    errorMessage: /node 3 has not registered/
+    errorMessage: /voter 3 is not registered/
   })
   t.equal(create('b', 2)?.errorCode, ErrorCode.NONE)
   register(on, 3, { machine: 'node-3' })
