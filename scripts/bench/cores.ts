@@ -69,5 +69,6 @@ const row = (name: string, label: string, shape: ProduceShape): Row => ({
 export const CORES: readonly Row[] = [
   row('cores-64k', '64 KiB batches', in64k),
   row('cores-lz4', '64 KiB batches with lz4', { ...in64k, codec: 'lz4' }),
+  row('cores-gzip', '64 KiB batches with gzip', { ...in64k, codec: 'gzip' }),
   row('cores-small', 'single records, 50 in flight on each connection', { ...single, connections: 4, depth: 50 })
 ]
