@@ -70,7 +70,8 @@ function response(
         const topic = isById(asked) ? image.topicsById.get(asked.topicId) : image.topicsByName.get(asked.name ?? '')
         if (topic) return describe(topic)
         const missing = refused(asked, missingCode(asked, created))
-        if (isById(asked) || !request.includeTopicAuthorizedOperations) return missing
+        if (isById(asked)) return { ...missing, name: null }
+        if (!request.includeTopicAuthorizedOperations) return missing
         return {
           ...missing,
           topicAuthorizedOperations: services.authorizer.operations(context, 'TOPIC', asked.name ?? '')
@@ -112,7 +113,9 @@ function toCreate(request: Request, context: RequestContext, services: Needs): s
 
 function distinct(topics: readonly Asked[]): readonly Asked[] {
   if (topics.length < 2) return topics
-  return [...new Map(topics.map(each => [each.name ?? each.topicId, each])).values()]
+  // The Java client sends an empty name with each topic id, so the name cannot identify such an entry.
+  const keyOf = (each: Asked): string => (isById(each) ? `id ${each.topicId}` : `name ${each.name}`)
+  return [...new Map(topics.map(each => [keyOf(each), each])).values()]
 }
 
 /** Whether the topic is looked up by its id. If the request contains an id and a name, the id is used. */

@@ -93,6 +93,8 @@ const asking: Scenario = {
     await ask('no name', { topics: [{ name: null, topicId }] })
     await ask('unknown id', { topics: [{ name: null, topicId: 'EREREREREREREREREREREQ' }] })
     await ask('neither', { topics: [{ name: null, topicId: NO_ID }] })
+    const ids = [topicId, 'EREREREREREREREREREREQ']
+    await ask('ids with empty names', { topics: ids.map(each => ({ name: '', topicId: each })) })
   }
 }
 

@@ -315,3 +315,14 @@ test('Metadata returns topics by name and by id at every version, and creates mi
   }
   t.notOk(world.broker.services.metadata.image.topicsByName.has('wrong'))
 })
+
+test('Metadata returns every topic that the Java client requests by id with an empty name', async t => {
+  const world = await worldOf(t)
+  const ids = [(await world.create('a')).topicId, (await world.create('b')).topicId, 'EREREREREREREREREREREQ']
+  const client = await world.client()
+  const { topics } = await client.send(metadata, 13, { topics: ids.map(topicId => ({ name: '', topicId })) })
+  t.same(
+    topics.map(({ name, errorCode }) => `${name} ${errorName(errorCode)}`),
+    ['a NONE', 'b NONE', 'null UNKNOWN_TOPIC_ID']
+  )
+})
