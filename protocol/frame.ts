@@ -167,3 +167,9 @@ function withSize(start: number): Buffer[] {
 }
 
 const sink = new Sink()
+
+/** For the simulator. The free space in the slab determines how many pieces a message has, and so how the message is
+ *  written to a socket. A run must not depend on what earlier runs have encoded. */
+export function renewEncoder(): void {
+  sink.renew()
+}

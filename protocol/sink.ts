@@ -123,6 +123,11 @@ export class Sink {
     this.#parts = null
   }
 
+  /** Starts an empty slab. */
+  renew(): void {
+    this.#slab(SLAB_BYTES)
+  }
+
   /** Called after FULL: allocates a slab with at least twice the space. */
   enlarge(): void {
     this.#slab(Math.max(SLAB_BYTES, 2 * (this.limit - this.#message)))

@@ -3,6 +3,7 @@
 
 import type { Network } from '../../broker/net/network.ts'
 import type { Clock } from '../../broker/runtime/clock.ts'
+import { renewEncoder } from '../../protocol/frame.ts'
 import { memoryPool } from '../../protocol/memory-pool.ts'
 import { prepareCompression } from '../../protocol/records/compression.ts'
 import { Agenda } from './agenda.ts'
@@ -73,6 +74,7 @@ export class World {
     // likely to get wrong data and be detected.
     memoryPool.renew(SLAB_BYTES)
     memoryPool.isPoisonous = true
+    renewEncoder()
     this.dice = new Dice(String(seed))
     const { agenda, trace } = this
     this.network = new SimNetwork({ agenda, trace, dice: this.dice.of('network'), latency })
