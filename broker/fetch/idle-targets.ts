@@ -57,7 +57,7 @@ export class IdleTargets<T extends Target> {
     // The timer also unregisters the watchers of a session that has been closed.
     clock.after(leftMs, () => {
       this.#hasTimer = false
-      this.wakeAll()
+      for (const target of this.#unwatch.keys()) this.wake(target)
     })
   }
 
@@ -76,10 +76,6 @@ export class IdleTargets<T extends Target> {
     this.#unwatch.delete(target)
     this.#woken.push(target)
     this.waiters.wake()
-  }
-
-  wakeAll(): void {
-    for (const target of this.#unwatch.keys()) this.wake(target)
   }
 }
 

@@ -50,13 +50,6 @@ export function clusterIdOf(image: MetadataImage): Uuid | null {
   return image.configs(ResourceType.BROKER, '').get(CLUSTER_ID) ?? null
 }
 
-/** The voters that run a broker, or are expected to. A voter that has not registered yet is expected to run a broker if
- *  another voter does, or if `isCombined` says that the calling node has both roles. */
-export function combinedVoters(image: MetadataImage, voters: readonly BrokerId[], isCombined: boolean): BrokerId[] {
-  const isExpected = isCombined || voters.some(id => hasBrokerRole(image, id))
-  return voters.filter(id => hasBrokerRole(image, id) ?? isExpected)
-}
-
 export function decideActivation(image: MetadataImage, facts: ActivationFacts): Decision<null> {
   const records: MetadataRecord[] = []
   let level = image.metadataVersion
@@ -132,8 +125,15 @@ export function controllerFeatures(isBroker: boolean): Registration['features'] 
 }
 
 /** Whether the node of a controller is also a broker. Null if the controller is not registered. */
-export function hasBrokerRole(image: MetadataImage, controllerId: BrokerId): boolean | null {
+function hasBrokerRole(image: MetadataImage, controllerId: BrokerId): boolean | null {
   return image.controllers.get(controllerId)?.features.every(({ name }) => name !== WITHOUT_BROKER.name) ?? null
+}
+
+/** The voters that run a broker, or are expected to. A voter that has not registered yet is expected to run a broker if
+ *  another voter does, or if `isCombined` says that the calling node has both roles. */
+export function combinedVoters(image: MetadataImage, voters: readonly BrokerId[], isCombined: boolean): BrokerId[] {
+  const isExpected = isCombined || voters.some(id => hasBrokerRole(image, id))
+  return voters.filter(id => hasBrokerRole(image, id) ?? isExpected)
 }
 
 function registered(
