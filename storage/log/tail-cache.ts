@@ -1,46 +1,40 @@
 // Caches the newest batches of all logs in memory. So consumers and followers at the end of a log cause no disk reads.
-// A cached batch is part of a larger buffer, such as its request frame or a pool slab. The whole buffer stays in memory
-// until its last batch is evicted, so the limit counts buffers, not batches. A batch that is much smaller than its
-// buffer is copied, unless the buffer is from the pool. The oldest batches of all logs are evicted first. Only appends
-// add batches, so reads of older data never evict the newest batches.
-import assert from 'node:assert/strict'
+// A cached batch is part of a larger block of memory, such as its request frame or a pool slab. The whole block stays in
+// memory until its last batch is dropped, so the limit counts blocks, and the oldest block is evicted first. A batch
+// that is much smaller than its block is copied, unless the block is from the pool. Only appends add batches, so reads
+// of older data never evict the newest batches.
 import { memoryPool, type Slab } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { BatchRing } from './batch-ring.ts'
 import type { ReadOptions, ReadResult } from './read-result.ts'
 
-const SLAB_BYTES = 64 * 1024
+const COPIES_BYTES = 64 * 1024
 const COPY_BYTES_MAX = 4096
 /** A small batch is copied if its frame is at least this many times larger than the batch. */
 const COPY_RATIO = 8
 
-/** A memory block that holds one or more cached batches. */
-interface Backing {
+/** Memory that holds one or more cached batches. */
+interface Block {
   readonly memory: ArrayBufferLike
+  /** All bytes of `memory`. */
+  readonly bytes: Buffer
   readonly slab: Slab | null
   batches: number
+  /** The logs that have added batches. An entry is appended whenever a log changes to this block from another one. */
+  readonly tails: LogTail[]
+  /** For each entry of `tails`, the base offset of the log's first batch after that change. */
+  readonly offsets: Offset[]
 }
-
-interface CachedBatch {
-  tail: LogTail | null
-  readonly baseOffset: Offset
-  readonly lastOffset: Offset
-  /** Replaced by an empty buffer when the batch is dropped, so that the memory is freed even while this entry is still
-   *  in the eviction queue. */
-  buffer: Buffer
-  backing: Backing | null
-}
-
-const NO_BYTES = Buffer.alloc(0)
 
 export class TailCache {
   readonly #limitBytes: number
   #sizeInBytes = 0
-  /** The eviction queue. The oldest batch is at index `#from`. Entries whose `tail` is null were already dropped. */
-  #queue: CachedBatch[] = []
-  #from = 0
-  readonly #backings = new Map<ArrayBufferLike, Backing>()
-  #slab: Buffer = Buffer.alloc(0)
-  #slabUsed = 0
+  /** Oldest first. */
+  readonly #blocks = new Map<ArrayBufferLike, Block>()
+  #newest: Block | null = null
+  /** The memory into which small batches are copied. */
+  #copies: Buffer = Buffer.alloc(0)
+  #copiesUsed = 0
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes
@@ -51,124 +45,113 @@ export class TailCache {
     return this.#sizeInBytes
   }
 
-  add(tail: LogTail, buffer: Buffer, baseOffset: Offset, lastOffset: Offset): CachedBatch {
-    const slab = memoryPool.slabOf(buffer)
+  add(tail: LogTail, batch: Buffer, baseOffset: Offset, lastOffset: Offset): void {
+    const memory = batch.buffer
+    let block = this.#newest
+    let kept = batch
     // A slab of the pool consists mostly of batches, so copying a batch from it would save little memory.
-    const kept = slab === null && this.#isWasteful(buffer) ? this.#copy(buffer) : buffer
-    const batch = { tail, baseOffset, lastOffset, buffer: kept, backing: this.#hold(kept, slab) }
-    this.#queue.push(batch)
-    while (this.#from < this.#queue.length && (this.#sizeInBytes > this.#limitBytes || this.#isOldestDropped())) {
-      this.#evictOldest()
+    if (block?.memory !== memory || block.slab === null) {
+      const slab = memoryPool.slabOf(batch)
+      if (slab === null && isWasteful(batch)) kept = this.#copy(batch)
+      block = this.#newest = this.#blockOf(kept.buffer, slab)
     }
-    return batch
+    block.batches++
+    tail.push(baseOffset, lastOffset, block, kept)
+    if (this.#sizeInBytes > this.#limitBytes) this.#evict()
   }
 
-  /** Releases the memory of a batch that is evicted, or that is no longer part of its log. */
-  drop(batch: CachedBatch): void {
-    batch.tail = null
-    if (batch.backing) this.#release(batch.backing)
-    batch.buffer = NO_BYTES
-    batch.backing = null
+  /** Called for each batch that a log drops. */
+  release(block: Block): void {
+    if (--block.batches > 0) return
+    this.#blocks.delete(block.memory)
+    if (this.#newest === block) this.#newest = null
+    this.#sizeInBytes -= block.bytes.length
+    block.slab?.letGo()
   }
 
-  #isOldestDropped(): boolean {
-    return (this.#queue[this.#from] as CachedBatch).tail === null
-  }
-
-  #isWasteful(buffer: Buffer): boolean {
-    return buffer.length <= COPY_BYTES_MAX && buffer.length * COPY_RATIO < buffer.buffer.byteLength
-  }
-
-  #copy(buffer: Buffer): Buffer {
-    if (this.#slabUsed + buffer.length > this.#slab.length) {
-      this.#slab = Buffer.allocUnsafeSlow(SLAB_BYTES)
-      this.#slabUsed = 0
+  #copy(batch: Buffer): Buffer {
+    if (this.#copiesUsed + batch.length > this.#copies.length) {
+      this.#copies = Buffer.allocUnsafeSlow(COPIES_BYTES)
+      this.#copiesUsed = 0
     }
-    const copy = this.#slab.subarray(this.#slabUsed, this.#slabUsed + buffer.length)
-    this.#slabUsed += buffer.length
-    buffer.copy(copy)
+    const copy = this.#copies.subarray(this.#copiesUsed, this.#copiesUsed + batch.length)
+    this.#copiesUsed += batch.length
+    batch.copy(copy)
     return copy
   }
 
-  #hold({ buffer: memory }: Buffer, slab: Slab | null): Backing {
-    let backing = this.#backings.get(memory)
-    if (backing === undefined) {
-      backing = { memory, slab, batches: 0 }
-      this.#backings.set(memory, backing)
-      this.#sizeInBytes += memory.byteLength
-      slab?.hold()
-    }
-    backing.batches++
-    return backing
+  #blockOf(memory: ArrayBufferLike, slab: Slab | null): Block {
+    const known = this.#blocks.get(memory)
+    if (known !== undefined) return known
+    const block = { memory, bytes: slab?.bytes ?? Buffer.from(memory), slab, batches: 0, tails: [], offsets: [] }
+    this.#blocks.set(memory, block)
+    this.#sizeInBytes += block.bytes.length
+    slab?.hold()
+    return block
   }
 
-  #release(backing: Backing): void {
-    assert(backing.batches > 0)
-    if (--backing.batches > 0) return
-    this.#backings.delete(backing.memory)
-    this.#sizeInBytes -= backing.memory.byteLength
-    backing.slab?.letGo()
+  #evict(): void {
+    for (const block of this.#blocks.values()) {
+      for (const [index, tail] of block.tails.entries()) tail.evict(block, block.offsets[index] as Offset)
+      if (this.#sizeInBytes <= this.#limitBytes) return
+    }
   }
+}
 
-  #evictOldest(): void {
-    const batch = this.#queue[this.#from++] as CachedBatch
-    if (batch.tail) {
-      batch.tail.evict(batch)
-      this.drop(batch)
-    }
-    if (this.#from > 1024 && this.#from * 2 > this.#queue.length) {
-      this.#queue = this.#queue.slice(this.#from)
-      this.#from = 0
-    }
-  }
+function isWasteful(batch: Buffer): boolean {
+  return batch.length <= COPY_BYTES_MAX && batch.length * COPY_RATIO < batch.buffer.byteLength
 }
 
 /** The cached batches of one log. These are always the newest batches of the log, without gaps. */
 export class LogTail {
   readonly #cache: TailCache
-  #batches: CachedBatch[] = []
-  #from = 0
+  readonly #batches = new BatchRing<Block>()
 
   constructor(cache: TailCache) {
     this.#cache = cache
   }
 
-  append(buffer: Buffer, baseOffset: Offset, lastOffset: Offset): void {
-    const batch = this.#cache.add(this, buffer, baseOffset, lastOffset)
-    // A batch that is larger than the whole cache was evicted immediately, and its `tail` is null.
-    if (batch.tail) this.#batches.push(batch)
+  append(batch: Buffer, baseOffset: Offset, lastOffset: Offset): void {
+    this.#cache.add(this, batch, baseOffset, lastOffset)
   }
 
-  /** Called by the cache when it evicts the oldest batch of this log. */
-  evict(batch: CachedBatch): void {
-    if (this.#from === this.#batches.length) return
-    assert.equal(this.#batches[this.#from], batch)
-    this.#batches[this.#from++] = undefined as unknown as CachedBatch
-    if (this.#from > 64 && this.#from * 2 > this.#batches.length) {
-      this.#batches = this.#batches.slice(this.#from)
-      this.#from = 0
+  /** Called by the cache with the block that holds the batch. */
+  push(baseOffset: Offset, lastOffset: Offset, block: Block, batch: Buffer): void {
+    const batches = this.#batches
+    if (batches.count === 0 || batches.block(batches.count - 1) !== block) {
+      block.tails.push(this)
+      block.offsets.push(baseOffset)
     }
+    batches.push(baseOffset, lastOffset, block, batch.byteOffset, batch.length)
+  }
+
+  /** Called by the cache. Drops the consecutive batches in `block` that begin at `from`, and all older batches. */
+  evict(block: Block, from: Offset): void {
+    const batches = this.#batches
+    this.dropBefore(from)
+    while (batches.count > 0 && batches.block(0) === block) this.#cache.release(batches.shift())
   }
 
   /** Returns whole batches, beginning with the one that contains `from`. Returns null if that batch is not cached. */
   read(from: Offset, o: ReadOptions): ReadResult | null {
+    const batches = this.#batches
     let index = this.#find(from)
     if (index < 0) return null
     const records: Buffer[] = []
     let size = 0
     let endOffset = from
-    for (; index < this.#batches.length; index++) {
-      const batch = this.#batches[index] as CachedBatch
-      if (batch.lastOffset >= o.upto) break
-      if (size + batch.buffer.length > o.maxBytes && !(o.minOneMessage && size === 0)) break
-      records.push(batch.buffer)
-      const slab = batch.backing?.slab
+    for (; index < batches.count && batches.lastOffset(index) < o.upto; index++) {
+      const batchBytes = batches.sizeInBytes(index)
+      if (size + batchBytes > o.maxBytes && !(o.minOneMessage && size === 0)) break
+      const { bytes, slab } = batches.block(index)
+      const position = batches.position(index)
+      records.push(bytes.subarray(position, position + batchBytes))
       if (slab) {
         if (o.holds) o.holds.add(slab)
         else slab.lend()
       }
-      size += batch.buffer.length
-      endOffset = batch.lastOffset + 1
+      size += batchBytes
+      endOffset = batches.lastOffset(index) + 1
     }
     return { records, sizeInBytes: size, endOffset }
   }
@@ -176,33 +159,26 @@ export class LogTail {
   /** Total size of the whole batches below `upto`, beginning with the one that contains `from`. Counting stops at
    *  `enough`. Null if the first of these batches is not cached. */
   sizeBetween(from: Offset, upto: Offset, enough: number): number | null {
+    const batches = this.#batches
     let index = this.#find(from)
     if (index < 0) return null
     let size = 0
-    for (; index < this.#batches.length && size < enough; index++) {
-      const batch = this.#batches[index] as CachedBatch
-      if (batch.lastOffset >= upto) break
-      size += batch.buffer.length
+    for (; index < batches.count && size < enough && batches.lastOffset(index) < upto; index++) {
+      size += batches.sizeInBytes(index)
     }
     return size
   }
 
   /** Drops the batches that end at or after `offset`. */
   truncateTo(offset: Offset): void {
-    while (this.#batches.length > this.#from) {
-      const batch = this.#batches[this.#batches.length - 1] as CachedBatch
-      if (batch.lastOffset < offset) return
-      this.#cache.drop(batch)
-      this.#batches.pop()
-    }
+    const batches = this.#batches
+    while (batches.count > 0 && batches.lastOffset(batches.count - 1) >= offset) this.#cache.release(batches.pop())
   }
 
-  /** Drops the batches that begin before `offset`, because compaction has replaced or removed them on the disk. */
+  /** Drops the batches that begin before `offset`, for example because compaction has replaced them on the disk. */
   dropBefore(offset: Offset): void {
-    for (let batch = this.#batches[this.#from]; batch && batch.baseOffset < offset; batch = this.#batches[this.#from]) {
-      this.#cache.drop(batch)
-      this.evict(batch)
-    }
+    const batches = this.#batches
+    while (batches.count > 0 && batches.baseOffset(0) < offset) this.#cache.release(batches.shift())
   }
 
   clear(): void {
@@ -211,12 +187,13 @@ export class LogTail {
 
   /** Index of the batch that contains `from`. The result is -1 if that batch is older than all cached batches. */
   #find(from: Offset): number {
-    let low = this.#from
-    let high = this.#batches.length
-    if (low === high || (this.#batches[low] as CachedBatch).baseOffset > from) return -1
+    const batches = this.#batches
+    let low = 0
+    let high = batches.count
+    if (high === 0 || batches.baseOffset(0) > from) return -1
     while (low < high) {
       const middle = (low + high) >> 1
-      if ((this.#batches[middle] as CachedBatch).lastOffset < from) low = middle + 1
+      if (batches.lastOffset(middle) < from) low = middle + 1
       else high = middle
     }
     return low
