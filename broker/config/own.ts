@@ -7,6 +7,11 @@ export const ownSettings = {
     ['group-commit', 'page-cache'],
     'With group-commit, a write counts as durable when it is synced to disk. With page-cache, it counts as durable when it is written to the file, as in Kafka.'
   ),
+  'moldau.log.journal.bytes': long(
+    67108864,
+    'The size of the journal in each log directory, at most one hundredth of the disk. With group-commit, one sync of the journal makes the small appends of all partitions durable. 0: each partition syncs its own file.',
+    { min: 0, max: 1073741824 }
+  ),
   'moldau.check.compressed.batches': boolean(
     true,
     'Whether compressed batches of clients are decompressed and checked. Without this check, the broker needs less processor time, but it accepts damaged batches that consumers cannot read.',

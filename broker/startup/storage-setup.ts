@@ -51,6 +51,7 @@ export async function openCatalog({
     policy: config.get('moldau.log.flush.policy') as 'group-commit' | 'page-cache',
     settings: catalogSettings(config),
     tailCacheBytes: config.get('moldau.tail.cache.bytes'),
+    journalBytes: config.get('moldau.log.journal.bytes'),
     // After a failed sync, storage writes a file that marks the failure. The failing disk may not accept this file. So
     // the file is also written to the parent directory, which may be on another disk, and to the temporary directory.
     markPlaces: [path.dirname(path.resolve(config.dataDirectory)), tmpdir()],

@@ -10,6 +10,7 @@ import { MemoryFiles } from '../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../storage/files/memory-disk.ts'
 import type { Agenda } from './agenda.ts'
 import type { Dice } from './dice.ts'
+import { DurableJournals } from './durable-journal.ts'
 import type { SimProcess } from './sim-process.ts'
 import type { Trace } from './trace.ts'
 
@@ -37,6 +38,7 @@ export interface DiskParts {
 export class SimDisk {
   readonly #o: DiskParts
   #files: MemoryFiles
+  #journals!: DurableJournals
   #stores = new MemoryKeyStores()
   #process: SimProcess | null = null
   /** The duration of every operation is multiplied by this number. */
@@ -60,7 +62,9 @@ export class SimDisk {
 
   #listen(files: MemoryFiles): void {
     const { trace } = this.#o
+    this.#journals = new DurableJournals(files)
     files.onOperation = (operation, file, bytes) => {
+      if (operation === 'sync') this.#journals.synced(file)
       trace.addText(operation)
       trace.addText(file)
       trace.add(bytes)
@@ -194,8 +198,10 @@ export class SimDisk {
     return this.#files.readWithoutFaults(file, buffer, position)
   }
 
-  /** Like `readAt`, but reads only data that would certainly survive a power failure. */
+  /** Like `readAt`, but reads only data that would certainly survive a power failure, in the file or in the
+   *  journal. */
   durableAt(file: string, buffer: Buffer, position: number): number {
+    if (this.#journals.read(file, buffer, position)) return buffer.length
     return this.#files.readDurable(file, buffer, position)
   }
 

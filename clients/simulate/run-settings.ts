@@ -80,6 +80,8 @@ export function settingsFor(
     'moldau.disk.reserve.bytes': DISK_RESERVE_BYTES,
     // In every second run the cache is small, so that a reader that is only slightly behind has to read from files.
     ...(seed % 2 === 0 ? { 'moldau.tail.cache.bytes': 32 * 1024 } : {}),
+    // The journal is small, so that its files are reused often. Every fifth run has none.
+    'moldau.log.journal.bytes': seed % 5 === 0 ? 0 : 24 * 1024,
     // In half of the runs, records are deleted from the metadata log soon after a snapshot covers them. Lagging
     // followers then have to fetch the snapshot.
     ...(seed % 4 > 1 ? SHORT_METADATA_LOG : {}),

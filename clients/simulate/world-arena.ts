@@ -138,7 +138,7 @@ export class WorldArena implements Arena {
 
   failSync(index: number): () => boolean {
     const { disk } = this.#node(index)
-    const path = this.#dice.pick(['.log', '', DATA_DIRECTORY])
+    const path = this.#dice.pick(['.log', 'journal', '', DATA_DIRECTORY])
     const fault: DiskFault = { operation: 'sync', path, code: 'EIO', times: 1 }
     this.#faulty.push(WHOLE_DISK)
     disk.inject(fault)

@@ -37,6 +37,7 @@ export interface CatalogSettings {
 export type CatalogEvent =
   | CleanerEvent
   | 'unclean-start'
+  | 'journal-restored'
   | 'torn-tail-cut'
   | 'log-corrupt'
   | 'log-read-failed'
@@ -66,6 +67,8 @@ export interface CatalogOptions {
   readonly policy: FlushPolicy
   readonly settings: CatalogSettings
   readonly tailCacheBytes: number
+  /** moldau.log.journal.bytes; 0 or absent: no journal is written. */
+  readonly journalBytes?: number
   readonly openFilesMax?: number
   /** Set if several catalogs share the limits on open files and cached bytes. */
   readonly caches?: Caches

@@ -2,11 +2,12 @@
 import path from 'node:path'
 import type { DiskSpace } from '../files/disk-space.ts'
 import type { Files } from '../files/files.ts'
+import { Journal } from '../journal/journal.ts'
 import type { Log } from '../log/log.ts'
 import type { CatalogFiles } from './catalog-files.ts'
 import { type CatalogOptions, cachesOf } from './catalog-options.ts'
 import { Deletions } from './deletions.ts'
-import { DirectoryFailure } from './directory-failure.ts'
+import { asFailure, DirectoryFailure } from './directory-failure.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LogOpener } from './log-opener.ts'
 import { LogReports } from './log-reports.ts'
@@ -33,6 +34,7 @@ export interface CatalogParts extends LoadedDirectory {
   readonly reports: LogReports
   readonly unreadable: UnreadableLogs
   readonly diskSpace: DiskSpace
+  readonly journal: Journal | undefined
 }
 
 export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): CatalogParts {
@@ -43,6 +45,9 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   const unreadable = new UnreadableLogs()
   const failure = new DirectoryFailure({ ...o, directory, suspects })
   const diskSpace = watchedDisk(o, directory)
+  const bytes = policy === 'group-commit' ? (o.journalBytes ?? 0) : 0
+  const onFailed = (error: unknown): void => void failure.lose(asFailure(error))
+  const journal = bytes > 0 ? new Journal({ files, directory, clock, random, bytes, diskSpace, onFailed }) : undefined
   const housekeeping = new Housekeeping({
     clock,
     settings,
@@ -53,7 +58,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   })
   const opener = new LogOpener({
     ...loaded,
-    storage: { files, ...(o.caches ?? cachesOf(o)), clock, random, policy, diskSpace },
+    storage: { files, ...(o.caches ?? cachesOf(o)), clock, random, policy, diskSpace, journal },
     producerIdExpirationMs: () => settings.producerIdExpirationMs,
     onFailure: (topicPartition, cause) => failure.ofLog(topicPartition, cause),
     onReadFailure: (name, error) => {
@@ -73,5 +78,5 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
     beforeTruncation: (name, to) => checkpoints.lower(name, to, logs)
   })
   const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
-  return { ...loaded, files, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace }
+  return { ...loaded, files, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace, journal }
 }

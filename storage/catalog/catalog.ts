@@ -17,6 +17,7 @@ import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { readTopicId } from './checkpoints.ts'
 import { asFailure } from './directory-failure.ts'
+import { replayJournal } from './journal-replay.ts'
 import {
   holdsNoLog,
   type LogDirectory,
@@ -81,6 +82,7 @@ export class Catalog {
       )
       const names = await files.readdir(home.path)
       const cleanShutdown = await takeCleanShutdown(files, home.path)
+      await replayJournal({ ...o, directory: home.path, names, suspects, wasStopped: cleanShutdown !== null })
       const wasUnused = home.isNew || (cleanShutdown === null && (await holdsNoLog(files, home.path, names)))
       const catalog = new Catalog(o, { home, suspects, names, cleanShutdown, wasUnused }, checkpoints)
       await catalog.diskSpace.check()
@@ -282,6 +284,7 @@ export class Catalog {
     await this.#turns.settled()
     try {
       if (this.parts.failure.error === null) await this.#closeLogs()
+      if (this.parts.failure.error === null) await this.parts.journal?.close(true)
       if (this.parts.failure.error === null) await this.parts.checkpoints.writeAll(this.parts.logs)
       if (this.parts.failure.error === null && this.#mayCallItClean()) {
         // If this process has never registered with the controller, the previous broker epoch is still valid.
@@ -289,6 +292,7 @@ export class Catalog {
         await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
       }
     } finally {
+      await this.parts.journal?.close(false)
       // If a sync has failed, wait until the failure is recorded on disk for the next startup.
       await this.parts.failure.settled()
       await this.snapshots.close()

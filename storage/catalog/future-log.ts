@@ -57,8 +57,10 @@ export class FutureLog {
       await this.#log.state.writer.made()
       await this.#catchUp(pace)
       await beforeSwitch()
+      await this.#log.state.writer.pauseJournal()
       while (!(await this.#trySwitch(pace)));
     } finally {
+      this.#log.state.writer.resumeJournal()
       for (const cleaner of cleaners) cleaner.resume(this.#log)
     }
   }

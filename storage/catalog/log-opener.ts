@@ -98,6 +98,7 @@ export class LogOpener {
       random,
       diskSpace,
       policy: isMetadata ? 'group-commit' : storage.policy,
+      journal: isMetadata ? undefined : storage.journal,
       ...checkpoints.recordedOf(name, topicId),
       directory: path.join(o.directory, name),
       topicPartition,

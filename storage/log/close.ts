@@ -25,6 +25,9 @@ export async function discard(log: LogState): Promise<void> {
 
 /** Closes the log and renames its directory. The caller deletes the files later. */
 export async function remove(log: LogState, renamed: string): Promise<void> {
+  const leaving = log.writer.pauseJournal()
+  // A log that cannot leave the journal has failed. Its directory keeps its name, so that the next start restores it.
+  if (leaving !== null) await leaving
   // If the log's directory is being created right now, `discard` waits until the directory exists. If `isUnmade` is
   // still true after that, nothing was ever appended, and there is no directory to rename.
   if (log.isUnmade) await discard(log)

@@ -5,6 +5,7 @@ import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
+import type { Journal } from '../journal/journal.ts'
 import type { LogConfig } from './config.ts'
 import type { TailCache } from './tail-cache.ts'
 import type { FailedOperation, FlushPolicy } from './writer.ts'
@@ -17,6 +18,8 @@ export interface SharedStorage {
   readonly clock: StorageClock
   readonly random: { below(limit: number): number }
   readonly policy: FlushPolicy
+  /** Makes small appends durable for all logs of the directory together. Without it, each log syncs its segments. */
+  readonly journal?: Journal | undefined
   /** `isLow` is true while free space is below the reserve. Records from clients are then refused. */
   readonly diskSpace: { readonly isLow: boolean; note?(bytes: number): void }
 }

@@ -26,23 +26,31 @@ export async function syncSegment(o: SegmentFiles, segment: Segment): Promise<vo
 /** Replaces the log file by a synced copy. This is necessary after a failed sync: the kernel may treat lost pages as
  *  already written, and no later sync of the old file would write them. */
 export async function rewriteSegment(o: SegmentFiles, segment: Segment): Promise<void> {
-  const temporary = segment.file.path + TEMPORARY_SUFFIX
   const source = o.openFiles.pin(segment.file)
-  const target = o.files.open(temporary, 'create')
   try {
-    o.files.ftruncate(target, 0)
-    for (let position = 0; position < segment.sizeInBytes; position += COPY_BYTES) {
-      const buffer = Buffer.allocUnsafeSlow(Math.min(COPY_BYTES, segment.sizeInBytes - position))
-      const read = await o.files.read(source, buffer, position)
-      o.files.writev(target, [buffer.subarray(0, read)], position)
-    }
-    await o.files.fdatasync(target)
+    await replaceByCopy(o.files, segment.file.path, source, segment.sizeInBytes)
   } finally {
-    o.files.close(target)
     o.openFiles.unpin(segment.file)
   }
   o.openFiles.close(segment.file)
-  o.files.rename(temporary, segment.file.path)
+}
+
+/** Replaces `file`, which is open as `source`, by a synced copy of its first bytes. The caller syncs the directory. */
+export async function replaceByCopy(files: Files, file: string, source: number, sizeInBytes: number): Promise<void> {
+  const temporary = file + TEMPORARY_SUFFIX
+  const target = files.open(temporary, 'create')
+  try {
+    files.ftruncate(target, 0)
+    for (let position = 0; position < sizeInBytes; position += COPY_BYTES) {
+      const buffer = Buffer.allocUnsafeSlow(Math.min(COPY_BYTES, sizeInBytes - position))
+      const read = await files.read(source, buffer, position)
+      files.writev(target, [buffer.subarray(0, read)], position)
+    }
+    await files.fdatasync(target)
+  } finally {
+    files.close(target)
+  }
+  files.rename(temporary, file)
 }
 
 /** Deletes the files immediately, without the delay for readers. Used by recovery and truncation. */

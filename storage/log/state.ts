@@ -5,6 +5,7 @@ import type { Offset } from '../../protocol/types.ts'
 import type { LogConfig } from './config.ts'
 import type { LeaderEpochs } from './epochs.ts'
 import type { LogOptions } from './options.ts'
+import { partitionName } from './partition-name.ts'
 import type { ProducerSnapshots } from './producer-snapshots.ts'
 import type { ProducerStates } from './producers.ts'
 import { ReadPlaces } from './read-places.ts'
@@ -91,6 +92,8 @@ export class LogState {
         policy: o.policy,
         isUrgent: o.isUrgent ?? false,
         directory: () => this.directory,
+        journal: () => this.options.journal,
+        name: () => partitionName(o.topicPartition),
         flushMessages: () => this.config.flushMessages,
         flushMs: () => this.config.flushMs,
         ...events

@@ -4,12 +4,23 @@ import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { Segment } from './segment.ts'
 
 /** When an append is published, which means that it may count toward the high watermark. With 'group-commit', an append
  *  is published once it is synced. With 'page-cache', it is published once it is written (Kafka's default). */
 export type FlushPolicy = 'group-commit' | 'page-cache'
 
-export type FailedOperation = 'write' | 'sync' | 'checkpoint'
+export type FailedOperation = 'write' | 'sync' | 'journal' | 'checkpoint'
+
+/** Data that recovery has found in the log, and that is not synced yet. */
+export interface RecoveredUnsynced {
+  readonly segments: readonly Segment[]
+  /** Until the writer's first sync, only data below this offset counts as synced. */
+  readonly from: Offset
+  /** The offset up to which the log was synced according to the checkpoint file; a lower bound for `durableEnd`. */
+  readonly durableEnd: Offset
+}
 
 export interface WriterOptions {
   readonly files: Files
@@ -19,6 +30,9 @@ export interface WriterOptions {
   /** True if syncs of this log run before those of other logs (metadata log). */
   readonly isUrgent: boolean
   readonly directory: () => string
+  /** The journal of the log directory, if the log uses it, and the name of the log in it. */
+  readonly journal: () => Journal | undefined
+  readonly name: () => string
   /** Current values of flush.messages and flush.ms. */
   readonly flushMessages: () => number
   readonly flushMs: () => number

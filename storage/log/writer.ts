@@ -1,50 +1,27 @@
 // Writes the appends of a log to its files and syncs them. Appends are queued, and soon written together. With the
-// flush policy group-commit, a new fdatasync starts when the previous one returns, and covers everything written since.
+// flush policy group-commit, a new sync starts when the previous one returns, and covers everything written since. It
+// is a commit of the directory's journal if little was written, and otherwise an fdatasync of the segments.
 // An end offset is published only when all files with data below that offset are synced, as well as the directory if a
 // file is new. So after a new segment has begun, nothing is published before the previous segment is durable. A failed
 // write or sync is final: it is never repeated, it is reported once, and nothing is published afterwards.
 import assert from 'node:assert/strict'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { Feed } from '../journal/feed.ts'
+import { FlushWaiters } from './flush-waiters.ts'
 import type { Segment } from './segment.ts'
 import { SyncRound } from './sync-round.ts'
-import type { FailedOperation, FlushPolicy, WriterOptions } from './writer-options.ts'
+import { type Run, WriteQueue } from './write-queue.ts'
+import type { FailedOperation, FlushPolicy, RecoveredUnsynced, WriterOptions } from './writer-options.ts'
 
-export type { FailedOperation, FlushPolicy, WriterOptions }
-
-/** Queued buffers that are contiguous in one segment file, and are written with one `writev`. */
-interface Run {
-  readonly segment: Segment
-  readonly position: number
-  readonly buffers: Buffer[]
-  sizeInBytes: number
-}
-
-/** Data that recovery has found in the log, and that is not synced yet. */
-export interface RecoveredUnsynced {
-  readonly segments: readonly Segment[]
-  /** Until the writer's first sync, only data below this offset counts as synced. */
-  readonly from: Offset
-  /** The offset up to which the log was synced according to the checkpoint file; a lower bound for `durableEnd`. */
-  readonly durableEnd: Offset
-}
+export type { FailedOperation, FlushPolicy, RecoveredUnsynced, WriterOptions }
 
 /** If a write fails because no descriptor is left, it is retried after this delay. */
 const SHORTAGE_MS = 10
 
-interface Waiter {
-  /** Number of the sync round that this call of `flush` waits for. */
-  readonly round: number
-  readonly resolve: (durableEnd: Offset) => void
-  readonly reject: (error: MoldauError) => void
-}
-
 export class LogWriter {
   readonly #o: WriterOptions
-  #runs: Run[] = []
-  /** Prevents the memory of queued buffers from being reused before they are written. */
-  readonly #queued = new Holds()
+  readonly #queue = new WriteQueue()
   #isTurnScheduled = false
   #queuedEnd: Offset = 0
   #writtenEnd: Offset = 0
@@ -54,16 +31,17 @@ export class LogWriter {
   /** Everything below this offset has to be synced: the policy, flush.messages, flush.ms or a call of `flush` requires
    *  it. */
   #wantedEnd: Offset = 0
-  /** Segments with data that needs another sync. */
+  /** Segments with data that no sync of the segments covers yet. The journal may have a durable copy of that data. */
   #dirty = new Set<Segment>()
   #isDirectoryDirty = false
   readonly #syncs: SyncRound
   /** End offset of the data that the running sync round covers. */
   #syncingEnd: Offset = 0
   #isRecoveredUnsynced = false
-  #round = 0
-  #roundDone = 0
-  #waiters: Waiter[] = []
+  readonly #waiters = new FlushWaiters()
+  /** Null until the first write, and while the log does not use a journal. */
+  #feed: Feed | null = null
+  #isJournalPaused = false
   #flushTimer: { cancel(): void } | null = null
   /** Retry timer while no descriptor is available for the segment. */
   #shortage: { cancel(): void } | null = null
@@ -89,7 +67,7 @@ export class LogWriter {
       openFiles: o.openFiles,
       isUrgent: o.isUrgent,
       onFailed: error => this.fail(error, 'sync'),
-      onOver: () => this.#synced(this.#syncingEnd)
+      onOver: () => this.#segmentsSynced()
     })
     this.#setEnds(end)
     if (recovered === null) return
@@ -130,20 +108,14 @@ export class LogWriter {
   }
 
   get hasQueued(): boolean {
-    return this.#runs.length > 0
+    return !this.#queue.isEmpty
   }
 
   /** Queues bytes to be written at `position`, the end of `segment`. The write happens at the end of this event loop
    *  turn. */
   queue(segment: Segment, position: number, buffer: Buffer, end: Offset): void {
     assert(!this.#failure)
-    const last = this.#runs[this.#runs.length - 1]
-    if (last && last.segment === segment) {
-      assert.equal(last.position + last.sizeInBytes, position)
-      last.buffers.push(buffer)
-      last.sizeInBytes += buffer.length
-    } else this.#runs.push({ segment, position, buffers: [buffer], sizeInBytes: buffer.length })
-    memoryPool.hold(buffer, this.#queued)
+    this.#queue.add(segment, position, buffer, end)
     this.#queuedEnd = end
     if (this.#isTurnScheduled) return
     this.#isTurnScheduled = true
@@ -161,6 +133,7 @@ export class LogWriter {
   /** Called when the file size was changed. The next sync must cover the change. */
   resized(segment: Segment): void {
     this.#dirty.add(segment)
+    this.#feed?.needsSegmentSync()
   }
 
   /** True until the log's directory is created, and during `hold`. In both cases, batches stay in the queue. */
@@ -195,15 +168,15 @@ export class LogWriter {
 
   /** Writes the queue now. */
   write(): void {
-    if (this.#runs.length === 0 || this.#failure) return
+    if (this.#queue.isEmpty || this.#failure) return
     if (this.#make !== null) {
       void this.made()
       return
     }
     try {
-      for (let run = this.#runs[0]; run !== undefined; run = this.#runs[0]) {
+      for (let run = this.#queue.first; run !== undefined; run = this.#queue.first) {
         this.#writeRun(run)
-        this.#runs.shift()
+        this.#queue.shift()
       }
     } catch (error) {
       // No buffer was written. A shortage of descriptors is not a disk failure, so the write is retried.
@@ -211,7 +184,6 @@ export class LogWriter {
       else this.fail(error, 'write')
       return
     }
-    this.#queued.letGo()
     this.#shortage?.cancel()
     this.#shortage = null
     this.#writtenEnd = this.#queuedEnd
@@ -231,6 +203,19 @@ export class LogWriter {
     assert.equal(segment.writtenBytes, run.position)
     this.#o.files.writev(fd, run.buffers, run.position)
     segment.writtenBytes += run.sizeInBytes
+    this.#feed ??= this.#newFeed()
+    this.#feed?.wrote(segment.baseOffset, run.position, run.buffers, run.sizeInBytes, run.end)
+  }
+
+  #newFeed(): Feed | null {
+    const journal = this.#o.journal()
+    if (journal === undefined) return null
+    return new Feed(journal, this.#o.name(), {
+      onCommitted: end => this.#synced(end),
+      onDeclined: () => this.#synced(this.#durableEnd),
+      onFailed: error => this.fail(error, 'journal'),
+      flush: () => this.flush()
+    })
   }
 
   #afterWrite(): void {
@@ -254,26 +239,52 @@ export class LogWriter {
     })
   }
 
-  /** Resolves when everything appended so far is synced. The result is the durable end offset. */
+  /** Resolves when everything appended so far is synced in the segments, and the journal has no entry for it. After
+   *  that, the segments may be truncated, compacted or deleted. The result is the durable end offset. */
   flush(): Promise<Offset> {
+    const synced = this.#syncSegments()
+    const feed = this.#feed
+    return feed === null ? synced : synced.then(end => feed.release(end).then(() => end))
+  }
+
+  #syncSegments(): Promise<Offset> {
     this.write()
     if (this.#failure) return Promise.reject(offline(this.#failure))
     // Data stays queued while the directory is missing or no descriptor is free. That data needs a sync too.
-    const isDirty = this.#dirty.size > 0 || this.#isDirectoryDirty || this.#runs.length > 0
+    const isDirty = this.#dirty.size > 0 || this.#isDirectoryDirty || this.hasQueued
     if (!isDirty && !this.#syncs.isRunning) return Promise.resolve(this.#durableEnd)
-    return new Promise((resolve, reject) => {
-      // A running sync does not cover data that was written after it began.
-      this.#waiters.push({ round: isDirty ? this.#round + 1 : this.#round, resolve, reject })
-      this.#wantedEnd = this.#writtenEnd
-      this.#sync()
-    })
+    const synced = this.#waiters.wait(isDirty ? 'next' : 'running')
+    this.#wantedEnd = this.#writtenEnd
+    this.#sync()
+    return synced
   }
 
-  /** Syncs everything that is written. If a sync is running, the new sync starts when the running sync ends. */
+  /** Stops using the journal until `resumeJournal`. The log's directory may be renamed only after this, because entries
+   *  name their log by its directory. Returns null if there is nothing to wait for. */
+  pauseJournal(): Promise<unknown> | null {
+    this.#isJournalPaused = true
+    return this.#feed?.isInJournal ? this.flush() : null
+  }
+
+  /** The next write uses the journal of the directory in which the log is then. */
+  resumeJournal(): void {
+    this.#isJournalPaused = false
+    if (this.#feed?.isInJournal) return
+    this.#feed?.needsSegmentSync()
+    this.#feed = null
+  }
+
+  get #isSyncing(): boolean {
+    return this.#syncs.isRunning || this.#feed?.isSubmitted === true
+  }
+
+  /** Makes everything durable that is written. If a sync is running, the new sync starts when the running sync ends. */
   #sync(): void {
-    if (this.#syncs.isRunning || this.#failure || this.#make !== null || this.#shortage !== null) return
-    if (this.#wantedEnd <= this.#durableEnd && this.#waiters.length === 0) return
-    this.#round++
+    if (this.#isSyncing || this.#failure || this.#make !== null || this.#shortage !== null) return
+    if (this.#wantedEnd <= this.#durableEnd && this.#waiters.isEmpty) return
+    if (this.#waiters.isEmpty && !this.#isDirectoryDirty && !this.#isJournalPaused && this.#feed?.submit()) return
+    this.#waiters.roundBegan()
+    this.#feed?.segmentSyncBegan()
     this.#syncingEnd = this.#writtenEnd
     const directory = this.#isDirectoryDirty ? this.#o.directory() : null
     this.#isDirectoryDirty = false
@@ -281,19 +292,24 @@ export class LogWriter {
     this.#dirty.clear()
   }
 
+  #segmentsSynced(): void {
+    if (!this.#failure) {
+      this.#isRecoveredUnsynced = false
+      this.#waiters.roundEnded(this.#syncingEnd)
+    }
+    this.#synced(this.#syncingEnd)
+  }
+
+  /** Called when a sync of the segments or a commit of the journal has ended. */
   #synced(end: Offset): void {
-    if (this.#failure) {
-      this.#settle()
-      return
+    if (!this.#failure) {
+      this.#durableEnd = end
+      if (end === this.#writtenEnd && this.#flushTimer) {
+        this.#flushTimer.cancel()
+        this.#flushTimer = null
+      }
+      this.#publish(end)
     }
-    this.#roundDone = this.#round
-    this.#isRecoveredUnsynced = false
-    this.#durableEnd = end
-    if (this.#durableEnd === this.#writtenEnd && this.#flushTimer) {
-      this.#flushTimer.cancel()
-      this.#flushTimer = null
-    }
-    this.#publish(end)
     this.#settle()
     this.#sync()
   }
@@ -311,18 +327,10 @@ export class LogWriter {
     this.#o.onAccepted(end)
   }
 
-  /** Resolves the calls of `flush` whose sync has ended. If the log has failed, rejects all of them. */
+  /** Rejects the calls of `flush` if the log has failed, and resolves the calls of `idle` if no sync runs. */
   #settle(): void {
-    if (this.#waiters.length > 0) {
-      const waiting = this.#waiters
-      this.#waiters = []
-      for (const waiter of waiting) {
-        if (this.#failure) waiter.reject(offline(this.#failure))
-        else if (waiter.round <= this.#roundDone) waiter.resolve(this.#durableEnd)
-        else this.#waiters.push(waiter)
-      }
-    }
-    if (this.#syncs.isRunning) return
+    if (this.#failure) this.#waiters.rejectAll(offline(this.#failure))
+    if (this.#isSyncing) return
     for (const resume of this.#onIdle.splice(0)) resume()
   }
 
@@ -342,8 +350,8 @@ export class LogWriter {
 
   #drop(): void {
     this.#shortage?.cancel()
-    this.#runs = []
-    this.#queued.letGo()
+    this.#queue.clear()
+    this.#feed?.needsSegmentSync()
   }
 
   /** Drops the queue and rejects pending calls of `flush`. The writer cannot be used afterwards. Resolves when no sync
@@ -357,7 +365,7 @@ export class LogWriter {
   }
 
   idle(): Promise<void> {
-    if (!this.#syncs.isRunning) return Promise.resolve()
+    if (!this.#isSyncing) return Promise.resolve()
     return new Promise(resolve => {
       this.#onIdle.push(resolve)
     })
@@ -365,8 +373,9 @@ export class LogWriter {
 
   /** Called when a truncation to `end` is durable. */
   restartAt(end: Offset): void {
-    assert(!this.#syncs.isRunning && this.#runs.length === 0)
+    assert(!this.#isSyncing && this.#queue.isEmpty)
     this.#dirty.clear()
+    this.#feed?.truncated()
     this.#setEnds(end)
   }
 

@@ -111,14 +111,19 @@ async function faultyBroker(directory: string, set: Record<string, string | numb
   }
 }
 
-for (const operation of ['write', 'fdatasync'] as const) {
-  test(`after a failed ${operation} the broker exits, and restarts with every acknowledged record`, async t => {
+for (const { operation, path, journalBytes, markCount } of [
+  { operation: 'write', path: 'orders-0/', journalBytes: 1 << 20, markCount: 0 },
+  { operation: 'fdatasync', path: 'orders-0/', journalBytes: 0, markCount: 1 },
+  { operation: 'fdatasync', path: 'moldau-journal', journalBytes: 1 << 20, markCount: 0 }
+] as const) {
+  test(`after a failed ${operation} of ${path} the broker exits, and restarts with every acknowledged record`, async t => {
     const directory = t.testdir()
-    const { broker, connection, options, fail, heal } = await faultyBroker(directory)
+    const set = { 'moldau.log.journal.bytes': journalBytes }
+    const { broker, connection, options, fail, heal } = await faultyBroker(directory, set)
     await createTopic(connection, 'orders', 2)
     for (let i = 0; i < 20; i++)
       await send(connection, { topic: 'orders', partition: i % 2, records: batchFor('v', i, 1) })
-    fail({ operation, path: 'orders-0/', code: 'EIO' })
+    fail({ operation, path, code: 'EIO' })
     const refused = await send(connection, { topic: 'orders', partition: 0, records: batchFor('w', 0, 1) }).catch(
       error => error
     )
@@ -128,7 +133,7 @@ for (const operation of ['write', 'fdatasync'] as const) {
     )
     endedInOneLine(t, await broker.ended, operation === 'write' ? /^moldau: .*write .*EIO/ : /^moldau: .*sync .*EIO/)
     const marks = readdirSync(options.directory).filter(name => name.startsWith('moldau-suspect-'))
-    t.equal(marks.length, operation === 'fdatasync' ? 1 : 0, 'a failed sync leaves a mark in the directory')
+    t.equal(marks.length, markCount, 'a failed sync of a segment leaves a mark in the directory')
     heal()
     const next = await BrokerProcess.start(options)
     const again = await next.connect()
@@ -167,7 +172,8 @@ test('if a segment is unreadable, fetches from this segment fail, and other part
 
 test('a partition that has lost synced records goes offline untruncated; other partitions keep working', async t => {
   const directory = join(t.testdir(), 'data')
-  const set = { 'replica.high.watermark.checkpoint.interval.ms': 50 }
+  // A journal would restore the lost bytes.
+  const set = { 'replica.high.watermark.checkpoint.interval.ms': 50, 'moldau.log.journal.bytes': 0 }
   const broker = await BrokerProcess.start({ directory, set })
   const connection = await broker.connect()
   await createTopic(connection, 'orders', 2)

@@ -1,11 +1,12 @@
 // Watches the writes, syncs and responses of a broker process, which loads this file before everything else (node
-// --import). The broker itself is unchanged. The result is one list of events: every write to a log file with its
-// batches, the start and the end of every fdatasync, and every response that was written to a socket. When the process
+// --import). The broker itself is unchanged. The result is one list of events: every write to a log file or to the
+// journal with its batches, the start and the end of every fdatasync, and every response that was written to a socket. When the process
 // ends, the list is written to the file named by MOLDAU_RECORD.
 import fs from 'node:fs'
 import net from 'node:net'
 import { basename, dirname } from 'node:path'
 import { baseOffset, batchesOf, lastOffset } from '../../protocol/records/batch.ts'
+import { JOURNAL_FILES } from '../../storage/journal/format.ts'
 
 export type Recorded =
   | {
@@ -13,12 +14,14 @@ export type Recorded =
       readonly file: string
       readonly batches: readonly (readonly [first: number, last: number])[]
     }
+  | { readonly kind: 'journal-write'; readonly file: string; readonly base64: string }
   | { readonly kind: 'sync-begin'; readonly file: string; readonly sync: number }
   | { readonly kind: 'sync-end'; readonly file: string; readonly sync: number; readonly ok: boolean }
   | { readonly kind: 'response'; readonly peer: number; readonly correlationId: number }
 
-/** Returns the name of a log file with the directory of its partition, or null for all other files. */
+/** Returns the name of a journal file, or that of a log file with the directory of its partition; otherwise null. */
 function nameOf(path: string): string | null {
+  if (JOURNAL_FILES.some(name => name === basename(path))) return basename(path)
   return path.endsWith('.log') ? `${basename(dirname(path))}/${basename(path)}` : null
 }
 
@@ -45,6 +48,10 @@ function recordFiles(events: Recorded[], names: Map<number, string>): void {
   const written = (fd: number, bytes: Buffer) => {
     const file = names.get(fd)
     if (file === undefined) return
+    if (!file.endsWith('.log')) {
+      events.push({ kind: 'journal-write', file, base64: bytes.toString('base64') })
+      return
+    }
     const batches = [...batchesOf(bytes)].map(at => [baseOffset(bytes, at), lastOffset(bytes, at)] as const)
     events.push({ kind: 'write', file, batches })
   }

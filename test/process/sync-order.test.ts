@@ -1,5 +1,5 @@
-// A response to acks=all is sent only after the log file was synced, by an fdatasync that began after the batch was
-// written. A test that kills the process cannot show this, because the page cache survives. So recorder.ts records the
+// A response to acks=all is sent only after the log file or the journal was synced, by an fdatasync that began after the
+// batch was written to it. A test that kills the process cannot show this, because the page cache survives. So recorder.ts records the
 // order of events inside the broker process. With the policy page-cache the same check must find errors. This shows
 // that the check works.
 import { readFileSync } from 'node:fs'
@@ -16,20 +16,27 @@ import type { Recorded } from './recorder.ts'
 const ANSWERS = 1_000
 const PARTITIONS = 3
 const IN_FLIGHT = 20
+/** The broker sets the offset and the leader epoch within these first bytes of a batch. */
+const ASSIGNED_BYTES = 16
 const RECORDER = fileURLToPath(new URL('./recorder.js', import.meta.url))
 
 interface Answered {
   readonly correlationId: number
   readonly file: string
   readonly offset: Offset
+  readonly batch: Buffer
 }
 
 /** Produces ANSWERS batches with acks=all under a flush policy. Returns the responses and the recorded events. */
-async function run(directory: string, policy: string): Promise<{ answered: Answered[]; events: Recorded[] }> {
+async function run(
+  directory: string,
+  policy: string,
+  journalBytes = 1 << 20
+): Promise<{ answered: Answered[]; events: Recorded[] }> {
   const recording = join(directory, `${policy}.json`)
   const broker = await BrokerProcess.start({
     directory: join(directory, policy),
-    set: { 'moldau.log.flush.policy': policy },
+    set: { 'moldau.log.flush.policy': policy, 'moldau.log.journal.bytes': journalBytes },
     env: { MOLDAU_RECORD: recording },
     nodeOptions: ['--import', RECORDER]
   })
@@ -47,7 +54,12 @@ async function run(directory: string, policy: string): Promise<{ answered: Answe
     )
     const result = decodeResponse(produce, 9, frame).body.responses[0]?.partitionResponses[0]
     if (result?.errorCode !== 0) throw new Error(`error ${result?.errorCode}`)
-    answered.push({ correlationId, file: `orders-${partition}/${'0'.repeat(20)}.log`, offset: result.baseOffset })
+    answered.push({
+      correlationId,
+      file: `orders-${partition}/${'0'.repeat(20)}.log`,
+      offset: result.baseOffset,
+      batch: records
+    })
   }
   let next = 1_000_000
   const lane = async () => {
@@ -65,7 +77,18 @@ function unsynced(answered: readonly Answered[], events: readonly Recorded[]): A
   events.forEach((event, at) => {
     if (event.kind === 'response') responded.set(event.correlationId, at)
   })
-  return answered.filter(({ correlationId, file, offset }) => {
+  const commits = events.map(event => (event.kind === 'journal-write' ? Buffer.from(event.base64, 'base64') : null))
+  /** Whether a sync of the file began after the event `writtenAt`, and succeeded before the event `respondedAt`. */
+  const isSynced = (writtenAt: number, respondedAt: number): boolean => {
+    const { file } = events[writtenAt] as { file: string }
+    const begun = new Set<number>()
+    for (const event of events.slice(writtenAt + 1, respondedAt)) {
+      if (event.kind === 'sync-begin' && event.file === file) begun.add(event.sync)
+      else if (event.kind === 'sync-end' && event.ok && begun.has(event.sync)) return true
+    }
+    return false
+  }
+  return answered.filter(({ correlationId, file, offset, batch }) => {
     const respondedAt = responded.get(correlationId) ?? -1
     const writtenAt = events.findIndex(
       event =>
@@ -74,20 +97,23 @@ function unsynced(answered: readonly Answered[], events: readonly Recorded[]): A
         event.batches.some(([first, last]) => first <= offset && offset <= last)
     )
     if (writtenAt < 0 || respondedAt < 0) return true
-    const begun = new Set<number>()
-    for (let at = writtenAt + 1; at < respondedAt; at++) {
-      const event = events[at] as Recorded
-      if (event.kind === 'sync-begin' && event.file === file) begun.add(event.sync)
-      else if (event.kind === 'sync-end' && event.ok && begun.has(event.sync)) return false
-    }
-    return true
+    const journaledAt = commits.findIndex(commit => commit?.includes(batch.subarray(ASSIGNED_BYTES)))
+    return !isSynced(writtenAt, respondedAt) && !(journaledAt >= 0 && isSynced(journaledAt, respondedAt))
   })
 }
+
+test('without a journal, every acks=all response is sent after its segment is synced', async t => {
+  const { answered, events } = await run(t.testdir(), 'group-commit', 0)
+  t.equal(answered.length, ANSWERS)
+  t.notOk(events.some(event => event.kind === 'journal-write'))
+  t.same(unsynced(answered, events), [])
+})
 
 test('with the flush policy group-commit, every acks=all response is sent after its batch is synced', async t => {
   const { answered, events } = await run(t.testdir(), 'group-commit')
   t.equal(answered.length, ANSWERS)
   t.same(unsynced(answered, events), [])
+  t.ok(events.some(event => event.kind === 'journal-write'))
   const syncs = events.filter(event => event.kind === 'sync-begin').length
   t.ok(syncs < ANSWERS, `${syncs} syncs: one sync covers several responses`)
 })

@@ -71,6 +71,17 @@ export const PLANTS: readonly Plant[] = [
     )
   },
   {
+    name: 'a commit of the journal is not synced',
+    expected: ['enough-copies'],
+    changes: one('storage/journal/journal.js', 'file.sync().then(', 'Promise.resolve().then(')
+  },
+  {
+    name: 'a file of the journal is reused before its logs have synced their segments',
+    expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
+    changes: one('storage/journal/journal.js', 'source.syncSegments())));', 'Promise.resolve())));'),
+    kinds: ['power-loss', 'power-loss-all', 'torn-write']
+  },
+  {
     name: 'a follower reports unsynced records',
     expected: ['enough-copies'],
     changes: one(

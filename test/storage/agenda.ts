@@ -38,6 +38,11 @@ export class Agenda {
     for (let tick = 0; tick < count; tick++) await this.completeOne()
   }
 
+  /** Completes system calls until none is pending and no promise adds another one. */
+  async drain(): Promise<void> {
+    for (let idle = 0; idle < 20; idle = this.#pending.length > 0 ? 0 : idle + 1) await this.completeOne()
+  }
+
   /** Completes one random pending system call. */
   async completeOne(): Promise<void> {
     if (this.#pending.length > 0) {

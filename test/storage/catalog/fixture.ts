@@ -111,6 +111,7 @@ export class Life {
       policy: 'group-commit',
       settings,
       tailCacheBytes: 1 << 20,
+      journalBytes: 1 << 20,
       bootstrapCheckpoint: () => Buffer.alloc(0),
       openKeyStore: this.stores.open,
       onEvent: (level, event, data) => this.events.push({ level, event, data: data as Record<string, unknown> }),

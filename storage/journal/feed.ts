@@ -1,0 +1,146 @@
+// Passes the small appends of one log to the journal. The feed keeps a copy of the batches that the log has written
+// since its last sync round began. Invariant: a commit gets these batches only if they directly follow, in the same
+// file, bytes that are durable in that file or in the journal. So a replay never finds a gap before an entry.
+import { crc } from '../../protocol/records/batch.ts'
+import type { Offset } from '../../protocol/types.ts'
+import type { CommitEncoder, Place } from './format.ts'
+import type { Journal, Source } from './journal.ts'
+
+/** A log with more unsynced bytes than this syncs its segment itself. The journal writes each byte a second time, which
+ *  pays only while the sync costs more than the bytes. */
+export const JOURNALED_BYTES_MAX = 32 * 1024
+
+/** The log's writer, as the feed sees it. */
+export interface FeedOwner {
+  /** Everything below `end` is durable. */
+  onCommitted(end: Offset): void
+  /** The journal has not taken the submitted batches. */
+  onDeclined(): void
+  onFailed(error: unknown): void
+  /** Syncs the segments, and releases the entries. */
+  flush(): Promise<unknown>
+}
+
+export class Feed implements Source {
+  readonly #journal: Journal
+  readonly #name: Buffer
+  readonly #owner: FeedOwner
+  /** Where the last write has ended. Null if that is unknown. */
+  #next: Place | null = null
+  /** Where the copied batches begin. Null if there are none. */
+  #first: Place | null = null
+  #copies: Buffer[] = []
+  #copiedBytes = 0
+  #writtenEnd: Offset = 0
+  /** True if the log has unsynced changes that the copies do not cover. */
+  #isIncomplete = true
+  /** The end of the newest entry that is not released, or null if there is none. */
+  #entriesEnd: Offset | null = null
+  #released: Promise<void> = Promise.resolve()
+  #isSubmitted = false
+  journaledBytes = 0
+
+  constructor(journal: Journal, name: string, owner: FeedOwner) {
+    this.#journal = journal
+    this.#name = Buffer.from(name)
+    this.#owner = owner
+  }
+
+  /** True from `submit` until the owner has received the result. */
+  get isSubmitted(): boolean {
+    return this.#isSubmitted
+  }
+
+  /** True if the journal has entries of this log, or is about to get one. */
+  get isInJournal(): boolean {
+    return this.#isSubmitted || this.#entriesEnd !== null
+  }
+
+  /** Called after each write to a segment file. Each buffer is one batch. */
+  wrote(segmentBase: Offset, position: number, batches: readonly Buffer[], sizeInBytes: number, end: Offset): void {
+    const place = this.#next
+    const last = batches[batches.length - 1] as Buffer
+    const follows = place !== null && place.segmentBase === segmentBase && place.position === position
+    this.#next = { segmentBase, position: position + sizeInBytes, previousSize: last.length, previousCrc: crc(last, 0) }
+    this.#writtenEnd = end
+    if (this.#isIncomplete) return
+    if (!follows || this.#copiedBytes + sizeInBytes > JOURNALED_BYTES_MAX || !this.#journal.wantsCopies) {
+      this.needsSegmentSync()
+      return
+    }
+    // The batches are copied, because each of them would keep a large slab of the memory pool from being reused.
+    this.#copies.push(Buffer.concat(batches, sizeInBytes))
+    this.#first ??= place
+    this.#copiedBytes += sizeInBytes
+    this.#journal.copiedBytes += sizeInBytes
+  }
+
+  /** Called when a file has changed in a way that only a sync of the segments makes durable. */
+  needsSegmentSync(): void {
+    this.#dropCopies()
+    this.#isIncomplete = true
+  }
+
+  /** Called when a sync of the segments begins, which covers everything that was written. */
+  segmentSyncBegan(): void {
+    this.#dropCopies()
+    this.#isIncomplete = false
+    this.journaledBytes = 0
+  }
+
+  /** Called after a truncation. The batch before the next write is then unknown. */
+  truncated(): void {
+    this.#next = null
+  }
+
+  /** Asks the journal to make the written batches durable. Returns false if the log has to sync its segments. */
+  submit(): boolean {
+    this.#isSubmitted = this.#first !== null && this.#journal.submit(this)
+    return this.#isSubmitted
+  }
+
+  /** Called when the segments are synced up to `end`. Resolves when no start will restore a batch below `end`. */
+  release(end: Offset): Promise<void> {
+    if (this.#entriesEnd === null) return this.#released
+    if (this.#entriesEnd <= end) this.#entriesEnd = null
+    this.#released = this.#journal.release(this.#name, end)
+    return this.#released
+  }
+
+  addTo(commit: CommitEncoder): boolean {
+    if (this.#first === null) return false
+    commit.addBatches(this.#name, this.#first, this.#writtenEnd, this.#copies, this.#copiedBytes)
+    this.#entriesEnd = this.#writtenEnd
+    this.journaledBytes += this.#copiedBytes
+    this.#dropCopies()
+    return true
+  }
+
+  committed(): void {
+    this.#isSubmitted = false
+    this.#owner.onCommitted(this.#entriesEnd as Offset)
+  }
+
+  declined(): void {
+    this.#isSubmitted = false
+    this.needsSegmentSync()
+    this.#owner.onDeclined()
+  }
+
+  failed(error: unknown): void {
+    this.#isSubmitted = false
+    this.#owner.onFailed(error)
+  }
+
+  syncSegments(): Promise<unknown> {
+    return this.#entriesEnd === null ? Promise.resolve() : this.#owner.flush()
+  }
+
+  #dropCopies(): void {
+    if (this.#first === null) return
+    this.#journal.copiedBytes -= this.#copiedBytes
+    this.#first = null
+    this.#copies = []
+    this.#copiedBytes = 0
+  }
+}

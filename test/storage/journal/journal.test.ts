@@ -1,0 +1,176 @@
+// Tests which appends go to the journal, how its files are reused, and what happens when the disk fails.
+import { test } from 'tap'
+import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
+import { generationOf, HEADER_BYTES } from '../../../storage/journal/format.ts'
+import type { Log } from '../../../storage/log/log.ts'
+import { settings } from '../catalog/fixture.ts'
+import { Machine, put, segmentOf } from './fixture.ts'
+
+const JOURNAL = '/data/moldau-journal-a'
+
+test('one sync makes the small appends of fifty logs durable', async t => {
+  const [machine, ...logs] = await Machine.withLogs(50)
+  await machine.append(logs, 'third')
+  t.same(machine.synced, [JOURNAL])
+  t.same(new Set(logs.map(log => log.syncedEndOffset)), new Set([3]))
+  t.same(await machine.valuesAfter('drop', 49), ['first', 'second', 'third'])
+  t.match(machine.events, [{ event: 'journal-restored', data: { logs: 50 } }, { event: 'unclean-start' }])
+  t.same(machine.journalFiles, [], 'the start deletes the journal')
+  t.same(await machine.valuesAfter('drop', 7), ['first', 'second', 'third'], 'after it has synced the segments')
+})
+
+test('an append is published only after the sync of the journal', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  const seen: string[][] = []
+  log.onSynced(() => seen.push([...machine.synced]))
+  await machine.append([log], 'third')
+  t.same(seen, [[JOURNAL]])
+})
+
+test('a large append syncs its segment, and the next small one uses the journal again', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  await machine.append([log], 'x'.repeat(JOURNALED_BYTES_MAX))
+  await machine.append([log], 'fourth')
+  t.same(machine.synced, [segmentOf(0), JOURNAL])
+  t.equal((await machine.valuesAfter('drop')).at(-1), 'fourth')
+})
+
+for (const options of [{ journalBytes: 0 }, { policy: 'page-cache' }] as const) {
+  test(`no journal is created with ${JSON.stringify(options)}`, async t => {
+    const [machine, ...logs] = await Machine.withLogs(2, options)
+    await machine.append(logs, 'third')
+    t.same([machine.journalFiles, logs[1]?.syncedEndOffset], [[], 3])
+  })
+}
+
+test('a start without a journal still restores the journal of the previous process', async t => {
+  const [machine, ...logs] = await Machine.withLogs(1)
+  await machine.append(logs, 'third')
+  machine.end('drop')
+  await machine.start({ journalBytes: 0 })
+  t.equal((await machine.log(0)).logEndOffset, 3)
+})
+
+test('the files are reused and keep their size', async t => {
+  const [machine, ...logs] = await Machine.withLogs(3, { journalBytes: 8000 })
+  for (let round = 0; round < 200; round++) await machine.append(logs, `value ${round}`)
+  t.ok(machine.synced.filter(file => file === segmentOf(0)).length < 40, 'most appends need no sync of the segment')
+  for (const file of machine.journalFiles) t.ok((machine.files.sizeOf(file) as number) < 4500, file)
+  t.equal((await machine.valuesAfter('drop', 2)).length, 202)
+})
+
+test('the header of a full file is durably erased before the file is used again', async t => {
+  const [machine, ...logs] = await Machine.withLogs(3, { journalBytes: 2000 })
+  const seen = new Set<string>()
+  for (let round = 0; round < 10; round++) {
+    await machine.append(logs, `value ${round}`)
+    const generations = machine.journalFiles.map(file => {
+      const header = Buffer.alloc(HEADER_BYTES)
+      machine.files.readDurable(file, header, 0)
+      return generationOf(header) ?? 'erased'
+    })
+    seen.add(generations.join())
+  }
+  t.same([...seen], ['1,erased', 'erased,2', '3,erased', 'erased,4'])
+})
+
+test('the journal takes at most a hundredth of the disk', async t => {
+  const machine = new Machine()
+  machine.files.totalBytes = 800_000
+  await machine.start()
+  const log = await machine.log(0)
+  for (let round = 0; round < 200; round++) await machine.append([log], `value ${round}`)
+  t.equal(machine.journalFiles.length, 2)
+  for (const file of machine.journalFiles) t.ok((machine.files.sizeOf(file) as number) < 4500, file)
+})
+
+test('a busy log syncs its segment long before the file is full', async t => {
+  const [machine, ...logs] = await Machine.withLogs(1, { journalBytes: 1 << 24 })
+  for (let round = 0; round < 60; round++) await machine.append(logs, 'x'.repeat(10_000))
+  t.equal(machine.synced.filter(file => file === segmentOf(0)).length, 2)
+})
+
+test("below the disk reserve, the broker's own appends do not use the journal", async t => {
+  const reserve = { ...settings, diskReserveBytes: 1 << 20 }
+  const [machine, log] = (await Machine.withLogs(1, { settings: reserve })) as [Machine, Log]
+  put(log, 'third')
+  machine.files.totalBytes = machine.files.usedBytes + 1000
+  machine.catalog.diskSpace.note(2 ** 41)
+  await machine.agenda.drain()
+  t.same([machine.synced, log.syncedEndOffset], [[segmentOf(0)], 3])
+})
+
+test('a clean stop leaves no journal', async t => {
+  const [machine, ...logs] = await Machine.withLogs(3)
+  await machine.append(logs, 'third')
+  put(logs[0] as Log, 'fourth')
+  await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
+  t.same([machine.journalFiles, machine.files.openCount], [[], 0])
+  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third', 'fourth'])
+  t.same(machine.events, [])
+})
+
+test('truncated records do not return after a power failure', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  await machine.append([log], 'third')
+  await machine.agenda.settled(log.truncateTo(2))
+  t.same(await machine.valuesAfter('drop'), ['first', 'second'])
+})
+
+test('a replica that is removed and created again gets no records of the old one', async t => {
+  const [machine, old] = (await Machine.withLogs(1)) as [Machine, Log]
+  await machine.append([old], 'third')
+  await machine.agenda.settled(machine.catalog.remove(old.topicPartition))
+  const log = await machine.log(0)
+  for (const value of ['first', 'second']) await machine.append([log], value)
+  t.same(await machine.valuesAfter('drop'), ['first', 'second'])
+})
+
+for (const operation of ['write', 'sync'] as const) {
+  test(`a failed ${operation} of the journal takes the directory offline, and is not repeated`, async t => {
+    const [machine, ...logs] = await Machine.withLogs(2)
+    await machine.append(logs, 'third')
+    machine.files.inject({ operation, path: 'journal', code: 'EIO', times: 1 })
+    machine.synced.length = 0
+    await machine.append(logs, 'fourth')
+    t.match(machine.offline, [{ message: /moldau-journal-a: EIO/ }])
+    for (const log of logs) t.same([log.isOffline, log.syncedEndOffset], [true, 3])
+    await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
+    t.notOk(machine.synced.includes(JOURNAL))
+    t.same((await machine.valuesAfter('drop', 1)).slice(0, 3), ['first', 'second', 'third'])
+  })
+}
+
+test('records of the journal survive a failed sync of their segment, a restart, and then a power failure', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  await machine.append([log], 'third')
+  machine.files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
+  await t.rejects(machine.agenda.settled(log.flush()))
+  await machine.agenda.drain()
+  machine.end('kill')
+  await machine.start()
+  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
+})
+
+test('a sync that fails during the replay keeps the journal for the next start', async t => {
+  const [machine, ...logs] = await Machine.withLogs(1)
+  await machine.append(logs, 'third')
+  machine.end('kill')
+  machine.files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
+  await t.rejects(machine.start(), { code: 'ERR_STORAGE' })
+  machine.end('kill')
+  await machine.start()
+  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
+})
+
+test('without a descriptor for the journal, logs sync their segments', async t => {
+  const machine = new Machine()
+  await machine.start()
+  const log = await machine.log(0)
+  machine.files.inject({ operation: 'open', path: 'journal-b', code: 'EMFILE' })
+  for (const value of ['first', 'second', 'third']) await machine.append([log], value)
+  t.same([log.syncedEndOffset, machine.offline], [3, []])
+  machine.files.heal()
+  for (const value of ['fourth', 'fifth']) await machine.append([log], value)
+  t.equal(machine.synced.at(-1), JOURNAL)
+})
