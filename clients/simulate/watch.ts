@@ -172,6 +172,10 @@ export class Watch {
         lastStableOffset,
         logEndOffset: log.logEndOffset
       })
+    }
+    // The quorum's leader can commit batches and resign within one event: a stopping leader resigns as soon as its
+    // shutdown is committed. It is not seen as a leader with that high watermark, but the batches are committed.
+    if (isLeader || voters?.wasElected(nodeId, leaderEpoch)) {
       const committed = ledger.rows.length
       commitUpTo(ledger, mirror, highWatermark, this.#o.history)
       for (const row of ledger.rows.slice(committed)) voters?.checkCommitted(nodeId, row)

@@ -24,6 +24,8 @@ export class Voters {
   readonly #views = new Map<number, QuorumView>()
   /** The nodes that have voted for a candidate. The keys have the form `epoch/candidate`. */
   readonly #votes = new Map<string, VoterKey[]>()
+  /** The node that was elected in each epoch. */
+  readonly #elected = new Map<LeaderEpoch, number>()
   /** The voter set of the node being checked, as it was before the current event. */
   #before: readonly VoterKey[] = []
   /** The newest committed voter set. */
@@ -45,11 +47,17 @@ export class Voters {
     const old = this.#views.get(nodeId)
     this.#views.set(nodeId, view)
     this.#before = old?.voters ?? []
+    if (view.electedBy.length > 0) this.#elected.set(view.epoch, nodeId)
     if (view.votedId >= 0 && (view.votedId !== old?.votedId || view.epoch !== old.epoch)) {
       const ballot = `${view.epoch}/${view.votedId}`
       this.#votes.set(ballot, [...(this.#votes.get(ballot) ?? []), view.self])
     }
     return view.voters !== this.#before
+  }
+
+  /** True if the node was elected in this epoch, even if it has resigned since. */
+  wasElected(nodeId: number, epoch: LeaderEpoch): boolean {
+    return this.#elected.get(epoch) === nodeId
   }
 
   checkElected(nodeId: number): void {
