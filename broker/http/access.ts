@@ -6,7 +6,7 @@ import { SCRAM } from '../../protocol/scram.ts'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Listener } from '../config/endpoints.ts'
-import { plainAddress } from '../net/network.ts'
+import { isLoopback, plainAddress } from '../net/network.ts'
 import { ANONYMOUS, type Caller } from '../net/request-context.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -15,7 +15,6 @@ import { type Credentials, cookieIn, parseAuthorization } from './credentials.ts
 import type { Https } from './https.ts'
 import { type Login, Logins } from './logins.ts'
 import { SESSION_MS, Sessions } from './sessions.ts'
-import { isLoopback } from './tls-settings.ts'
 
 export interface HttpCaller extends Caller {
   readonly knownBy: 'nothing' | 'header' | 'session' | 'certificate'

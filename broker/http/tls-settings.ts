@@ -1,7 +1,9 @@
 // Checks the settings that decide whether the HTTP server uses TLS.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { type Listener, usesSasl, usesTls } from '../config/endpoints.ts'
+import { isLoopback } from '../net/network.ts'
 
 const SETTING = 'moldau.http.tls.listener'
 
@@ -24,8 +26,4 @@ export function passwordWarning(config: BrokerConfig, host: string): string | nu
   const hasLogins = config.listeners.some(each => usesSasl(each.protocol))
   if (!hasLogins || isLoopback(host) || tlsListenerOf(config) !== null) return null
   return `passwords and tokens reach moldau.http.listener without encryption; set ${SETTING}, or use a loopback address`
-}
-
-export function isLoopback(host: string): boolean {
-  return /^(localhost|(.+\.)?localhost|127(\.\d{1,3}){3}|::1)$/i.test(host)
 }

@@ -158,9 +158,12 @@ export function plainAddress(address: string | undefined): string {
   return (address ?? '').replace(/^::ffff:/, '')
 }
 
+/** Whether a host name or an IP address refers to the loopback interface. */
+export function isLoopback(host: string): boolean {
+  return /^(localhost|(.+\.)?localhost|127(\.\d{1,3}){3}|::1)$/i.test(host)
+}
+
 /** Whether both ends of a connection are on this machine. */
 export function isLocal({ localAddress, remoteAddress }: Pick<ByteStream, 'localAddress' | 'remoteAddress'>): boolean {
-  return (
-    remoteAddress !== undefined && (remoteAddress === localAddress || plainAddress(remoteAddress).startsWith('127.'))
-  )
+  return remoteAddress !== undefined && (remoteAddress === localAddress || isLoopback(plainAddress(remoteAddress)))
 }

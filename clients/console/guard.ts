@@ -1,7 +1,7 @@
 // Decides which HTTP requests may use the console. A foreign web page can make a browser send requests to this address:
 // by a link, a form, an image, or a host name that resolves to this machine (DNS rebinding). The headers Host, Origin
 // and Sec-Fetch-Site reveal such requests.
-import { isLoopback } from '../../broker/http/tls-settings.ts'
+import { isLoopback } from '../../broker/net/network.ts'
 
 export interface RequestSource {
   readonly method: string

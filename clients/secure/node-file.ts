@@ -7,7 +7,7 @@ import { readSettingsFile, type SettingsFile } from '../../broker/config/file-te
 import { readProperties } from '../../broker/config/properties.ts'
 import { WITHOUT_FILE } from '../../broker/config/sources.ts'
 import { settingOf } from '../../broker/config/table.ts'
-import { isLoopback } from '../../broker/http/tls-settings.ts'
+import { isLoopback } from '../../broker/net/network.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { readInputFile } from '../input-file.ts'
 import { addressText } from '../remote/addresses.ts'

@@ -1,7 +1,7 @@
 // The changes that turn the settings of an unsecured node into those of a secured node. Clients keep their ports and
 // log in with SCRAM over TLS. Nodes use mutual TLS, because they must reach each other before any SCRAM user exists.
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
-import { isLoopback } from '../../broker/http/tls-settings.ts'
+import { isLoopback } from '../../broker/net/network.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { addressText } from '../remote/addresses.ts'
 import { MECHANISM } from './client-settings.ts'

@@ -1,7 +1,7 @@
 // Checks whether clients on this machine reach every broker, and whether the clocks agree.
 
-import { isLoopback } from '../../../broker/http/tls-settings.ts'
 import type { Address } from '../../../broker/net/network.ts'
+import { isLoopback } from '../../../broker/net/network.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
