@@ -1,7 +1,7 @@
 // UpdateFeatures, versions 0-2: changes the finalized levels of features (KIP-584). Version 1 can check a change
 // without making it, and distinguishes safe from unsafe downgrades. Version 2 returns one result for all features.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { updateFeatures } from '../../protocol/messages/update-features.ts'
+import { UPGRADE_WITH_DEAD_VOTERS, updateFeatures } from '../../protocol/messages/update-features.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { decideUpdateFeatures } from '../../replication/controller/update-features.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
@@ -12,12 +12,14 @@ export const onUpdateFeatures = forwarded(
   updateFeatures,
   async (request, _context, { controller }) => {
     const { metadata, metadataLog } = controller
-    if (request.featureUpdates.some(each => each.feature === KRAFT_VERSION && each.maxVersionLevel > 0)) {
+    const kraft = request.featureUpdates.find(each => each.feature === KRAFT_VERSION && each.maxVersionLevel > 0)
+    if (kraft) {
       // kraft.version is upgraded separately and before the other features, so validate the whole request first.
       const trial = { ...request, validateOnly: true }
       const checked = await controller.decide((image, rules) => decideUpdateFeatures(image, trial, metadataLog, rules))
       if (checked.errorCode !== ErrorCode.NONE) return checked
-      const upgrade = { kind: 'upgrade', registered: onlyDirectories(metadata.image) } as const
+      const allowsPlaceholders = kraft.upgradeType === UPGRADE_WITH_DEAD_VOTERS
+      const upgrade = { kind: 'upgrade', registered: onlyDirectories(metadata.image), allowsPlaceholders } as const
       const { voterRequests } = metadataLog
       const outcome = await (request.validateOnly ? voterRequests.validate(upgrade) : voterRequests.change(upgrade))
       if (outcome.errorCode !== ErrorCode.NONE) return outcome

@@ -4,7 +4,7 @@
 
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
-import { findVoter, type Voter, type VoterEndpoint } from '../../replication/quorum/voters.ts'
+import { findEntry, type Voter, type VoterEndpoint } from '../../replication/quorum/voters.ts'
 import type { VoterAddress } from '../config/config.ts'
 import { addressText } from '../config/endpoints.ts'
 import type { Address } from '../net/network.ts'
@@ -34,7 +34,7 @@ export class QuorumAddresses {
    *  the voter set, because other nodes may be unable to resolve this machine's host name. */
   get own(): Voter {
     const { hostlessListeners, self } = this.#setup
-    const listed = findVoter(this.#quorum.voterSet.voters, self)?.endpoints ?? []
+    const listed = findEntry(this.#quorum.voterSet.voters, self)?.endpoints ?? []
     const kept = listed.filter(each => hostlessListeners.includes(each.name) && each.port !== 0)
     return { ...self, endpoints: self.endpoints.map(own => kept.find(each => each.name === own.name) ?? own) }
   }

@@ -1,7 +1,7 @@
-// Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader.
-// With controller.quorum.auto.join.enable, an observer removes any voter that has the observer's node id but an earlier
-// directory id, and then adds itself. A process joins only once, so that the node does not rejoin after an operator has
-// removed it from the voters.
+// Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader,
+// and a node whose entry has a placeholder reports its directory id. With controller.quorum.auto.join.enable, an
+// observer removes any voter that has the observer's node id but an earlier directory id, and then adds itself. A
+// process joins only once, so that the node does not rejoin after an operator has removed it from the voters.
 
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
@@ -11,7 +11,7 @@ import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { updateRaftVoter } from '../../protocol/messages/update-raft-voter.ts'
 import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
-import { findVoter, isSameEntry, type VoterSet } from '../../replication/quorum/voters.ts'
+import { findEntry, isSameEntry, type VoterSet } from '../../replication/quorum/voters.ts'
 import type { PeerLink } from '../net/peers.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -69,7 +69,7 @@ export class OwnEntry {
     // Wait until this node has caught up, because until then the voter set in its log may be stale.
     const told = leaderHighWatermark(quorum)
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
-    const entry = findVoter(voterSet.voters, setup.self)
+    const entry = findEntry(voterSet.voters, setup.self)
     this.#hasJoined ||= entry !== undefined
     const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, addresses.own)
     const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || (setup.isAutoJoining && !this.#hasJoined))
@@ -113,7 +113,7 @@ export class OwnEntry {
     const key = { clusterId: cluster.own, voterId: nodeId, voterDirectoryId: directoryId }
     const listed = quorum.voterSet.voters.find(each => each.nodeId === nodeId)
     if (!listed) return link.send(addRaftVoter, 1, { ...key, listeners, timeoutMs: CHANGE_LIMIT_MS }, REQUEST_MS)
-    if (listed.directoryId !== directoryId) {
+    if (!findEntry([listed], quorum)) {
       if (!(await this.#isListedVoterSilent(link))) return ID_IN_USE
       return link.send(removeRaftVoter, 0, { ...key, voterDirectoryId: listed.directoryId }, REQUEST_MS)
     }

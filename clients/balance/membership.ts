@@ -98,9 +98,9 @@ export async function removalSteps(
   return steps
 }
 
-export async function performStep(remote: Remote, { action, nodeId }: NodeStep): Promise<void> {
+export async function performStep(remote: Remote, goal: Goal, { action, nodeId }: NodeStep): Promise<void> {
   await remote.persist(async () => {
-    if (action === 'add voter') await addVoter(remote, nodeId)
+    if (action === 'add voter') await addVoter(remote, nodeId, leavingOf(goal))
     else if (action === 'remove voter') await removeVoter(remote, nodeId)
     else if (action === 'unregister') await unregister(remote, nodeId)
   })

@@ -120,7 +120,7 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   const steps: NodeStep[] = []
   const perform = async (list: readonly NodeStep[]): Promise<void> => {
     for (const step of list) {
-      if (!flags.dryRun) await performStep(remote, step)
+      if (!flags.dryRun) await performStep(remote, goal, step)
       if (isTable) printLine(`node ${step.nodeId} ${STEP_TEXTS[step.action][flags.dryRun ? 0 : 1]}`)
       steps.push(step)
     }

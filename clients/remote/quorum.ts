@@ -7,7 +7,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
 import { describeQuorum as describeApi } from '../../protocol/messages/describe-quorum.ts'
 import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
-import { updateFeatures } from '../../protocol/messages/update-features.ts'
+import { UPGRADE_WITH_DEAD_VOTERS, updateFeatures } from '../../protocol/messages/update-features.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { type Remote, ResponseError, type SendOptions } from './remote.ts'
@@ -84,15 +84,22 @@ export async function describeQuorum(remote: Remote): Promise<QuorumDescription>
   }
 }
 
-/** Raises kraft.version to 1, which allows changing the voters. */
-export async function upgradeQuorum(remote: Remote): Promise<void> {
-  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: UPGRADE }]
+/** Raises kraft.version to 1, which allows changing the voters. `leaving` are voters that are about to be removed. If
+ *  one of them has never fetched from the leader, the upgrade does not wait for the directory ids of dead voters. */
+export async function upgradeQuorum(remote: Remote, leaving: readonly QuorumMember[] = []): Promise<void> {
+  const upgradeType = leaving.some(each => each.lastFetchTimestamp < 0) ? UPGRADE_WITH_DEAD_VOTERS : UPGRADE
+  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType }]
   check(await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 }), 'kraft.version')
 }
 
 /** Makes a running controller a voter. If a stopped voter has the same node id but another directory id, that voter is
- *  removed first. Raises kraft.version if necessary. Returns false if the node is a voter already. */
-export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
+ *  removed first. Raises kraft.version if necessary. Returns false if the node is a voter already. `leavingIds` are
+ *  the nodes that the caller removes afterwards. */
+export async function addVoter(
+  remote: Remote,
+  nodeId: BrokerId,
+  leavingIds: readonly BrokerId[] = []
+): Promise<boolean> {
   const { kraftVersion, voters, observers } = await describeQuorum(remote)
   const voter = voters.find(each => each.nodeId === nodeId)
   const observer = observers.find(each => each.nodeId === nodeId)
@@ -101,7 +108,8 @@ export async function addVoter(remote: Remote, nodeId: BrokerId): Promise<boolea
   const { directoryId, listeners } = observer
   if (listeners.length === 0 || (voter && directoryId === ZERO_UUID))
     fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
-  if (kraftVersion === 0) await upgradeQuorum(remote)
+  const leaving = voters.filter(each => leavingIds.includes(each.nodeId))
+  if (kraftVersion === 0) await upgradeQuorum(remote, leaving)
   if (voter) await removeVoter(remote, nodeId)
   const request = { clusterId: null, timeoutMs: TIMEOUT_MS, voterId: nodeId, voterDirectoryId: directoryId, listeners }
   const response = await remote.any(addRaftVoter, request)
@@ -126,7 +134,7 @@ export async function removeVoter(remote: Remote, nodeId: BrokerId): Promise<boo
   if (!voter) return false
   if (voters.length === 1) fail(`node ${nodeId} is the only voter; add another one first`)
   if (kraftVersion === 0) {
-    await upgradeQuorum(remote)
+    await upgradeQuorum(remote, [voter])
     return await removeVoter(remote, nodeId)
   }
   const response = await remote.any(removeRaftVoter, {

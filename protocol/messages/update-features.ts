@@ -3,6 +3,10 @@
 
 import { api, array, bool, i8, i16, i32, text } from '../schema.ts'
 
+/** An upgrade type that only moldau has, and only for kraft.version: the upgrade does not wait for the directory ids of
+ *  voters that are down. Kafka's types are 1 to 3, and Kafka refuses any other. */
+export const UPGRADE_WITH_DEAD_VOTERS = 100
+
 /** Sets the finalized level of features. */
 export const updateFeatures = api({
   key: 57,

@@ -3,7 +3,7 @@
 // every registered broker and every voter supports it, and the levels are compatible with each other.
 
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { updateFeatures } from '../../protocol/messages/update-features.ts'
+import { UPGRADE_WITH_DEAD_VOTERS, type updateFeatures } from '../../protocol/messages/update-features.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { ResourceType } from '../metadata/delta.ts'
@@ -73,7 +73,8 @@ function faultOf(
   levels: ReadonlyMap<string, number>,
   cluster: Cluster
 ): string | null {
-  const kind = allowDowngrade ? SAFE_DOWNGRADE : upgradeType
+  const isWithDeadVoters = feature === KRAFT_VERSION && upgradeType === UPGRADE_WITH_DEAD_VOTERS
+  const kind = allowDowngrade ? SAFE_DOWNGRADE : isWithDeadVoters ? UPGRADE : upgradeType
   if (kind !== UPGRADE && kind !== SAFE_DOWNGRADE && kind !== UNSAFE_DOWNGRADE) {
     return 'The controller does not support the given upgrade type.'
   }

@@ -6,16 +6,23 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { type BrokerId, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { type Leader, replicaOf } from './leader.ts'
 import { isSelfVoter, type Quorum } from './state.ts'
-import { findVoter, isSameEntry, type ReplicaKey, type Voter } from './voters.ts'
+import { findEntry, findVoter, isSameEntry, PLACEHOLDER_DIRECTORY, type ReplicaKey, type Voter } from './voters.ts'
 
 export type VoterChange =
   | { readonly kind: 'add'; readonly voter: Voter }
   | { readonly kind: 'remove'; readonly voter: ReplicaKey }
-  /** New addresses or supported versions of a voter. */
+  /** New addresses or supported versions of a voter, or the directory id of a voter that has a placeholder. */
   | { readonly kind: 'update'; readonly voter: Voter }
   /** Upgrades kraft.version from 0 to 1. `registered` supplies the directory ids of voters that have not fetched from
-   *  this leader. */
-  | { readonly kind: 'upgrade'; readonly registered: ReadonlyMap<BrokerId, Uuid> }
+   *  this leader. With `allowsPlaceholders`, a silent voter whose id is still unknown gets PLACEHOLDER_DIRECTORY. That
+   *  is not the default, because such a voter needs a leader to get its vote back, so it cannot help to elect one. */
+  | {
+      readonly kind: 'upgrade'
+      readonly registered: ReadonlyMap<BrokerId, Uuid>
+      readonly allowsPlaceholders?: boolean
+    }
+
+type Upgrade = VoterChange & { kind: 'upgrade' }
 
 export type ChangeDecision =
   | { readonly kind: 'append'; readonly voters: readonly Voter[] }
@@ -33,7 +40,7 @@ export function decideVoterChange(quorum: Quorum, change: VoterChange, sinceMs: 
   if (role.highWatermark === -1) return wait('the leader has not committed a record in its epoch')
   if (quorum.highWatermark < voterSet.endOffset) return wait('the previous change of the voters is not committed')
   if (!isSelfVoter(quorum)) return wait('the leader was removed from the voters')
-  if (change.kind === 'upgrade') return upgrade(quorum, role, change.registered)
+  if (change.kind === 'upgrade') return upgrade(quorum, role, change, sinceMs)
   if (change.kind === 'update') return update(quorum, change.voter)
   if (voterSet.kraftVersion === 0) {
     const why = "the voters can change only at kraft.version 1; 'moldau quorum upgrade' raises the version"
@@ -73,14 +80,22 @@ function ifMajorityRuns(quorum: Quorum, role: Leader, voters: readonly Voter[], 
   return wait(`the quorum would have no majority after the change, because these voters do not respond: ${ids}`)
 }
 
+/** A node may take over its placeholder in one change, with any directory. No node has voted or acknowledged a record
+ *  under the placeholder, so every majority of the old set is a majority of the new set too. */
 function update({ voterSet }: Quorum, voter: Voter): ChangeDecision {
-  const existing = findVoter(voterSet.voters, voter)
+  const existing = findEntry(voterSet.voters, voter)
   if (!existing) return notFound(voter)
   if (voterSet.kraftVersion === 0 || isSameEntry(existing, voter)) return { kind: 'unchanged' }
   return { kind: 'append', voters: voterSet.voters.map(each => (each === existing ? voter : each)) }
 }
 
-function upgrade(quorum: Quorum, role: Leader, registered: ReadonlyMap<BrokerId, Uuid>): ChangeDecision {
+/** The new set has the node ids of the static voters, so each of its majorities is a majority of the static voters. */
+function upgrade(
+  quorum: Quorum,
+  role: Leader,
+  { registered, allowsPlaceholders }: Upgrade,
+  sinceMs: number
+): ChangeDecision {
   if (quorum.voterSet.kraftVersion === 1) return { kind: 'unchanged' }
   const voters: Voter[] = []
   for (const voter of quorum.voterSet.voters) {
@@ -89,12 +104,18 @@ function upgrade(quorum: Quorum, role: Leader, registered: ReadonlyMap<BrokerId,
       const why = `node ${nodeId} has no controller listener; add one to listeners and controller.listener.names`
       return refused(ErrorCode.INVALID_UPDATE_VERSION, why)
     }
-    const reported = (role.replicas.get(nodeId) ?? quorum).directoryId
+    const replica = role.replicas.get(nodeId)
+    const reported = (replica ?? quorum).directoryId
     const directoryId = reported === ZERO_UUID ? registered.get(nodeId) : reported
-    if (directoryId === undefined) return wait(`voter ${nodeId} has not reported its directory id`)
-    voters.push({ ...voter, directoryId })
+    if (directoryId === undefined) {
+      const why = `voter ${nodeId} has not reported its directory id`
+      if (replica?.lastFetchMs !== -1) return wait(why)
+      if (!allowsPlaceholders) return wait(`${why}; start it, or remove it with 'moldau quorum remove ${nodeId}'`)
+    }
+    voters.push({ ...voter, directoryId: directoryId ?? PLACEHOLDER_DIRECTORY })
   }
-  return { kind: 'append', voters }
+  const hasPlaceholder = voters.some(each => each.directoryId === PLACEHOLDER_DIRECTORY)
+  return hasPlaceholder ? ifMajorityRuns(quorum, role, voters, sinceMs) : { kind: 'append', voters }
 }
 
 function shown({ nodeId, directoryId }: ReplicaKey): string {

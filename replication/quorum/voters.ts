@@ -4,9 +4,15 @@
 // Invariant: a voter set takes effect when it is appended, not when it is committed, and the previous set applies again
 // if a truncation removes the new set.
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { LOST_DIRECTORY } from '../metadata/partition.ts'
 
 export const KRAFT_VERSION = 'kraft.version'
 export const KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 }
+
+/** The directory id of a voter that was down when kraft.version was raised, and whose real id was unknown. No directory
+ *  has this id. So the entry counts towards the size of the quorum, but no node votes or acknowledges records under it.
+ *  ZERO_UUID cannot serve this purpose, because it matches every directory, and RemoveRaftVoter refuses it. */
+export const PLACEHOLDER_DIRECTORY = LOST_DIRECTORY
 
 export interface ReplicaKey {
   readonly nodeId: BrokerId
@@ -59,15 +65,20 @@ export function findVoter(voters: readonly Voter[], { nodeId, directoryId }: Rep
   return voters.find(voter => voter.nodeId === nodeId && isDirectory(voter.directoryId, directoryId))
 }
 
+/** The entry that a node may update: its own entry, or the placeholder with its node id. */
+export function findEntry(voters: readonly Voter[], key: ReplicaKey): Voter | undefined {
+  return findVoter(voters, key) ?? findVoter(voters, { nodeId: key.nodeId, directoryId: PLACEHOLDER_DIRECTORY })
+}
+
 export function isOnlyVoter({ voters }: VoterSet, key: ReplicaKey): boolean {
   return voters.length === 1 && findVoter(voters, key) !== undefined
 }
 
-/** Whether two entries of a voter have the same addresses and supported versions. */
+/** Whether two entries of a voter have the same directory id, addresses and supported versions. */
 export function isSameEntry(left: Voter, right: Voter): boolean {
-  const textOf = ({ endpoints, kraftVersions }: Voter): string => {
+  const textOf = ({ directoryId, endpoints, kraftVersions }: Voter): string => {
     const addresses = endpoints.map(({ name, host, port }) => `${name}://${host}:${port}`).sort()
-    return [...addresses, kraftVersions.minSupportedVersion, kraftVersions.maxSupportedVersion].join()
+    return [directoryId, ...addresses, kraftVersions.minSupportedVersion, kraftVersions.maxSupportedVersion].join()
   }
   return textOf(left) === textOf(right)
 }

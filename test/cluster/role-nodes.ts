@@ -9,7 +9,7 @@ import { until } from '../interop/suite.ts'
 
 const MOLDAU = resolve(import.meta.dirname, '../../bin/moldau.cjs')
 const LISTENERS = ['broker', 'controller', 'http', 'spare'] as const
-const NODES = 4
+const NODES = 5
 /** The test runner's hooks would slow down each start. */
 const env = { NODE_OPTIONS: '', NODE_V8_COVERAGE: '', KAFKA_OPTS: '-Xmx256m -XX:TieredStopAtLevel=1' }
 

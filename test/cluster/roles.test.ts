@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { until } from '../interop/suite.ts'
 import { moldau, RoleNodes } from './role-nodes.ts'
 
 async function nodesFor(t: Test): Promise<RoleNodes> {
@@ -49,4 +50,37 @@ test('a secured cluster grows from one controller to three, and survives a kill 
   t.match(await admin('quorum describe'), /kraft.version 1\n.*\n +2 .*\n +3 .*\n +4 +observer +- /)
   t.match(await admin('cluster drain 1 --remove --measure 0s'), /node 1 is unregistered/)
   t.equal(await nodes.end(4, 'SIGTERM'), 0)
+})
+
+/** Starts the static controllers 1 to 3, the controller 4 and the broker 5. Then kills the leader, because the next
+ *  leader has had no fetch from that voter, and so does not know its directory id. */
+async function withDeadLeader(t: Test) {
+  const nodes = await nodesFor(t)
+  const voters = [1, 2, 3]
+  const list = `controller.quorum.voters=${voters.map(id => `${id}@${nodes.address(id, 'controller')}`)}`
+  for (const id of voters) nodes.configure(id, 'controller', [], list)
+  nodes.configure(4, 'controller', voters)
+  nodes.configure(5, 'broker', voters)
+  await Promise.all([...voters, 4, 5].map(id => nodes.start(id)))
+  const admin = (words: string) => moldau(...words.split(' '), '-b', nodes.address(5, 'broker'))
+  const described = (what: string, pattern: RegExp) =>
+    until(what, 30_000, async () => pattern.exec(await admin('quorum describe')) ?? undefined)
+  const [, dead] = await described('a voter leads', /^leader (\d)/)
+  await nodes.end(Number(dead), 'SIGKILL')
+  await described('another voter leads', new RegExp(`^leader [^${dead}].*kraft.version 0.* 4 +observer +127`, 's'))
+  return { nodes, admin, described, dead: Number(dead), others: voters.filter(id => id !== Number(dead)).join(', ') }
+}
+
+test('a dead static voter that is only a controller is replaced, and is an observer when it returns', async t => {
+  const { nodes, admin, described, dead, others } = await withDeadLeader(t)
+  t.match(await admin(`cluster replace ${dead} 4 --measure 0s`), /node 4 is a voter now/)
+  await nodes.start(dead)
+  await described('the node is an observer', new RegExp(` ${dead} +observer `))
+  t.equal(await admin('quorum upgrade'), `the voters can change\nvoters: ${others}, 4; the cluster needs 2 of them\n`)
+})
+
+test('a dead static voter that is only a controller blocks a plain upgrade, but not its removal', async t => {
+  const { admin, dead, others } = await withDeadLeader(t)
+  t.match(await admin('quorum upgrade'), `start it, or remove it with 'moldau quorum remove ${dead}'`)
+  t.match(await admin(`quorum remove ${dead}`), new RegExp(`^removed voter ${dead}\\n.*\\nvoters: ${others};`))
 })

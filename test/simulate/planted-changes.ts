@@ -38,7 +38,8 @@ const VOTER_BUGS: readonly Plant[] = [
   },
   {
     name: 'changes: an empty disk counts as the voter that it has replaced',
-    expected: ['voter-majority'],
+    // With this bug, the node may also write its new directory id over the entry of the old one.
+    expected: ['voter-majority', 'one-majority'],
     kinds: ['wipe'],
     changes: one(`${QUORUM}/voters.js`, 'expected === ZERO_UUID || expected === directoryId', 'true')
   }

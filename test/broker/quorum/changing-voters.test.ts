@@ -5,6 +5,7 @@ import type { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { isSelfVoter } from '../../../replication/quorum/state.ts'
+import { PLACEHOLDER_DIRECTORY } from '../../../replication/quorum/voters.ts'
 import {
   DIRECTORY,
   formed,
@@ -225,3 +226,39 @@ test('a voter keeps its stored address if its new address is unreachable or just
     t.equal(node.lines.join().includes('voter-change-refused'), address === 'node-3:1')
   }
 })
+
+/** Three static voters are upgraded while one of them is dead and has never fetched from the leader. */
+async function withPlaceholder(t: Test): Promise<{ world: QuorumWorld; dead: QuorumNode }> {
+  const world = await formed({ nodes: 3 })
+  t.teardown(() => world.end())
+  const dead = leaderOf(world)
+  dead.kill()
+  assert(await agreeOn(world, [1, 2, 3]))
+  await world.until(requestsOf(world).change({ kind: 'upgrade', registered: new Map(), allowsPlaceholders: true }))
+  assert(logOf(leaderOf(world)).voterSet.voters.some(each => each.directoryId === PLACEHOLDER_DIRECTORY))
+  return { world, dead }
+}
+
+for (const disk of ['its old disk', 'an empty disk']) {
+  test(`a voter with a placeholder returns with ${disk} and votes again`, async t => {
+    const { world, dead } = await withPlaceholder(t)
+    if (disk === 'an empty disk') dead.wipe()
+    await world.until(dead.start())
+    t.ok(await world.waitFor(() => world.isInStep() && isSelfVoter(logOf(dead).quorum)))
+    leaderOf(world).kill()
+    t.ok(await agreeOn(world, [1, 2, 3]), 'the two remaining voters elect a leader')
+  })
+
+  test(`a voter whose placeholder was removed returns with ${disk} and stays an observer`, async t => {
+    const { world, dead } = await withPlaceholder(t)
+    const others = world.running.map(node => node.id)
+    const key = { clusterId: null, voterId: dead.id, voterDirectoryId: PLACEHOLDER_DIRECTORY }
+    await world.until(requestsOf(world).onRemove(key))
+    if (disk === 'an empty disk') dead.wipe()
+    await world.until(dead.start())
+    await world.run(10_000)
+    t.ok(await agreeOn(world, others))
+    leaderOf(world).kill()
+    t.notOk(await world.waitFor(() => world.leader !== null, 5000), 'its vote elects no leader')
+  })
+}

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { isSelfVoter } from '../../../replication/quorum/state.ts'
 import { step } from '../../../replication/quorum/step.ts'
 import { decideVoterChange, type VoterChange } from '../../../replication/quorum/voter-changes.ts'
-import { findVoter, voterOf } from '../../../replication/quorum/voters.ts'
+import { findVoter, PLACEHOLDER_DIRECTORY, voterOf } from '../../../replication/quorum/voters.ts'
 import type { QuorumNode } from './node.ts'
 import { checkProgress, cut, fault, leaderOf, restart, restartNow } from './simulation.ts'
 import { World } from './world.ts'
@@ -13,13 +13,17 @@ const FAULTS_MS = 15_000
 /** With this value as the time, the leader treats every node as live. Safety must not depend on which nodes the leader
  *  has heard from. */
 const ANY_TIME = -1
+const UPGRADE: VoterChange = { kind: 'upgrade', registered: new Map(), allowsPlaceholders: true }
 
 /** Returns the number of committed changes. */
 export function simulateChanges(seed: number): number {
   const voters = [1, 3, 2, 4][seed % 4] as number
   const observers = Math.max(1, 3 + (seed % 3) - voters)
   const world = new World({ seed, voters, observers, isFormatted: true, step, isCalm: true })
-  for (const node of world.nodes) node.start()
+  // In some runs one voter starts late, so that the upgrade gives it a placeholder.
+  const late = voters > 2 && seed % 8 < 4 ? world.nodes[0] : undefined
+  for (const node of world.nodes) if (node !== late) node.start()
+  if (late) world.after(1000 + world.chance() * 1500, null, () => void (late.isUp || late.start()))
   world.runUntil(1000)
   world.isCalm = false
   world.fetchRecords = [2, 20][world.below(2)] as number
@@ -60,7 +64,8 @@ function changeAny(world: World, leader: QuorumNode): void {
 }
 
 /** Makes one voter change: removes the node if it is a voter, and otherwise adds it. Two other changes take precedence:
- *  a pending upgrade of kraft.version, and the removal of a voter whose disk was lost. */
+ *  a pending upgrade of kraft.version, and the removal of a voter whose disk was lost. A placeholder is either removed
+ *  or taken over by its node. */
 function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended = (): void => {}): void {
   if (!leader.isUp || leader.leads === -1 || world.paused.has(leader)) return
   leader.run(() => {
@@ -70,7 +75,9 @@ function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended =
     const next: VoterChange = voter
       ? { kind: 'remove', voter }
       : { kind: 'add', voter: voterOf(node.id, node.directoryId, []) }
-    const change: VoterChange = kraftVersion === 0 ? { kind: 'upgrade', registered: new Map() } : next
+    const owner = lost?.directoryId === PLACEHOLDER_DIRECTORY && world.chance() < 0.7 && world.nodes[lost.nodeId - 1]
+    const later: VoterChange = owner ? { kind: 'update', voter: voterOf(owner.id, owner.directoryId, []) } : next
+    const change: VoterChange = kraftVersion === 0 ? UPGRADE : later
     const decision = decideVoterChange(leader.quorum, change, ANY_TIME)
     if (decision.kind !== 'append') return
     leader.append(`voters at ${leader.disk.log.length} in epoch ${leader.leads}`, decision.voters)

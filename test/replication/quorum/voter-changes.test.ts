@@ -1,8 +1,9 @@
 // The rules for changes of the voters, one at a time on a single node.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
 import { decideVoterChange, type VoterChange } from '../../../replication/quorum/voter-changes.ts'
-import { dynamicVoters, voterOf } from '../../../replication/quorum/voters.ts'
+import { dynamicVoters, PLACEHOLDER_DIRECTORY, staticVoters, voterOf } from '../../../replication/quorum/voters.ts'
 import { advance, kinds, Node } from './driver.ts'
 
 const voter = (id: number, directoryId = `d${id}`) => voterOf(id, directoryId, [])
@@ -23,8 +24,8 @@ function append(node: Node, ids?: number[]): void {
 }
 
 /** Node 1 as the leader of three voters. The record of its epoch is at offset 5 and is not committed. */
-function elected(): Node {
-  const node = new Node(3, { directoryId: 'd1', voterSet: setOf([1, 2, 3], 5) }, 5, 1)
+function elected(voterSet = setOf([1, 2, 3], 5)): Node {
+  const node = new Node(3, { directoryId: 'd1', voterSet }, 5, 1)
   node.begun(2, 2)
   node.fetchAnswered(5)
   node.tick()
@@ -93,4 +94,54 @@ test('an observer votes only if the request names its directory id, and for only
   t.match(ask('d1', 'd4'), { errorCode: ErrorCode.INVALID_VOTER_KEY, isGranted: false })
   t.match(ask('new', 'd4'), { isGranted: true })
   t.match(ask('new', 'other'), { isGranted: false })
+})
+
+const listed = (id: number, directoryId = `d${id}`) =>
+  voterOf(id, directoryId, [{ name: 'CONTROLLER', host: `node-${id}`, port: 9093 }])
+const STATIC = staticVoters([1, 2, 3].map(id => listed(id, ZERO_UUID)))
+const WITH_PLACEHOLDER = [listed(1), listed(2), listed(3, PLACEHOLDER_DIRECTORY)]
+const UPGRADE = { kind: 'upgrade', registered: new Map(), allowsPlaceholders: true } as const
+
+test('an upgrade gives a silent voter a placeholder only on request, and only while a majority runs', async t => {
+  const node = elected(STATIC)
+  node.fetched(2, 6, 'd2')
+  t.match(decide(node, { ...UPGRADE, allowsPlaceholders: false }), { kind: 'wait', why: /moldau quorum remove 3/ })
+  t.same(decide(node, UPGRADE), { kind: 'append', voters: WITH_PLACEHOLDER })
+  node.nowMs++
+  t.match(decide(node, UPGRADE), { kind: 'wait', why: /do not respond: 2, 3$/ })
+})
+
+test('an upgrade uses no placeholder for a voter that fetches or whose directory id is registered', async t => {
+  const node = elected(STATIC)
+  const complete = { kind: 'append', voters: [listed(1), listed(2), listed(3)] }
+  node.fetched(2, 6, 'd2')
+  t.same(decide(node, { ...UPGRADE, registered: new Map([[3, 'd3']]) }), complete)
+  node.fetched(3, 6, ZERO_UUID)
+  t.match(decide(node, UPGRADE), { kind: 'wait', why: /voter 3 has not reported its directory id$/ })
+  node.fetched(3, 6, 'd3')
+  t.same(decide(node, UPGRADE), complete)
+})
+
+test('no node commits or votes under a placeholder', async t => {
+  const voterSet = dynamicVoters(WITH_PLACEHOLDER, 5)
+  const leader = elected(voterSet)
+  for (const directoryId of ['d3', 'new', ZERO_UUID]) t.same(leader.fetched(3, 6, directoryId), [])
+  t.same(leader.fetched(2, 6, 'd2'), [advance(6)])
+  const returned = new Node(3, { nodeId: 3, directoryId: 'd3', voterSet: STATIC })
+  const request = { token: 0, candidateId: 2, epoch: 1, lastOffset: 0, lastOffsetEpoch: 0, isPreVote: false }
+  const directories = { voterDirectoryId: PLACEHOLDER_DIRECTORY, candidateDirectoryId: 'd2' }
+  t.match(returned.take({ kind: 'vote-requested', ...request, ...directories }).at(-1), { isGranted: false })
+})
+
+test('an update replaces a placeholder, but neither a real directory id nor a removed voter', async t => {
+  const node = elected(dynamicVoters(WITH_PLACEHOLDER, 5))
+  const update = (id: number) => decide(node, { kind: 'update', voter: listed(id, 'new') })
+  node.fetched(2, 6, 'd2')
+  t.same(update(3), { kind: 'append', voters: [listed(1), listed(2), listed(3, 'new')] })
+  t.match(update(2), { errorCode: ErrorCode.VOTER_NOT_FOUND })
+  const removal = decide(node, { kind: 'remove', voter: voter(3, PLACEHOLDER_DIRECTORY) })
+  t.same(removal, { kind: 'append', voters: [listed(1), listed(2)] })
+  append(node, [1, 2])
+  node.fetched(2, 7, 'd2')
+  t.match(update(3), { errorCode: ErrorCode.VOTER_NOT_FOUND })
 })
