@@ -8,6 +8,14 @@ import type { Partition } from '../partitions/partition.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Waiters, type Waiting } from '../runtime/waiters.ts'
 
+const IDLE_PART_OF_LAG = 1 / 100
+const IDLE_MS_MAX = 300
+
+/** The time for which a follower's fetches skip an idle partition: a part of replica.lag.time.max.ms, with a cap. */
+export function idleMsOf(lagMaxMs: number): number {
+  return Math.min(lagMaxMs * IDLE_PART_OF_LAG, IDLE_MS_MAX)
+}
+
 interface Target {
   readonly fetchOffset: Offset
   readonly partitionMaxBytes: number

@@ -11,7 +11,6 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import { abortedIn } from '../../storage/log/committed-read.ts'
 import { readForConsumer } from '../../storage/log/consumer-read.ts'
 import type { ReadResult } from '../../storage/log/log.ts'
-import { isLargeRead, readSpan } from '../../storage/log/span-read.ts'
 import type { ResponseMemory } from '../memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
@@ -25,6 +24,7 @@ import type { IdleTargets } from './idle-targets.ts'
 import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
 import { failed, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
+import { readAsSpan } from './spans.ts'
 import type { SharedRead, WokenFetches } from './woken.ts'
 
 export const READ_COMMITTED = 1
@@ -231,12 +231,20 @@ function readRecords(
   const { responseMemory } = plan
   const { leaderId, leaderEpoch } = partition
   const minOneMessage = leftBytes === plan.maxBytes
+  const isReadCommitted = plan.request.isolationLevel === READ_COMMITTED
+  const resultWith = (read: ReadResult | SharedRead): Result => {
+    const result = resultOf(partition, leaderId, upto, read, null)
+    return isReadCommitted ? withAborted(result, partition, fetchOffset) : result
+  }
+  if (plan.replicaId < 0 && plan.sendsFiles) {
+    const span = readAsSpan(plan, partition.log.state, { from: fetchOffset, upto, wanted, isReadCommitted })
+    if (span !== null) return resultWith(span)
+  }
   const maxBytes = responseMemory.ask(wanted, minOneMessage)
   if (maxBytes === 0 && wanted > 0) return resultOf(partition, leaderId, upto, nothingFrom(fetchOffset), null)
   const done = (read: ReadResult | SharedRead): Result => {
     responseMemory.settle(maxBytes, read.sizeInBytes)
-    const result = resultOf(partition, leaderId, upto, read, null)
-    return plan.request.isolationLevel === READ_COMMITTED ? withAborted(result, partition, fetchOffset) : result
+    return resultWith(read)
   }
   const refused = (error: unknown): Result => {
     responseMemory.settle(maxBytes, 0)
@@ -276,7 +284,7 @@ function isToRest(
 /** Consumers at the end of a log are woken by the same append, and usually ask for the same records. These records are
  *  read once for all of them. */
 function readShared(
-  { services: { wokenFetches }, context: { holds }, replicaId, sendsFiles, request }: FetchPlan,
+  { services: { wokenFetches }, context: { holds }, replicaId, sendsFiles }: FetchPlan,
   partition: Partition,
   from: Offset,
   upto: Offset,
@@ -286,11 +294,6 @@ function readShared(
   const o = { upto, maxBytes, minOneMessage, holds, mayReadSync: sendsFiles && minOneMessage }
   // A follower cannot use the shared read: followers need every batch, but reads for consumers skip empty batches.
   if (replicaId >= 0) return partition.log.read(from, o)
-  if (sendsFiles && holds && isLargeRead(partition.log.state, from, upto, maxBytes)) {
-    const isReadCommitted = request.isolationLevel === READ_COMMITTED
-    const spanRead = readSpan(partition.log.state, from, { upto, maxBytes, holds, isReadCommitted })
-    if (spanRead !== null) return spanRead
-  }
   if (!wokenFetches.isShared) return readForConsumer(partition.log, from, o)
   const { shared } = wokenFetches
   if (shared?.partition === partition && shared.from === from && shared.upto === upto && shared.maxBytes === maxBytes) {

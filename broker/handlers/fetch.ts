@@ -5,6 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { selectsReplicas } from '../config/replication.ts'
+import { idleMsOf } from '../fetch/idle-targets.ts'
 import { isDone, LongPoll } from '../fetch/long-poll.ts'
 import { type FetchPlan, READ_COMMITTED, readAll, type TopicRefusal } from '../fetch/read.ts'
 import type { Result } from '../fetch/result.ts'
@@ -37,9 +38,6 @@ type Needs = Pick<
 type Request = RequestOf<typeof fetch>
 
 const STORAGE_ERROR_SINCE = 6
-/** The time for which a follower's fetches skip an idle partition: a part of replica.lag.time.max.ms, with a cap. */
-const IDLE_PART_OF_LAG = 1 / 100
-const IDLE_MS_MAX = 300
 
 export const onFetch = handler(fetch, answer, true, isOfBroker)
 
@@ -73,7 +71,7 @@ function answer(
     const response = respond(request, context, session, results, services)
     // An empty response follows a timeout or an exceeded quota. In the second case the follower lacks the results.
     if (session.idle && response.responses.length > 0) {
-      const untilMs = nowMs + Math.min(services.config.get('replica.lag.time.max.ms') * IDLE_PART_OF_LAG, IDLE_MS_MAX)
+      const untilMs = nowMs + idleMsOf(services.config.get('replica.lag.time.max.ms'))
       session.idle.mark(session.targets.slice(0, reportedCount), results, plan.replicaId, services.clock, untilMs)
     }
     return response

@@ -2,7 +2,7 @@
 // that the peer has not read. All of this memory is returned exactly once, however the connection ends.
 
 import { type MemoryBudget, type RequestReservation, SMALL_FRAME_BYTES } from './budget.ts'
-import type { ResponseAccount, ResponseReservation } from './responses.ts'
+import { type ResponseAccount, type ResponseReservation, SPAN_BYTES_PER_BYTE } from './responses.ts'
 import type { Holder } from './share.ts'
 
 /** If a connection has fewer unsent bytes than this, they are not counted. They need little memory, and the broker is
@@ -15,6 +15,8 @@ export interface ConnectionMemoryOptions {
   readonly bufferedBytes: () => number
   /** Response bytes that the operating system has not accepted yet. */
   readonly unsentBytes: () => number
+  /** The part of the unsent bytes that is in spans of files. */
+  readonly unsentSpanBytes: () => number
   /** True unless the broker has paused reading because this connection has too many requests in progress. */
   readonly isRead: () => boolean
   readonly resume: () => void
@@ -110,7 +112,8 @@ export class ConnectionMemory {
   /** Called when all responses have been passed to the stream. */
   sent(): void {
     const unsent = this.#o.unsentBytes()
-    this.#count(unsent < UNCOUNTED_BYTES ? 0 : unsent)
+    const spans = this.#o.unsentSpanBytes()
+    this.#count(unsent < UNCOUNTED_BYTES ? 0 : unsent - spans + Math.ceil(spans / SPAN_BYTES_PER_BYTE))
   }
 
   close(): void {

@@ -13,6 +13,9 @@ const ANSWERS_OVER_BYTES = 32 * 1024 * 1024
 /** While any response waits for memory, all unsent responses are checked at this interval. A connection is closed if
  *  its peer has read nothing since the previous check. */
 const SENDING_STALL_MS = 30_000
+/** This many bytes of a file span count as one byte. A span takes no memory of this process. It still counts, so that
+ *  consumers that stop reading cannot fill the system's socket buffers without limit. */
+export const SPAN_BYTES_PER_BYTE = 16
 const NOT_READ = 'the peer did not read a response while other responses waited for its memory'
 
 const NEVER = (): void => {}

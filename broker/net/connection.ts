@@ -101,6 +101,7 @@ export class Connection {
       budget: options.budget,
       bufferedBytes: () => this.#reader.bufferedBytes,
       unsentBytes: () => this.#outlet.unsentBytes,
+      unsentSpanBytes: () => this.#outlet.unsentSpanBytes,
       // A throttled client is still checked for stalls, so that it cannot keep a partial request in memory for long.
       isRead: () => this.#holdCount > 0 || !this.#isFull(),
       resume: () => this.#work(),

@@ -54,6 +54,8 @@ export class Outlet {
   #isLate = false
   #isClosed = false
   #hasSentSpan = false
+  /** The part of `unsentBytes` that is in spans of files. */
+  unsentSpanBytes = 0
 
   constructor(options: OutletOptions) {
     this.#o = options
@@ -73,6 +75,7 @@ export class Outlet {
     for (const buffer of buffers) {
       this.#ready.push(buffer)
       this.#readyBytes += buffer.length
+      if (buffer instanceof FileSpan) this.unsentSpanBytes += buffer.length
     }
   }
 
@@ -108,7 +111,7 @@ export class Outlet {
     for (const { holds } of waiting) letGo(holds)
     this.#ready = []
     this.#readyHolds = []
-    this.#readyBytes = this.#parcelBytes = 0
+    this.#readyBytes = this.#parcelBytes = this.unsentSpanBytes = 0
   }
 
   #send(): void {
@@ -153,6 +156,7 @@ export class Outlet {
       const copy = span.read(parcel.offset + sent, Math.min(wanted - sent, COPIED_SPAN_BYTES))
       advance(parcel, span, sent + copy.length)
       this.#parcelBytes -= sent + copy.length
+      this.unsentSpanBytes -= sent + copy.length
       turnWork.spend(sent + copy.length)
       if (copy.length > 0) {
         stream.write(copy, () => this.#taken())

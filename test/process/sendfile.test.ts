@@ -94,6 +94,18 @@ test('consumers that disconnect during a response leak no file descriptor, and a
   await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
 })
 
+test('twenty paused consumers with 14 MB each do not make the response of another one smaller', { skip }, async t => {
+  const { broker, connection, stored } = await filled(t, true)
+  const sockets: Socket[] = []
+  for (let count = 0; count < 20; count++) sockets.push(await stalledFetch(broker))
+  const { responses } = await connection.send(fetch, 12, request)
+  t.same(
+    responses[0]?.partitions.map(each => each.records?.length),
+    stored.map(each => each.length)
+  )
+  for (const socket of sockets) socket.destroy()
+})
+
 test('with moldau.sendfile=false, a response keeps no file open', { skip }, async t => {
   const { broker, connection, directory } = await filled(t, false)
   const socket = await stalledFetch(broker)
