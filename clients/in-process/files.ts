@@ -53,8 +53,8 @@ export class Disk {
         this.#open.add(fd)
         return fd
       },
-      close: fd => {
-        if (this.#open.delete(fd)) real.close(fd)
+      close: (fd, isNamed) => {
+        if (this.#open.delete(fd)) real.close(fd, isNamed)
       },
       writev: (fd, buffers, position) => unlessDead(() => real.writev(fd, buffers, position)),
       readSync: (fd, buffer, position) => real.readSync(fd, buffer, position),

@@ -48,7 +48,9 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   const bytes = policy === 'group-commit' ? (o.journalBytes ?? 0) : 0
   const onFailed = (error: unknown): void => void failure.lose(asFailure(error))
   const journal = bytes > 0 ? new Journal({ files, directory, clock, random, bytes, diskSpace, onFailed }) : undefined
+  const caches = o.caches ?? cachesOf(o)
   const housekeeping = new Housekeeping({
+    openFiles: caches.openFiles,
     clock,
     settings,
     files: checkpoints,
@@ -58,7 +60,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   })
   const opener = new LogOpener({
     ...loaded,
-    storage: { files, ...(o.caches ?? cachesOf(o)), clock, random, policy, diskSpace, journal },
+    storage: { files, ...caches, clock, random, policy, diskSpace, journal },
     producerIdExpirationMs: () => settings.producerIdExpirationMs,
     onFailure: (topicPartition, cause) => failure.ofLog(topicPartition, cause),
     onReadFailure: (name, error) => {

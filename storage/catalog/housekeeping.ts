@@ -3,10 +3,12 @@
 
 import { Cleaner, type CleanerOptions } from '../cleaner/cleaner.ts'
 import { checkAges } from '../cleaner/trusted-timestamp.ts'
+import type { OpenFiles } from '../files/open-files.ts'
 import { Periodic } from '../files/periodic.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import { checkpoint } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
+import { CHEAP_TO_WALK_BYTES } from '../log/recovery.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import type { CatalogFiles } from './catalog-files.ts'
 import type { CatalogSettings } from './catalog-options.ts'
@@ -17,12 +19,16 @@ import { METADATA_TOPIC, partitionName } from './partition-names.ts'
 const RECORD_MS = 500
 /** The number of logs to process before yielding to the event loop. */
 const SLICE = 256
+/** A periodic checkpoint takes at most this many logs with few new bytes, and the next one takes others. A checkpoint
+ *  costs six syncs, which is more than a start needs to check these bytes. */
+const SMALL_CHECKPOINTS_MAX = 256
 
 export interface HousekeepingOptions {
   readonly clock: StorageClock
   readonly settings: CatalogSettings
   readonly files: CatalogFiles
   readonly logs: () => ReadonlyMap<string, Log>
+  readonly openFiles: OpenFiles
   /** Called when periodic work has failed. */
   readonly fail: (error: unknown) => void
   readonly onEvent: CleanerOptions['onEvent']
@@ -33,6 +39,8 @@ export class Housekeeping {
   readonly #soon: Periodic[]
   readonly #later: Periodic[]
   readonly cleaner: Cleaner
+  /** The logs with few new bytes that periodic checkpoints have skipped, in the order in which they began to wait. */
+  #skipped: Log[] = []
   #isStopping = false
   #recording: { cancel(): void } | null = null
   #recorded: Promise<void> = Promise.resolve()
@@ -117,17 +125,29 @@ export class Housekeeping {
   }
 
   /** Advances the recovery points and writes them to their file. The indexes, epochs and a producer snapshot of each
-   *  log are synced first. */
+   *  log are synced first. Then closes unused files, whose indexes can be dropped from memory once they are written. */
   async checkpoint(): Promise<void> {
-    const { files, logs } = this.#o
+    const { files, logs, openFiles, clock } = this.#o
+    const skipped = this.#skipSmallLogs()
     await this.#each(async log => {
-      if (log.state.recoveryPoint === log.logEndOffset) return
+      if (log.state.recoveryPoint === log.logEndOffset || skipped.has(log)) return
       await checkpoint(log.state).catch(error => {
         // Ignore the error if the log is offline: the log was deleted, or has already reported its failure.
         if (!log.isOffline) throw error
       })
     })
     await files.writeRecoveryPoints(logs())
+    openFiles.closeUnused(clock.monotonicMs())
+  }
+
+  /** Returns the logs that this checkpoint leaves out. */
+  #skipSmallLogs(): Set<Log> {
+    const isSmall = ({ state }: Log): boolean =>
+      state.recoveryPoint !== state.logEndOffset && state.checkpoint.bytes < CHEAP_TO_WALK_BYTES
+    const small = new Set([...this.#o.logs().values()].filter(isSmall))
+    const inOrder = new Set([...this.#skipped.filter(log => small.has(log)), ...small])
+    this.#skipped = [...inOrder].slice(SMALL_CHECKPOINTS_MAX)
+    return new Set(this.#skipped)
   }
 
   async deleteOldSegments(): Promise<void> {

@@ -74,7 +74,7 @@ async function restoreLog(o: ReplayOptions, name: string, entries: readonly Entr
       for (const run of runs) restored += await restoreRun(files, file, fd, run)
       await makeDurable(o, name, file, fd)
     } finally {
-      files.close(fd)
+      files.close(fd, true)
     }
   }
   return restored

@@ -75,7 +75,7 @@ export class LogOpener {
     const { files } = storage
     const directory = path.join(this.#o.directory, name)
     await files.mkdir(directory)
-    if (first !== undefined) files.close(files.open(path.join(directory, first), 'create'))
+    if (first !== undefined) files.close(files.open(path.join(directory, first), 'create'), true)
     const named = topicId === null ? null : writeTopicId(files, directory, topicId)
     await Promise.all([named, checkpoints.syncDirectory()])
   }

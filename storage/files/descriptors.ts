@@ -5,7 +5,8 @@
 /** If the process may open fewer files than this, a busy broker may refuse connections, or close and reopen log files
  *  all the time. */
 export const FEW_DESCRIPTORS = 4096
-const LOG_FILES_MAX = 2048
+/** Files that are not used any more are closed within minutes, so only busy partitions reach this limit. */
+const LOG_FILES_MAX = 100_000
 /** The limit that is assumed if `ulimit -n` is unlimited. */
 const LIMIT_MAX = 2 ** 30
 /** Number of descriptors that are always open: those of Node.js, the listeners and the snapshot cache, and the spare

@@ -78,11 +78,7 @@ export class NodeFiles implements Files {
   }
 
   #freeSome(): boolean {
-    const closing = this.#closing
-    this.#closing = CLOSING_MAX
-    const isFreed = this.#relieve()
-    this.#closing = closing
-    return isFreed || giveSpare()
+    return this.#relieve() || giveSpare()
   }
 
   open(file: string, mode: OpenMode): number {
@@ -95,12 +91,12 @@ export class NodeFiles implements Files {
     }
   }
 
-  close(fd: number): void {
+  close(fd: number, isNamed = false): void {
     // Errors from close(2) are ignored, because durability depends only on fdatasync.
     this.#paths.delete(fd)
     // Close synchronously if CLOSING_MAX asynchronous calls are pending, because each pending call keeps a descriptor
     // open.
-    if (this.#closing >= CLOSING_MAX) {
+    if (isNamed || this.#closing >= CLOSING_MAX) {
       fs.closeSync(fd)
       return
     }
@@ -306,7 +302,7 @@ export class NodeFiles implements Files {
       this.writev(fd, [bytes], 0)
       await this.fdatasync(fd, urgent)
     } finally {
-      this.close(fd)
+      this.close(fd, true)
     }
     this.rename(temporary, file)
     const directory = path.dirname(file)

@@ -30,8 +30,8 @@ export interface Files {
   onShortage?(relieve: () => boolean): void
   open(path: string, mode: OpenMode): number
   /** Closes a file. The descriptor is invalid immediately, but the system may need longer (600 ms for a deleted 4 GB
-   *  file). */
-  close(fd: number): void
+   *  file). `isNamed`: the file still has its name, so closing it is quick and needs no thread. */
+  close(fd: number, isNamed?: boolean): void
   /** Writes all bytes of all buffers at `position`. If the call throws, the file may contain any part of them. */
   writev(fd: number, buffers: readonly Uint8Array[], position: number): void
   /** Fills `buffer` from `position`. Returns the number of bytes read, which is smaller only at the end of the file. */

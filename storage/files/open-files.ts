@@ -1,16 +1,18 @@
 // The file descriptors of all logs of a broker. Their number is limited, and the least recently used files are closed
-// first, so idle partitions need no descriptors. While a file is being read or synced, it is pinned and stays open.
+// first. Unused files are closed after a while, so idle partitions need no descriptors. While a file is being read or synced, it is pinned and stays open.
 // Syncs wait while too many files are pinned. So writing to a thousand partitions at once needs no more descriptors
 // than writing to a hundred.
 import assert from 'node:assert/strict'
 import type { Files, OpenMode } from './files.ts'
 import { Lane } from './lane.ts'
 
-/** One file that may be open. Only OpenFiles changes `fd` and `pins`. */
+/** One file that may be open. Only OpenFiles changes `fd`, `pins` and `usedIn`. */
 export interface OpenFile {
   path: string
   fd: number
   pins: number
+  /** The period of OpenFiles in which the file was used last. */
+  usedIn?: number
   /** Called when the file was closed because it was idle. Data that is cached for the file can then be released too. */
   readonly onIdle: () => void
 }
@@ -18,6 +20,9 @@ export interface OpenFile {
 export const CLOSED = -1
 /** Limit on concurrent checkpoints, because each checkpoint briefly opens a few small files. */
 const CHECKPOINTS_AT_ONCE = 16
+
+/** The shortest time between two searches for unused files. Several log directories may each ask for one. */
+const UNUSED_MS = 30_000
 
 export class OpenFiles {
   readonly #files: Files
@@ -35,6 +40,9 @@ export class OpenFiles {
   readonly #waiting: (() => void)[] = []
   readonly checkpoints: Lane
   #count = 0
+  /** Counts the searches for unused files. */
+  #period = 0
+  #periodBeganMs = Number.NEGATIVE_INFINITY
 
   constructor(files: Files, limit = 2048) {
     assert(limit > 0)
@@ -65,6 +73,7 @@ export class OpenFiles {
       this.#count++
       if (this.#limit < this.#limitMax) this.#limit++
     } else this.#idle.delete(file)
+    file.usedIn = this.#period
     if (file.pins === 0) this.#idle.add(file)
     return file.fd
   }
@@ -110,14 +119,14 @@ export class OpenFiles {
   }
 
   /** Closes the file now, or when its last pin is released. */
-  close(file: OpenFile): void {
+  close(file: OpenFile, isNamed = false): void {
     if (file.fd === CLOSED) return
     if (file.pins > 0) {
       this.#closing.add(file)
       return
     }
     this.#idle.delete(file)
-    this.#files.close(file.fd)
+    this.#files.close(file.fd, isNamed)
     file.fd = CLOSED
     this.#count--
   }
@@ -137,6 +146,19 @@ export class OpenFiles {
     this.#detached.delete(file)
   }
 
+  /** Closes the idle files that were not used since the previous search. */
+  closeUnused(nowMs: number): void {
+    if (nowMs - this.#periodBeganMs < UNUSED_MS) return
+    for (const file of this.#idle) if (file.usedIn !== this.#period) this.#evict(file)
+    this.#period++
+    this.#periodBeganMs = nowMs
+  }
+
+  #evict(file: OpenFile): void {
+    this.close(file, true)
+    file.onIdle()
+  }
+
   /** Closes half of the idle files, to free descriptors for other parts of the process. */
   #closeIdle(): boolean {
     const isAny = this.#idle.size > 0
@@ -151,8 +173,7 @@ export class OpenFiles {
     while (this.#count > limit) {
       const [oldest] = this.#idle
       if (!oldest) return
-      this.close(oldest)
-      oldest.onIdle()
+      this.#evict(oldest)
     }
   }
 }

@@ -118,7 +118,7 @@ export abstract class IndexFile {
       if (this.#isCut) this.#files.ftruncate(fd, from)
       if (upto > from) this.#files.writev(fd, [this.#bytes.subarray(from, upto)], from)
     } finally {
-      this.#files.close(fd)
+      this.#files.close(fd, true)
     }
     this.#written = this.#count
     this.#isCut = false
@@ -133,7 +133,7 @@ export abstract class IndexFile {
     try {
       await this.#files.fdatasync(fd, urgent)
     } finally {
-      this.#files.close(fd)
+      this.#files.close(fd, true)
     }
   }
 

@@ -69,13 +69,13 @@ export class ProducerSnapshots {
 
   /** Writes a snapshot, which is durable only after the directory is synced too. */
   async write(offset: Offset, { snapshot, older }: ProducerFiles, urgent: boolean): Promise<void> {
-    if (older !== null) this.#files.close(this.#create(this.#path(offset) + OLDER_SUFFIX, older))
+    if (older !== null) this.#files.close(this.#create(this.#path(offset) + OLDER_SUFFIX, older), true)
     const fd = this.#create(this.#path(offset), snapshot)
     try {
       this.#add(offset)
       await this.#files.fdatasync(fd, urgent)
     } finally {
-      this.#files.close(fd)
+      this.#files.close(fd, true)
     }
   }
 
@@ -86,7 +86,7 @@ export class ProducerSnapshots {
       this.#files.writev(fd, [bytes], 0)
       return fd
     } catch (error) {
-      this.#files.close(fd)
+      this.#files.close(fd, true)
       throw error
     }
   }

@@ -24,7 +24,7 @@ import type { RecoveredUnsynced } from './writer.ts'
 
 /** Recovery is followed by a checkpoint if it has checked more bytes than this. Checking a few bytes again at the next
  *  startup is cheap, whereas a checkpoint for each of a thousand partitions would delay this startup. */
-const CHEAP_TO_WALK_BYTES = 256 * 1024
+export const CHEAP_TO_WALK_BYTES = 256 * 1024
 
 export interface Recovered {
   readonly segments: Segment[]

@@ -68,6 +68,7 @@ export class Segment {
       path: filePath(directory, baseOffset, 'log'),
       fd: CLOSED,
       pins: 0,
+      usedIn: 0,
       onIdle: () => this.unloadIndexes()
     }
     this.sizeInBytes = o.sizeInBytes
@@ -188,7 +189,7 @@ export class Segment {
       const header = Buffer.alloc(BATCH_HEADER_BYTES)
       return this.#files.readSync(fd, header, 0) === BATCH_HEADER_BYTES ? maxTimestamp(header, 0) : UNKNOWN
     } finally {
-      this.#files.close(fd)
+      this.#files.close(fd, true)
     }
   }
 

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { Machine } from '../journal/fixture.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { append, Life, orders, settings, settle, topicId, until } from './fixture.ts'
 
@@ -25,6 +26,35 @@ test('an idle partition needs no timer, and an idle broker writes nothing to the
   t.same(life.files.log, [], 'no operation in 15 minutes')
   t.equal(life.clock.timerCount, timers)
   await catalog.close({ brokerEpoch: 1 })
+})
+
+async function passMinute({ clock, agenda }: Machine): Promise<void> {
+  clock.advance(60_000)
+  await agenda.drain()
+}
+
+test('the file of a partition that has become idle is closed, and that of a busy one stays open', async t => {
+  const [machine, ...logs] = await Machine.withLogs(2)
+  const isOpen = () => logs.map(log => log.state.segments.active.file.fd >= 0)
+  await passMinute(machine)
+  t.same(isOpen(), [true, true])
+  await machine.append(logs.slice(1), 'third')
+  await passMinute(machine)
+  t.same(isOpen(), [false, true])
+  t.notOk(logs[0]?.state.segments.active.offsetIndex.isLoaded)
+  await machine.append(logs, 'again')
+  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'again'])
+})
+
+test('a periodic checkpoint takes all logs with many new bytes, and the others in turn', async t => {
+  const [machine, ...logs] = await Machine.withLogs(300)
+  await machine.append(logs.slice(-1), 'x'.repeat(300_000))
+  await passMinute(machine)
+  const skipped = logs.filter(log => log.state.recoveryPoint === 0)
+  t.same([skipped.length, logs.at(-1)?.state.recoveryPoint], [43, 3])
+  await machine.append(logs, 'more')
+  await passMinute(machine)
+  t.same(new Set(skipped.map(log => log.state.recoveryPoint)), new Set([3]))
 })
 
 test('soon after a segment roll, the checkpoint file contains the new recovery point', async t => {
