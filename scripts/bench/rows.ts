@@ -15,6 +15,8 @@ import { TRANSACTIONS } from './transactions.ts'
 import type { Goal, Row, Scene } from './workload.ts'
 
 const MB = 1 << 20
+/** About what a batch adds to each record. Real batches do not end at page boundaries, which makes writes dearer. */
+const RECORD_OVERHEAD_BYTES = 13
 
 /** Creates a benchmark row that sends Produce requests. `shape` contains what differs between these rows. */
 const produceRow = (
@@ -29,6 +31,10 @@ const produceRow = (
   durability: 'page-cache',
   unit: 'records',
   floor: 'take',
+  floorWrites: {
+    files: shape.partitions,
+    batchBytes: shape.recordsPerBatch * (shape.recordBytes + RECORD_OVERHEAD_BYTES)
+  },
   ...more,
   setUp: scene => setUpProduce(scene, shape)
 })

@@ -17,7 +17,7 @@ export interface Subject {
   readonly isVirtualMachine: boolean
   readonly isFloor: boolean
   /** Returns a running broker with the durability that the row needs, or null if the subject cannot run the row. */
-  place(row: Pick<Row, 'durability' | 'floor' | 'name' | 'secured'>): Promise<Place | null>
+  place(row: Pick<Row, 'durability' | 'floor' | 'floorWrites' | 'name' | 'secured'>): Promise<Place | null>
   /** How to start a broker, for rows that start and end brokers. Null if the subject is an already running broker. */
   readonly launch: Launch | null
   end(): Promise<void>
@@ -145,15 +145,15 @@ export function runningAt(bootstrap: string, pids: readonly number[]): Subject {
  *  take-write, take, give (from memory), give-file. */
 export function floorOf(mode: 'take-write' | 'take' | 'give' | 'give-file', options: SubjectOptions): Subject {
   let running: { child: ChildProcess; place: Place } | undefined
-  let answerBytes = 0
-  const start = async (bytes: number) => {
+  let startedWith = ''
+  const start = async (sizes: readonly string[]) => {
     const file = join(freshDirectory(options.directory), 'floor')
-    const child = fork(join(import.meta.dirname, 'floor.js'), [mode, file, String(bytes)], {
+    const child = fork(join(import.meta.dirname, 'floor.js'), [mode, file, ...sizes], {
       stdio: ['ignore', 'pipe', 'inherit', 'ipc']
     })
     const done = atWorst(() => child.kill('SIGKILL'))
     child.once('exit', done)
-    answerBytes = bytes
+    startedWith = sizes.join()
     return {
       child,
       place: { bootstrap: await readyOn(child), pids: [child.pid as number], configs: {}, isFloor: true }
@@ -171,9 +171,10 @@ export function floorOf(mode: 'take-write' | 'take' | 'give' | 'give-file', opti
     place: async row => {
       if (row.floor === undefined || !mode.startsWith(row.floor)) return null
       if (row.name === 'fetch-cold' ? mode === 'give' : mode === 'give-file') return null
-      const bytes = row.name === 'fetch-10m' ? 10 << 20 : 1 << 20
-      if (running !== undefined && answerBytes !== bytes) await end()
-      running ??= await start(bytes)
+      const { batchBytes = row.name === 'fetch-10m' ? 10 << 20 : 1 << 20, files = 1 } = row.floorWrites ?? {}
+      const sizes = [batchBytes, files].map(String)
+      if (running !== undefined && startedWith !== sizes.join()) await end()
+      running ??= await start(sizes)
       return running.place
     },
     end

@@ -115,6 +115,8 @@ export interface Row {
   readonly ratios?: { readonly rate: string; readonly cpu: string }
   /** What the baseline process (floor.ts) does in this row: receive bytes ('take') or send them ('give'). */
   readonly floor?: 'take' | 'give'
+  /** How the baseline process divides the received bytes among files. By default it writes a single file. */
+  readonly floorWrites?: { readonly files: number; readonly batchBytes: number }
   /** Only present if the row needs new brokers with TLS and SASL, instead of the broker that the other rows share. */
   readonly secured?: readonly SecuredKind[]
   /** True if the row needs no warm-up. */
