@@ -249,6 +249,9 @@ test("the checker reports a group's committed offset that has decreased, or that
   t.doesNotThrow(() => checkPosition('g', position, -1, 10))
   t.throws(() => checkPosition('g', position, 10, -1), /^group-offsets: /)
   t.throws(() => checkPosition('g', position, 5, 7), /^group-offsets: /, 'no client committed offset 7')
+  position.seekingTo = 7
+  t.doesNotThrow(() => checkPosition('g', position, 10, 7), 'a seek may be stored before it is acknowledged')
+  t.throws(() => checkPosition('g', position, 10, 8), /^group-offsets: /)
   t.end()
 })
 

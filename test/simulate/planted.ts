@@ -76,8 +76,9 @@ export const PLANTS: readonly Plant[] = [
     changes: one('storage/journal/journal.js', 'file.sync().then(', 'Promise.resolve().then(')
   },
   {
+    // A log that has lost synced records is refused as corrupt, so the cluster may also just fail to recover.
     name: 'a file of the journal is reused before its logs have synced their segments',
-    expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
+    expected: ['enough-copies', 'complete-leader', 'kept-prefix', 'progress'],
     changes: one('storage/journal/journal.js', 'source.syncSegments())));', 'Promise.resolve())));'),
     kinds: ['power-loss', 'power-loss-all', 'torn-write']
   },

@@ -102,6 +102,8 @@ export class Position {
   readonly tried: Set<Offset>
   /** The offset to which a seek has moved the group. It is reset to null once a member has resumed from it. */
   movedTo: Offset | null = null
+  /** The offset of a seek that was sent but is not acknowledged. The coordinator may already have stored it. */
+  seekingTo: Offset | null = null
 
   constructor(tried: Iterable<Offset> = []) {
     this.tried = new Set(tried)
@@ -122,6 +124,7 @@ export function checkContinued(name: string, position: Position, told: Offset): 
 
 /** Checks the committed offset in a response. `since` is the value of `atLeast` when the request was sent. */
 export function checkPosition(name: string, position: Position, since: Offset, told: Offset): void {
+  if (told === position.seekingTo) return
   demand(told >= since, 'group-offsets', () => `${name}: ${since} was committed, but a response has ${told}`)
   demand(
     told === -1 || position.tried.has(told),

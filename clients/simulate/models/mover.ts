@@ -30,6 +30,7 @@ export async function moveTwice(o: MoverOptions): Promise<void> {
 }
 
 async function move(o: MoverOptions, offsets: readonly Offset[]): Promise<void> {
+  for (const [partition, offset] of offsets.entries()) o.group.positionOf(partition).seekingTo = offset
   await seek(o.courier, o.group.groupId, o.topic, offsets)
   for (const [partition, offset] of offsets.entries()) o.group.moved(partition, offset)
 }
