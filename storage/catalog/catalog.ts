@@ -232,6 +232,7 @@ export class Catalog {
       log.state.writer.fail(error, 'write')
       void discard(log.state)
     }
+    void this.parts.journal?.close(false)
   }
 
   /** Like getOrCreate, but synchronous. Returns null if the partition already has data, or if no log can be opened. */

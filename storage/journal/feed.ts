@@ -1,6 +1,7 @@
 // Passes the small appends of one log to the journal. The feed keeps a copy of the batches that the log has written
 // since its last sync round began. Invariant: a commit gets these batches only if they directly follow, in the same
 // file, bytes that are durable in that file or in the journal. So a replay never finds a gap before an entry.
+import { MoldauError } from '../../protocol/failure.ts'
 import { crc } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { CommitEncoder, Place } from './format.ts'
@@ -103,7 +104,10 @@ export class Feed implements Source {
   release(end: Offset): Promise<void> {
     if (this.#entriesEnd === null) return this.#released
     if (this.#entriesEnd <= end) this.#entriesEnd = null
-    this.#released = this.#journal.release(this.#name, end)
+    this.#released = this.#journal.release(this.#name, end).catch(error => {
+      this.#owner.onFailed(error)
+      throw new MoldauError('ERR_LOG_OFFLINE', 'the journal has failed', { cause: error })
+    })
     return this.#released
   }
 

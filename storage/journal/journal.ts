@@ -3,7 +3,7 @@
 // in the meantime. When a file is full, the commits continue in the other file, and the logs with entries in the full
 // file sync their segments. The journal may decline any append; the log then syncs its segment itself.
 import path from 'node:path'
-import { isFailure } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import type { Files } from '../files/files.ts'
@@ -70,7 +70,7 @@ export class Journal {
   #releases: Release[] = []
   /** True from the scheduling of a commit until no log waits any more. */
   #isBusy = false
-  #onIdle: (() => void) | null = null
+  readonly #onIdle: (() => void)[] = []
   /** The creation of the files, or the retirement of the other file. */
   #background: Promise<void> | null = null
   #failure: { readonly error: unknown } | null = null
@@ -102,6 +102,7 @@ export class Journal {
   /** Durably cancels the entries of a log that end at or below `end`. Its segments must have been synced that far. */
   release(name: Buffer, end: Offset): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure.error)
+    if (this.#files === null) return Promise.reject(new MoldauError('ERR_CLOSED', 'the journal is closed'))
     return new Promise((resolve, reject) => {
       this.#releases.push({ name, end, resolve, reject })
       this.#schedule()
@@ -113,11 +114,7 @@ export class Journal {
   async close(isDrained: boolean): Promise<void> {
     this.#isClosed = true
     await this.#background
-    if (this.#isBusy) {
-      await new Promise<void>(resolve => {
-        this.#onIdle = resolve
-      })
-    }
+    while (this.#isBusy) await new Promise<void>(resolve => this.#onIdle.push(resolve))
     if (this.#files === null) return
     const [current, other] = this.#files
     this.#files = null
@@ -210,7 +207,7 @@ export class Journal {
   #next(): void {
     this.#isBusy = false
     if (this.#waiting.length > 0 || this.#releases.length > 0) this.#schedule()
-    else this.#onIdle?.()
+    else for (const resume of this.#onIdle.splice(0)) resume()
   }
 
   /** Switches to the other file if the current one is full. While the other file is still in use, the current one grows

@@ -1,5 +1,6 @@
 // Tests which appends go to the journal, how its files are reused, and what happens when the disk fails.
 import { test } from 'tap'
+import { MoldauError } from '../../../protocol/failure.ts'
 import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
 import { generationOf, HEADER_BYTES } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
@@ -140,6 +141,23 @@ for (const operation of ['write', 'sync'] as const) {
     t.same((await machine.valuesAfter('drop', 1)).slice(0, 3), ['first', 'second', 'third'])
   })
 }
+
+test('a release that cannot be written takes its log offline before the log is truncated', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  await machine.append([log], 'third')
+  machine.files.inject({ operation: 'write', path: 'journal', code: 'ENOSPC', times: 1 })
+  await t.rejects(machine.agenda.settled(log.truncateTo(1)), { code: 'ERR_LOG_OFFLINE' })
+  t.same([log.isOffline, log.logEndOffset, machine.offline.length], [true, 3, 1])
+})
+
+test('a failed directory closes its journal, so that its disk can be unmounted', async t => {
+  const [machine, ...logs] = await Machine.withLogs(2)
+  for (const log of logs) put(log, 'third')
+  await machine.agenda.run(3)
+  machine.catalog.abandon(new MoldauError('ERR_STORAGE', 'the disk has failed'))
+  await machine.agenda.drain()
+  t.same([machine.files.openCount, machine.journalFiles.length], [0, 2])
+})
 
 test('records of the journal survive a failed sync of their segment, a restart, and then a power failure', async t => {
   const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
