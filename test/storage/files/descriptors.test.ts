@@ -15,11 +15,13 @@ const all = { maxBytes: 1e6, upto: Number.MAX_SAFE_INTEGER, minOneMessage: true 
 test('the file descriptor limit, whatever its value, is divided among logs, connections and other files', async t => {
   for (const limit of [0, 64, 256, 1024, 4096, 65_536, 1_048_576]) {
     const { logFiles, connections } = shareDescriptors(limit)
-    t.ok(logFiles >= 8 && logFiles <= 100_000 && connections >= 8, `${limit}`)
+    t.ok(logFiles >= 8 && logFiles <= (limit <= 65_536 ? 2048 : 100_000) && connections >= 8, `${limit}`)
     if (limit >= 256) t.ok(logFiles + connections < limit - 72 - limit / 16, `${limit}: some are left`)
   }
   const unlimited = shareDescriptors(Number.POSITIVE_INFINITY)
   t.equal(unlimited.logFiles, 100_000)
+  t.same(shareDescriptors(65_536), { logFiles: 2048, connections: 55_233 }, 'connections come first')
+  t.ok(shareDescriptors(100_000).logFiles > 10_000)
   t.ok(unlimited.connections > 1e8)
 })
 
