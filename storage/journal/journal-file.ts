@@ -5,7 +5,13 @@ import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
 /** A file grows in steps of zeros. A sync within the written part of a file takes less than half as long as one that
  *  has to record a new size and new blocks. */
 const STEP_BYTES = 128 * 1024
-const ZEROS = Buffer.alloc(STEP_BYTES)
+const PAGE_BYTES = 4096
+const ZEROS = Buffer.alloc(PAGE_BYTES)
+
+/** Rounds a position up to a multiple of `unit`, but not beyond `limit`. */
+function roundUp(position: number, unit: number, limit: number): number {
+  return Math.max(position, Math.min(limit, Math.ceil(position / unit) * unit))
+}
 
 export class JournalFile {
   readonly path: string
@@ -40,13 +46,26 @@ export class JournalFile {
     const commit = encoder.finish(this.#salt)
     const buffers = this.#header === null ? [commit] : [this.#header, commit]
     const end = this.position + commit.length
-    const zeros = end > this.#sizeInBytes ? Math.min(STEP_BYTES - (end % STEP_BYTES), fullBytes - end) : 0
-    if (zeros > 0) buffers.push(ZEROS.subarray(0, zeros))
+    const pageEnd = roundUp(end, PAGE_BYTES, fullBytes)
+    // A page that is not cached has to be read from the disk before a part of it can be written. So a commit that
+    // reaches a new page fills the rest of it.
+    if (pageEnd > end && pageEnd - PAGE_BYTES >= this.position) buffers.push(ZEROS.subarray(0, pageEnd - end))
     this.#files.writev(this.#fd, buffers, this.#header === null ? this.position : 0)
     this.#header = null
     this.position = end
-    const growth = Math.max(0, end + Math.max(0, zeros) - this.#sizeInBytes)
-    this.#sizeInBytes += growth
+    return end > this.#sizeInBytes ? this.#grow(end, roundUp(end, STEP_BYTES, fullBytes)) : 0
+  }
+
+  /** Writes one page at a time. A larger write would make the kernel cache the range as one large folio, all of which
+   *  becomes dirty with each commit. */
+  #grow(from: number, upto: number): number {
+    for (let at = from; at < upto; ) {
+      const count = roundUp(at + 1, PAGE_BYTES, upto) - at
+      this.#files.writev(this.#fd, [ZEROS.subarray(0, count)], at)
+      at += count
+    }
+    const growth = upto - this.#sizeInBytes
+    this.#sizeInBytes = upto
     return growth
   }
 
