@@ -97,7 +97,11 @@ export class NodeFiles implements Files {
     // Close synchronously if CLOSING_MAX asynchronous calls are pending, because each pending call keeps a descriptor
     // open.
     if (isNamed || this.#closing >= CLOSING_MAX) {
-      fs.closeSync(fd)
+      try {
+        fs.closeSync(fd)
+      } catch {
+        // The descriptor is released even if close(2) fails.
+      }
       return
     }
     this.#closing++
