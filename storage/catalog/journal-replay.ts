@@ -3,8 +3,7 @@
 // appended, and never over another valid batch. So a journal that is out of date, because another program has used the
 // directory since, destroys no data.
 import path from 'node:path'
-import { isFailure } from '../../protocol/failure.ts'
-import { BATCH_HEADER_BYTES, checkBatch, crc, sizeInBytes } from '../../protocol/records/batch.ts'
+import { BATCH_HEADER_BYTES, crc, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import { Slots } from '../files/slots.ts'
@@ -13,6 +12,7 @@ import { deleteJournalFiles } from '../journal/journal-file.ts'
 import { filePath } from '../log/file-names.ts'
 import { positionsIn } from '../log/scan.ts'
 import { replaceByCopy } from '../log/segment-files.ts'
+import { isValidBatch } from '../log/walk.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { asFailure } from './directory-failure.ts'
 import { parseDirectoryName } from './partition-names.ts'
@@ -144,13 +144,7 @@ async function hasOtherBatch(
   if (header.length < BATCH_HEADER_BYTES || crc(header, 0) === wantedCrc) return false
   const size = sizeInBytes(header, 0)
   if (size < BATCH_HEADER_BYTES || position + size > fileBytes) return false
-  try {
-    checkBatch(await readAt(files, fd, position, size), 0)
-    return true
-  } catch (error) {
-    if (isFailure(error, 'ERR_CORRUPT_BATCH')) return false
-    throw error
-  }
+  return isValidBatch(await readAt(files, fd, position, size), 0)
 }
 
 async function readAt(files: Files, fd: number, position: number, size: number): Promise<Buffer> {

@@ -1,5 +1,6 @@
 // The file descriptors of all logs of a broker. Their number is limited, and the least recently used files are closed
-// first. Unused files are closed after a while, so idle partitions need no descriptors. While a file is being read or synced, it is pinned and stays open.
+// first. Unused files are closed after a while, so idle partitions need no descriptors.
+// While a file is being read or synced, it is pinned and stays open.
 // Syncs wait while too many files are pinned. So writing to a thousand partitions at once needs no more descriptors
 // than writing to a hundred.
 import assert from 'node:assert/strict'

@@ -83,13 +83,19 @@ function resume(files: Files, fd: number, segment: Segment, from: Offset): numbe
   return 0
 }
 
-function isSound(buffer: Buffer, at: number, expected: Offset, segment: Segment): boolean {
+/** Whether a whole batch with a valid checksum begins at `at`. */
+export function isValidBatch(buffer: Buffer, at: number): boolean {
   try {
     checkBatch(buffer, at)
+    return true
   } catch (error) {
     if (isFailure(error, 'ERR_CORRUPT_BATCH')) return false
     throw error
   }
+}
+
+function isSound(buffer: Buffer, at: number, expected: Offset, segment: Segment): boolean {
+  if (!isValidBatch(buffer, at)) return false
   const last = lastOffset(buffer, at)
   return baseOffset(buffer, at) >= expected && last >= baseOffset(buffer, at) && segment.offsetIndex.canHold(last)
 }
