@@ -53,25 +53,32 @@ export type Holdable = Pick<Slab, 'hold' | 'letGo'>
 
 /** Several slabs that are held separately and released together. */
 export class Holds {
-  #slabs: Holdable[] = []
+  /** The slab that was added last. Most objects of this class hold no other, and so need no array. */
+  #last: Holdable | null = null
+  #earlier: Holdable[] | null = null
 
   /** Takes a hold on the slab, unless the previous call added the same slab. Consecutive batches are mostly in the same
    *  slab. */
   add(slab: Holdable): void {
-    if (this.#slabs[this.#slabs.length - 1] === slab) return
+    if (this.#last === slab) return
     slab.hold()
-    this.#slabs.push(slab)
+    if (this.#last !== null) {
+      this.#earlier ??= []
+      this.#earlier.push(this.#last)
+    }
+    this.#last = slab
   }
 
   get isEmpty(): boolean {
-    return this.#slabs.length === 0
+    return this.#last === null
   }
 
   letGo(): void {
-    const slabs = this.#slabs
-    if (slabs.length === 0) return
-    this.#slabs = []
-    for (const slab of slabs) slab.letGo()
+    const last = this.#last
+    const earlier = this.#earlier
+    this.#last = this.#earlier = null
+    if (earlier !== null) for (const slab of earlier) slab.letGo()
+    last?.letGo()
   }
 }
 

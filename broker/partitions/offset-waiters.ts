@@ -9,53 +9,53 @@ export interface Waiter {
   done(errorCode: number): void
 }
 
+interface Entry {
+  readonly offset: Offset
+  readonly waiter: Waiter
+  previous: Entry | null
+  next: Entry | null
+}
+
+/** A linked list in ascending order of the offsets. It is usually empty or has one entry, and arrays would have to be
+ *  allocated and grown for each request. */
 export class OffsetWaiters {
-  /** The offsets that requests wait for, in ascending order. The request for each offset has the same index in
-   *  `#waiters`. */
-  #offsets: Offset[] = []
-  #waiters: Waiter[] = []
+  #first: Entry | null = null
+  #last: Entry | null = null
 
   get isEmpty(): boolean {
-    return this.#waiters.length === 0
+    return this.#first === null
   }
 
   /** Searches for the insertion point from the end, because requests usually arrive in the order of their offsets. Only
    *  a duplicate batch has an earlier offset. */
   add(offset: Offset, waiter: Waiter): void {
-    const offsets = this.#offsets
-    let at = offsets.length
-    while (at > 0 && (offsets[at - 1] as Offset) > offset) at--
-    if (at === offsets.length) {
-      offsets.push(offset)
-      this.#waiters.push(waiter)
-    } else {
-      offsets.splice(at, 0, offset)
-      this.#waiters.splice(at, 0, waiter)
-    }
+    let previous = this.#last
+    while (previous !== null && previous.offset > offset) previous = previous.previous
+    const entry = { offset, waiter, previous, next: previous === null ? this.#first : previous.next }
+    if (previous === null) this.#first = entry
+    else previous.next = entry
+    if (entry.next === null) this.#last = entry
+    else entry.next.previous = entry
   }
 
   /** Calls back all requests that wait for this offset or a lower one. */
   release(reached: Offset): void {
-    const offsets = this.#offsets
-    let count = 0
-    while (count < offsets.length && (offsets[count] as Offset) <= reached) count++
-    if (count > 0) this.#tell(count, ErrorCode.NONE)
+    this.#tell(reached, ErrorCode.NONE)
   }
 
   fail(errorCode: number): void {
-    this.#tell(this.#waiters.length, errorCode)
+    this.#tell(Number.POSITIVE_INFINITY, errorCode)
   }
 
-  /** Calls back the first `count` requests. A callback may add new waiters. */
-  #tell(count: number, errorCode: number): void {
-    let told = this.#waiters
-    if (count === told.length) {
-      this.#waiters = []
-      this.#offsets = []
-    } else {
-      told = told.splice(0, count)
-      this.#offsets.splice(0, count)
-    }
-    for (const waiter of told) waiter.done(errorCode)
+  /** The entries are removed before the first callback, because a callback may add or release waiters. */
+  #tell(upto: Offset, errorCode: number): void {
+    const first = this.#first
+    let kept = first
+    while (kept !== null && kept.offset <= upto) kept = kept.next
+    if (kept === first) return
+    this.#first = kept
+    if (kept === null) this.#last = null
+    else kept.previous = null
+    for (let entry = first; entry !== kept && entry !== null; entry = entry.next) entry.waiter.done(errorCode)
   }
 }

@@ -71,7 +71,7 @@ export class Partition {
   readonly consumers: PacedWaiters
   /** Waiting followers. They are woken after each append, and when the log start offset or the leadership changes. */
   readonly followers = new Waiters()
-  readonly #commitListeners = new Set<() => void>()
+  #commitListeners: Set<() => void> | null = null
 
   constructor(options: PartitionOptions) {
     this.topicPartition = options.log.topicPartition
@@ -346,12 +346,13 @@ export class Partition {
   }
 
   onHighWatermark(listener: () => void): () => void {
+    this.#commitListeners ??= new Set()
     this.#commitListeners.add(listener)
-    return () => this.#commitListeners.delete(listener)
+    return () => this.#commitListeners?.delete(listener)
   }
 
   toString(): string {
-    return `${this.topicPartition.topic}-${this.topicPartition.partition}`
+    return this.log.name
   }
 
   #step(input: Input): void {
@@ -381,7 +382,7 @@ export class Partition {
   }
 
   #tellCoordinator(): void {
-    for (const listener of this.#commitListeners) listener()
+    if (this.#commitListeners !== null) for (const listener of this.#commitListeners) listener()
   }
 
   #fail(errorCode: number): void {

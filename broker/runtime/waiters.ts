@@ -15,6 +15,8 @@ export interface Waiting {
 
 /** The waiters for one event. */
 export class Waiters {
+  /** An empty set is dropped. V8 replaces the table of a set after a few deletions. The old tables of a long-lived set
+   *  are freed only by a full collection, and until then they keep their requests alive. */
   #waiting: Set<Waiting> | null = null
 
   add(waiting: Waiting): void {
@@ -23,7 +25,7 @@ export class Waiters {
   }
 
   delete(waiting: Waiting): void {
-    this.#waiting?.delete(waiting)
+    if (this.#waiting?.delete(waiting) && this.#waiting.size === 0) this.#waiting = null
   }
 
   get size(): number {

@@ -5,10 +5,11 @@
 // than writing to a hundred.
 import assert from 'node:assert/strict'
 import type { Files, OpenMode } from './files.ts'
+import { IdleFiles, type Linked } from './idle-files.ts'
 import { Lane } from './lane.ts'
 
-/** One file that may be open. Only OpenFiles changes `fd`, `pins` and `usedIn`. */
-export interface OpenFile {
+/** One file that may be open. Only OpenFiles changes it, except for `path`. */
+export interface OpenFile extends Linked<OpenFile> {
   path: string
   fd: number
   pins: number
@@ -31,8 +32,7 @@ export class OpenFiles {
   /** The current limit on open files. The limit is lower than #limitMax for some time after the system has refused to
    *  open a file. */
   #limit: number
-  /** Open files that are not pinned, least recently used first. */
-  readonly #idle = new Set<OpenFile>()
+  readonly #idle = new IdleFiles<OpenFile>()
   /** Files to close when their last pin is released. */
   readonly #closing = new Set<OpenFile>()
   /** Descriptors of replaced files. They are closed when the last pin is released. */
@@ -73,7 +73,7 @@ export class OpenFiles {
       file.fd = this.#files.open(file.path, mode)
       this.#count++
       if (this.#limit < this.#limitMax) this.#limit++
-    } else this.#idle.delete(file)
+    }
     file.usedIn = this.#period
     if (file.pins === 0) this.#idle.add(file)
     return file.fd
@@ -150,7 +150,11 @@ export class OpenFiles {
   /** Closes the idle files that were not used since the previous search. */
   closeUnused(nowMs: number): void {
     if (nowMs - this.#periodBeganMs < UNUSED_MS) return
-    for (const file of this.#idle) if (file.usedIn !== this.#period) this.#evict(file)
+    for (let file = this.#idle.oldest; file !== null; ) {
+      const newer = file.newer ?? null
+      if (file.usedIn !== this.#period) this.#evict(file)
+      file = newer
+    }
     this.#period++
     this.#periodBeganMs = nowMs
   }
@@ -172,8 +176,8 @@ export class OpenFiles {
    *  allowed, because otherwise an append would have to be refused. */
   #makeRoom(limit: number): void {
     while (this.#count > limit) {
-      const [oldest] = this.#idle
-      if (!oldest) return
+      const { oldest } = this.#idle
+      if (oldest === null) return
       this.#evict(oldest)
     }
   }

@@ -69,6 +69,8 @@ export class Segment {
       fd: CLOSED,
       pins: 0,
       usedIn: 0,
+      older: null,
+      newer: null,
       onIdle: () => this.unloadIndexes()
     }
     this.sizeInBytes = o.sizeInBytes

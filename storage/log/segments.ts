@@ -6,10 +6,12 @@ import type { Segment } from './segment.ts'
 
 export class Segments {
   #sorted: Segment[]
+  #active: Segment
 
   constructor(sorted: Segment[]) {
     assert(sorted.length > 0)
     this.#sorted = sorted
+    this.#active = sorted.at(-1) as Segment
   }
 
   get count(): number {
@@ -21,7 +23,7 @@ export class Segments {
   }
 
   get active(): Segment {
-    return this.#sorted[this.#sorted.length - 1] as Segment
+    return this.#active
   }
 
   get sizeInBytes(): number {
@@ -58,12 +60,14 @@ export class Segments {
   add(segment: Segment): void {
     assert(segment.baseOffset > this.active.baseOffset)
     this.#sorted.push(segment)
+    this.#active = segment
   }
 
   /** Replaces the `count` segments that begin at `index`, and returns them. */
   replace(index: number, count: number, others: Segment[] = []): Segment[] {
     const removed = this.#sorted.splice(index, count, ...others)
     assert(this.#sorted.length > 0)
+    this.#active = this.#sorted.at(-1) as Segment
     return removed
   }
 }

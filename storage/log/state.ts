@@ -91,12 +91,11 @@ export class LogState {
         clock: o.clock,
         policy: o.policy,
         isUrgent: o.isUrgent ?? false,
-        directory: () => this.directory,
-        journal: () => this.options.journal,
+        log: this,
         name: () => partitionName(o.topicPartition),
-        flushMessages: () => this.config.flushMessages,
-        flushMs: () => this.config.flushMs,
-        ...events
+        onPublished: events.onPublished,
+        onAccepted: events.onAccepted,
+        onFailed: events.onFailed
       },
       recovered.endOffset,
       { make: o.make ?? null, recovered: recovered.unsynced }

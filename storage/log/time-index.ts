@@ -2,6 +2,7 @@
 // contains the largest timestamp up to that point of the segment, and the last offset of the batch with this timestamp.
 // Timestamps increase strictly. When the segment gets no more batches, or the log is closed, the segment's largest
 // timestamp is added as the last entry.
+import { putInt64 } from '../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import { IndexFile } from './index-file.ts'
@@ -62,7 +63,7 @@ export class TimeIndex extends IndexFile {
   append(timestamp: TimestampMs, offset: Offset): void {
     if (timestamp <= this.last().timestamp) return
     const at = this.push()
-    this.bytes.writeBigInt64BE(BigInt(timestamp), at)
+    putInt64(this.bytes, timestamp, at)
     this.bytes.writeInt32BE(offset - this.baseOffset, at + 8)
   }
 

@@ -1,4 +1,5 @@
-// The batches of a log that have their offsets but are not written yet.
+// The batches of a log that have their offsets but are not written yet. An empty queue refers to no other object. With
+// many partitions, each object that an append touches is a miss in the processor's cache, unless the object is new.
 import assert from 'node:assert/strict'
 import { Holds, memoryPool } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -12,40 +13,49 @@ export interface Run {
   sizeInBytes: number
   /** The offset after the last record. */
   end: Offset
+  /** Prevents the memory of the batches from being reused before they are written. */
+  readonly holds: Holds
+  next: Run | null
 }
 
 export class WriteQueue {
-  #runs: Run[] = []
-  /** Prevents the memory of queued batches from being reused before they are written. */
-  readonly #holds = new Holds()
+  #first: Run | null = null
+  #last: Run | null = null
 
-  get first(): Run | undefined {
-    return this.#runs[0]
+  get first(): Run | null {
+    return this.#first
   }
 
   get isEmpty(): boolean {
-    return this.#runs.length === 0
+    return this.#first === null
   }
 
   add(segment: Segment, position: number, batch: Buffer, end: Offset): void {
-    const last = this.#runs.at(-1)
-    if (last && last.segment === segment) {
-      assert.equal(last.position + last.sizeInBytes, position)
-      last.buffers.push(batch)
-      last.sizeInBytes += batch.length
-      last.end = end
-    } else this.#runs.push({ segment, position, buffers: [batch], sizeInBytes: batch.length, end })
-    memoryPool.hold(batch, this.#holds)
+    let run = this.#last
+    if (run?.segment === segment) {
+      assert(run.position + run.sizeInBytes === position)
+      run.buffers.push(batch)
+      run.sizeInBytes += batch.length
+      run.end = end
+    } else {
+      run = { segment, position, buffers: [batch], sizeInBytes: batch.length, end, holds: new Holds(), next: null }
+      if (this.#last === null) this.#first = run
+      else this.#last.next = run
+      this.#last = run
+    }
+    memoryPool.hold(batch, run.holds)
   }
 
-  /** Removes the first run, which has been written. */
+  /** Removes the first run, if there is one. */
   shift(): void {
-    this.#runs.shift()
-    if (this.#runs.length === 0) this.#holds.letGo()
+    const run = this.#first
+    if (run === null) return
+    this.#first = run.next
+    if (run.next === null) this.#last = null
+    run.holds.letGo()
   }
 
   clear(): void {
-    this.#runs = []
-    this.#holds.letGo()
+    while (this.#first !== null) this.shift()
   }
 }

@@ -29,13 +29,14 @@ export interface WriterOptions {
   readonly policy: FlushPolicy
   /** True if syncs of this log run before those of other logs (metadata log). */
   readonly isUrgent: boolean
-  readonly directory: () => string
-  /** The journal of the log directory, if the log uses it, and the name of the log in it. */
-  readonly journal: () => Journal | undefined
+  /** The parts of the log's state that can change: with a move to another directory, or with the topic's settings. */
+  readonly log: {
+    readonly directory: string
+    readonly options: { readonly journal?: Journal | undefined }
+    readonly config: { readonly flushMessages: number; readonly flushMs: number }
+  }
+  /** The name of the log in the journal. */
   readonly name: () => string
-  /** Current values of flush.messages and flush.ms. */
-  readonly flushMessages: () => number
-  readonly flushMs: () => number
   readonly onPublished: (end: Offset) => void
   /** Called when more appends can be acknowledged with acks=1. */
   readonly onAccepted: (end: Offset) => void

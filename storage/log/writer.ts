@@ -174,7 +174,7 @@ export class LogWriter {
       return
     }
     try {
-      for (let run = this.#queue.first; run !== undefined; run = this.#queue.first) {
+      for (let run = this.#queue.first; run !== null; run = this.#queue.first) {
         this.#writeRun(run)
         this.#queue.shift()
       }
@@ -200,7 +200,7 @@ export class LogWriter {
     const { openFiles } = this.#o
     const fd = openFiles.use(segment.file)
     this.#dirty.add(segment)
-    assert.equal(segment.writtenBytes, run.position)
+    assert(segment.writtenBytes === run.position)
     this.#o.files.writev(fd, run.buffers, run.position)
     segment.writtenBytes += run.sizeInBytes
     this.#feed ??= this.#newFeed()
@@ -208,7 +208,7 @@ export class LogWriter {
   }
 
   #newFeed(): Feed | null {
-    const journal = this.#o.journal()
+    const journal = this.#o.log.options.journal
     if (journal === undefined) return null
     return new Feed(journal, this.#o.name(), {
       onCommitted: end => this.#synced(end),
@@ -219,7 +219,7 @@ export class LogWriter {
   }
 
   #afterWrite(): void {
-    const isDue = this.#writtenEnd - this.#durableEnd >= this.#o.flushMessages()
+    const isDue = this.#writtenEnd - this.#durableEnd >= this.#o.log.config.flushMessages
     if (this.#o.policy === 'group-commit' || isDue) this.#wantedEnd = this.#writtenEnd
     else this.#armFlushTimer()
     if (!isDue) this.#accept(this.#writtenEnd)
@@ -230,7 +230,7 @@ export class LogWriter {
   }
 
   #armFlushTimer(): void {
-    const ms = this.#o.flushMs()
+    const ms = this.#o.log.config.flushMs
     if (this.#flushTimer || ms === Number.POSITIVE_INFINITY) return
     this.#flushTimer = this.#o.clock.after(ms, () => {
       this.#flushTimer = null
@@ -286,10 +286,10 @@ export class LogWriter {
     this.#waiters.roundBegan()
     this.#feed?.segmentSyncBegan()
     this.#syncingEnd = this.#writtenEnd
-    const directory = this.#isDirectoryDirty ? this.#o.directory() : null
+    const directory = this.#isDirectoryDirty ? this.#o.log.directory : null
     this.#isDirectoryDirty = false
     this.#syncs.start(this.#dirty, directory)
-    this.#dirty.clear()
+    this.#dirty = new Set()
   }
 
   #segmentsSynced(): void {
