@@ -30,6 +30,7 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string' },
     rounds: { type: 'string' },
     warm: { type: 'string' },
+    'warm-memory': { type: 'string', default: '0' },
     quick: { type: 'boolean', default: false },
     only: { type: 'string' },
     set: { type: 'string', multiple: true, default: [] },
@@ -56,6 +57,8 @@ npm run bench -- cluster [options]      measure three brokers; see cluster --hel
   --floor               also measure processes that only move the bytes, to show the limit of the machine
   --seconds N --rounds N --warm N   seconds per round, rounds, and warm-up seconds for each row (3, 3, 1);
                         brokers with a JIT compiler warm up longer
+  --warm-memory GB      before each round, write and delete a file of this size: for virtual machines on which
+                        memory that was not used recently is slow
   --quick               1 round of 1 second, and less data
   --set KEY=VALUE       a setting of moldau; may be repeated
   --directory DIR       the directory for the brokers' data during the run
@@ -143,9 +146,12 @@ const options: RunOptions = {
   oldBytes: Number(values['old-gb'] ?? (values.quick ? 0.25 : 2)) * 1e9,
   crashBytes: Number(values['crash-gb'] ?? (values.quick ? 0.5 : 10)) * 1e9,
   idleSeconds: Number(values.idle ?? (values.quick ? 2 : 10)),
+  warmMemoryBytes: Number(values['warm-memory']) * 1e9,
   directory: place.directory,
   progress
 }
+
+if (!(options.warmMemoryBytes >= 0)) failWith(`--warm-memory takes a number of gigabytes, not ${values['warm-memory']}`)
 
 async function run(rows: readonly Row[], subjects: readonly Subject[]): Promise<void> {
   const results: RowResult[] = []

@@ -25,6 +25,7 @@ async function measure(scene: LifeScene, brokers: number, shape: ProduceShape) {
     pipe.close()
     const stage = await setUpProduce({ bootstrap, pids: [], isFloor: false, configs: {}, oldBytes: 0 }, shape)
     await stage.measure(SECONDS)
+    scene.warmMemory()
     const before = process.cpuUsage()
     const outcome = await stage.measure(SECONDS)
     const { user, system } = process.cpuUsage(before)

@@ -9,6 +9,7 @@ import { Histogram } from './histogram.ts'
 import { freshDirectory, type Launch, livesOf } from './launch.ts'
 import { ALIASES, ROWS } from './rows.ts'
 import { lookAtTurns, turnMs } from './turns.ts'
+import { warmMemory } from './warm-memory.ts'
 import { CannotRun, type Measured, type Row, type Scene, type Stage } from './workload.ts'
 
 /** The data for a row that starts and ends brokers. It has to be plain data, because it is sent to another process. */
@@ -17,6 +18,7 @@ export interface LifeOrder {
   readonly directory: string
   readonly idleSeconds: number
   readonly crashBytes: number
+  readonly warmMemoryBytes: number
 }
 
 export type Order =
@@ -75,7 +77,8 @@ async function measured(seconds: number): Promise<Measured> {
   }
 }
 
-async function lived(name: string, { launch, directory, idleSeconds, crashBytes }: LifeOrder): Promise<Measured> {
+async function lived(name: string, order: LifeOrder): Promise<Measured> {
+  const { launch, directory, idleSeconds, crashBytes } = order
   const { live } = rowOf(name)
   if (live === undefined) throw new Error(`${name} is not a row that starts and ends brokers`)
   const { latency: _, ...outcome } = await live({
@@ -83,6 +86,7 @@ async function lived(name: string, { launch, directory, idleSeconds, crashBytes 
     freePort,
     idleSeconds,
     crashBytes,
+    warmMemory: () => warmMemory(directory, order.warmMemoryBytes),
     freshDirectory: () => freshDirectory(directory),
     progress: text => tell({ answer: 'progress', text })
   })

@@ -6,6 +6,7 @@ import { Loader } from './loader.ts'
 import type { RowResult } from './report.ts'
 import type { Subject } from './subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
+import { warmMemory } from './warm-memory.ts'
 import { CannotRun, type Measured, type Row, type Scene } from './workload.ts'
 
 export interface RunOptions {
@@ -17,6 +18,8 @@ export interface RunOptions {
   readonly oldBytes: number
   readonly crashBytes: number
   readonly idleSeconds: number
+  /** Size of the file that is written and deleted before each round (warm-memory.ts). */
+  readonly warmMemoryBytes: number
   /** The directory for the data of the brokers. */
   readonly directory: string
   readonly progress: (text: string) => void
@@ -38,11 +41,11 @@ const warmed = new Set<Subject>()
 function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | string {
   const { launch } = subject
   if (launch === null) return subject.isFloor ? '' : NOT_STARTED
-  const { directory, idleSeconds, crashBytes } = options
+  const { directory, idleSeconds, crashBytes, warmMemoryBytes } = options
   const loader = new Loader(text => options.progress(`${row.name}: ${subject.name}: ${text}`))
   return {
     subject,
-    measure: () => loader.live(row.name, { launch, directory, idleSeconds, crashBytes }),
+    measure: () => loader.live(row.name, { launch, directory, idleSeconds, crashBytes, warmMemoryBytes }),
     close: () => loader.close(),
     kill: () => loader.kill()
   }
@@ -64,7 +67,10 @@ async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promis
     if (row.isWarm !== true) await loader.measure(options.warmSeconds * factor)
     return {
       subject,
-      measure: seconds => loader.measure(seconds),
+      measure: seconds => {
+        warmMemory(options.directory, options.warmMemoryBytes)
+        return loader.measure(seconds)
+      },
       close: () => loader.close(),
       kill: () => loader.kill()
     }

@@ -75,6 +75,8 @@ export interface LifeScene {
   readonly lives: Lives
   freshDirectory(): string
   freePort(): Promise<number>
+  /** Applies --warm-memory. */
+  warmMemory(): void
   readonly idleSeconds: number
   /** Size of the log in the row that measures a start after a crash. */
   readonly crashBytes: number
