@@ -10,6 +10,7 @@ import type { ParentLink } from './http/parent.ts'
 import type { AddRoutes } from './http/server.ts'
 import { hostGateway } from './net/host-gateway.ts'
 import { keepingAlive, systemClock } from './runtime/clock.ts'
+import { keepHeapHeadroom } from './runtime/heap-headroom.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
 import { onEndSignals } from './runtime/signals.ts'
@@ -79,6 +80,7 @@ async function runBroker(
   { config, logger, readyLines, ended, end }: Starting,
   { addRoutes = () => false, parent }: StartOptions
 ): Promise<void> {
+  keepHeapHeadroom()
   const turns = new LoopTurns()
   turns.start()
   const { startBroker } = await import('./broker.ts')

@@ -1,0 +1,45 @@
+import { execFileSync } from 'node:child_process'
+import { test } from 'tap'
+import { growthPercent } from '../../../broker/runtime/heap-headroom.ts'
+
+const MIB = 1024 * 1024
+
+test('a small heap may grow by 80 MiB, and a large one may double', async t => {
+  t.same(
+    [0, 10, 20, 30, 50, 80, 4000].map(mebibytes => growthPercent(mebibytes * MIB)),
+    [500, 500, 400, 300, 200, 100, 100]
+  )
+})
+
+/** Counts the full collections of a process whose live objects grow from about 20 MB by another 32 MB. The process
+ *  begins with the lowest growth that V8 chooses by itself. */
+function fullCollections(prelude: string, flags: readonly string[] = []): number {
+  const source = `
+    import { setFlagsFromString } from 'node:v8'
+    import { keepHeapHeadroom } from '${new URL('../../../broker/runtime/heap-headroom.js', import.meta.url)}'
+    const turn = () => new Promise(setImmediate)
+    const megabyte = () => Array.from({ length: 125 }, () => new Array(1000).fill(0))
+    setFlagsFromString('--heap-growing-percent=10')
+    ${prelude}
+    globalThis.live = Array.from({ length: 16 }, megabyte)
+    for (let n = 0; n < 3; n++) gc(), await turn(), await turn()
+    for (let n = 0; n < 32; n++) live.push(megabyte()), await turn()`
+  const args = [
+    '--trace-gc',
+    '--expose-gc',
+    '--max-semi-space-size=4',
+    ...flags,
+    '--input-type=module',
+    '--eval',
+    source
+  ]
+  const output = execFileSync(process.execPath, args, { env: { ...process.env, NODE_OPTIONS: '' }, encoding: 'utf8' })
+  // "testing" is the reason that V8 prints for a call of gc().
+  return output.slice(output.lastIndexOf('testing')).split('Mark-Compact').length - 1
+}
+
+test('growth within the headroom causes no full collection, unless the command line sets the growth', async t => {
+  t.ok(fullCollections('') > 0)
+  t.equal(fullCollections('keepHeapHeadroom()'), 0)
+  t.ok(fullCollections('keepHeapHeadroom()', ['--heap-growing-percent=10']) > 0)
+})
