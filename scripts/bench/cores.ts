@@ -9,9 +9,24 @@ import { Pipe } from './pipe.ts'
 import { in64k, type ProduceShape, setUpProduce, single } from './produce.ts'
 import type { LifeScene, Outcome, Row } from './workload.ts'
 
-const SECONDS = 2
+/** Long enough to compile the code: two brokers compile twice as much as one, and have no free core for it. */
+const WARM_SECONDS = 4
+const SLICE_SECONDS = 0.5
+const SLICES = 5
 
-async function measure(scene: LifeScene, brokers: number, shape: ProduceShape) {
+interface Slice {
+  readonly outcome: Outcome
+  readonly rate: number
+  readonly loadCores: number
+}
+
+/** Starts the brokers, warms them up, and calls `use` with a function that measures one slice. */
+async function withBrokers<T>(
+  scene: LifeScene,
+  brokers: number,
+  shape: ProduceShape,
+  use: (slice: () => Promise<Slice>) => Promise<T>
+): Promise<T> {
   const port = await scene.freePort()
   const own = [`moldau.brokers=${brokers}`, 'moldau.log.flush.policy=page-cache']
   const life = await scene.lives.launch(join(scene.freshDirectory(), 'data'), port, own)
@@ -24,24 +39,39 @@ async function measure(scene: LifeScene, brokers: number, shape: ProduceShape) {
     )
     pipe.close()
     const stage = await setUpProduce({ bootstrap, pids: [], isFloor: false, configs: {}, oldBytes: 0 }, shape)
-    await stage.measure(SECONDS)
-    scene.warmMemory()
-    const before = process.cpuUsage()
-    const outcome = await stage.measure(SECONDS)
-    const { user, system } = process.cpuUsage(before)
+    await stage.measure(WARM_SECONDS)
+    const result = await use(async () => {
+      scene.warmMemory()
+      const before = process.cpuUsage()
+      const outcome = await stage.measure(SLICE_SECONDS)
+      const { user, system } = process.cpuUsage(before)
+      return { outcome, rate: outcome.records / outcome.seconds, loadCores: (user + system) / 1e6 / outcome.seconds }
+    })
     await stage.close()
-    return { outcome, rate: outcome.records / outcome.seconds, loadCores: (user + system) / 1e6 / outcome.seconds }
+    return result
   } finally {
     await life.end('SIGTERM')
   }
+}
+
+/** Measures both in turn, so that a slow phase of the machine affects both. Returns the pair with the median ratio. */
+async function medianPair(one: () => Promise<Slice>, all: () => Promise<Slice>) {
+  const pairs: { one: Slice; all: Slice }[] = []
+  for (let n = 0; n < SLICES; n++) {
+    pairs.push(n % 2 === 0 ? { one: await one(), all: await all() } : { all: await all(), one: await one() })
+  }
+  pairs.sort((a, b) => a.all.rate / a.one.rate - b.all.rate / b.one.rate)
+  return pairs[SLICES >> 1] as { one: Slice; all: Slice }
 }
 
 async function compare(scene: LifeScene, shape: ProduceShape): Promise<Outcome> {
   await prepareCompression()
   const cores = usableCores()
   const spread = { ...shape, partitions: 2 * cores }
-  const one = await measure(scene, 1, spread)
-  const all = await measure(scene, cores, spread)
+  // The brokers with ports in a row start first, so that the single broker cannot take one of those ports.
+  const { one, all } = await withBrokers(scene, cores, spread, sliceOfAll =>
+    withBrokers(scene, 1, spread, sliceOfOne => medianPair(sliceOfOne, sliceOfAll))
+  )
   const { loadCores } = all
   const byOne = all.rate / one.rate
   return {
