@@ -88,6 +88,9 @@ const settings = [
   'moldau.log.level=warn'
 ]
 process.argv = [process.argv0, join(bin, 'moldau.cjs'), 'start', ...settings.flatMap(each => ['--set', each])]
+// Keeps the broker from changing this flag (broker/runtime/heap-headroom.ts). V8 accepts compiled code only in a process
+// with the same flags.
+process.execArgv.push('--heap-growing-percent=0')
 const ready = new Promise<string>(found => {
   process.stdout.write = ((text: string) => {
     const address = /ready on \S+?:(\d+)/.exec(text)

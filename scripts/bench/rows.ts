@@ -102,7 +102,12 @@ const VARIANTS: readonly Row[] = [
     aside
   ),
   ...(['gzip', 'snappy', 'lz4', 'zstd'] as const).map(codec =>
-    produceRow(`produce-${codec}`, `as produce-1p, batches compressed with ${codec}`, { ...in64k, codec }, aside)
+    produceRow(
+      `produce-${codec}`,
+      `as produce-1p, batches compressed with ${codec}`,
+      { ...in64k, codec },
+      { group: 'variants' }
+    )
   ),
   produceRow(
     'idempotent-synced',

@@ -123,6 +123,7 @@ test('an error from the real disk includes its cause', async t => {
   await t.rejects(files.fdatasync(99_999, true), { code: 'ERR_STORAGE' })
   await t.rejects(files.read(99_999, Buffer.alloc(1), 0), { code: 'ERR_STORAGE' })
   t.throws(() => files.writev(99_999, [bytes('x')], 0), { code: 'ERR_STORAGE' })
+  t.doesNotThrow(() => files.close(99_999, true), 'a failed close is ignored')
   t.throws(() => files.ftruncate(99_999, 0), { code: 'ERR_STORAGE' })
   await t.rejects(files.readdir(path.join(root, 'file')), { code: 'ERR_STORAGE' })
 })

@@ -1,0 +1,19 @@
+// A start silently falls back to the separate modules if V8 rejects the compiled code, and then takes twice as long.
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { test } from 'tap'
+import { UNHOOKED } from '../process/broker-process.ts'
+
+const READER = `
+  const bytes = fs.readFileSync(process.argv[1])
+  const end = 8 + bytes.readUInt32LE(0)
+  new vm.Script(bytes.toString('utf8', end), { cachedData: bytes.subarray(8, end) }).cachedDataRejected`
+
+test('a new process accepts the compiled code that the build writes', async t => {
+  const file = join(t.testdir(), 'whole.cache')
+  const node = (...args: string[]): string =>
+    execFileSync(UNHOOKED[0], [...UNHOOKED.slice(1), ...args], { encoding: 'utf8' })
+  node(fileURLToPath(new URL('../../scripts/code-cache.js', import.meta.url)), file)
+  t.equal(node('--print', READER, file).trim(), 'false')
+})
