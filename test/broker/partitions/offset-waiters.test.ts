@@ -1,3 +1,4 @@
+// Compares the linked list of waiting requests with a sorted array.
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'

@@ -1,3 +1,4 @@
+// The growth that is chosen for a heap, and its effect on V8's full collections in a separate process.
 import { execFileSync } from 'node:child_process'
 import { test } from 'tap'
 import { growthPercent } from '../../../broker/runtime/heap-headroom.ts'
