@@ -6,12 +6,10 @@ import type { Segment } from './segment.ts'
 
 export class Segments {
   #sorted: Segment[]
-  #active: Segment
 
   constructor(sorted: Segment[]) {
     assert(sorted.length > 0)
     this.#sorted = sorted
-    this.#active = sorted.at(-1) as Segment
   }
 
   get count(): number {
@@ -23,7 +21,7 @@ export class Segments {
   }
 
   get active(): Segment {
-    return this.#active
+    return this.#sorted[this.#sorted.length - 1] as Segment
   }
 
   get sizeInBytes(): number {
@@ -60,14 +58,12 @@ export class Segments {
   add(segment: Segment): void {
     assert(segment.baseOffset > this.active.baseOffset)
     this.#sorted.push(segment)
-    this.#active = segment
   }
 
   /** Replaces the `count` segments that begin at `index`, and returns them. */
   replace(index: number, count: number, others: Segment[] = []): Segment[] {
     const removed = this.#sorted.splice(index, count, ...others)
     assert(this.#sorted.length > 0)
-    this.#active = this.#sorted.at(-1) as Segment
     return removed
   }
 }

@@ -93,9 +93,7 @@ export class LogState {
         isUrgent: o.isUrgent ?? false,
         log: this,
         name: () => partitionName(o.topicPartition),
-        onPublished: events.onPublished,
-        onAccepted: events.onAccepted,
-        onFailed: events.onFailed
+        ...events
       },
       recovered.endOffset,
       { make: o.make ?? null, recovered: recovered.unsynced }

@@ -289,6 +289,7 @@ export class LogWriter {
     const directory = this.#isDirectoryDirty ? this.#o.log.directory : null
     this.#isDirectoryDirty = false
     this.#syncs.start(this.#dirty, directory)
+    // `clear` would allocate the new table in the old generation, where only a full collection frees it.
     this.#dirty = new Set()
   }
 
