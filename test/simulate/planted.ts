@@ -63,7 +63,8 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: 'acknowledge before the sync',
-    expected: ['enough-copies'],
+    // The metadata log has the same writer, and commits before any topic does.
+    expected: ['voter-majority', 'enough-copies'],
     changes: one(
       'storage/log/writer.js',
       'if (this.#wantedEnd < this.#writtenEnd)\n            this.#publish',
@@ -76,9 +77,8 @@ export const PLANTS: readonly Plant[] = [
     changes: one('storage/journal/journal.js', 'file.sync().then(', 'Promise.resolve().then(')
   },
   {
-    // A log that has lost synced records is refused as corrupt, so the cluster may also just fail to recover.
     name: 'a file of the journal is reused before its logs have synced their segments',
-    expected: ['enough-copies', 'complete-leader', 'kept-prefix', 'progress'],
+    expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
     changes: one('storage/journal/journal.js', 'source.syncSegments())));', 'Promise.resolve())));'),
     kinds: ['power-loss', 'power-loss-all', 'torn-write']
   },
@@ -206,7 +206,8 @@ export const PLANTS: readonly Plant[] = [
       'replication/quorum/state.js',
       'isFresh: stored === null && !isFormatted && mayHaveVoted',
       'isFresh: false'
-    )
+    ),
+    kinds: ['wipe', 'isolate', 'cut', 'pause']
   },
   {
     name: 'acknowledge a batch after the write',

@@ -42,6 +42,8 @@ export interface SearchOptions {
   readonly faults?: readonly Fault[]
 }
 
+/** A search gives up after this many seeds that violate only unexpected invariants. */
+const MOST_OTHERS = 20
 const FOLDERS = ['broker', 'clients', 'protocol', 'replication', 'storage', 'node_modules']
 
 /** The folder with the compiled program, which also contains this file. */
@@ -76,7 +78,9 @@ export function placeOf(name: string, { file, find }: Plant['changes'][number], 
   return text
 }
 
-/** Runs the copy that contains the bug, one seed after the other. */
+/** Runs the copy that contains the bug, one seed after the other, until an expected invariant is violated. A run ends at
+ *  its first violation, so another invariant can hide the expected one. The first such violation is the result only if
+ *  no later seed violates an expected invariant. */
 export async function search(plant: Plant, tree: string, o: SearchOptions): Promise<Caught> {
   const load = (file: string): Promise<unknown> => import(pathToFileURL(path.join(tree, file)).href)
   const { simulate } = (await load('clients/simulate/run.js')) as typeof import('../../clients/simulate/run.ts')
@@ -84,13 +88,16 @@ export async function search(plant: Plant, tree: string, o: SearchOptions): Prom
     'clients/simulate/faults.js'
   )) as typeof import('../../clients/simulate/faults.ts')
   const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
-  for (let seed = o.firstSeed; seed < o.firstSeed + o.seeds; seed++) {
+  const others: Caught[] = []
+  for (let seed = o.firstSeed; seed < o.firstSeed + o.seeds && others.length < MOST_OTHERS; seed++) {
     const { violation } = await simulate({ brokers: 3, everyMs: 8000, ...plant.layout, ...o, seed, kinds, clients })
     if (violation === null) continue
     const seeds = seed - o.firstSeed + 1
-    return { plant: plant.name, seeds, invariant: violation.invariant, message: violation.message }
+    const caught = { plant: plant.name, seeds, invariant: violation.invariant, message: violation.message }
+    if (plant.expected.includes(caught.invariant)) return caught
+    others.push(caught)
   }
-  return { plant: plant.name, seeds: null, invariant: null, message: '' }
+  return others[0] ?? { plant: plant.name, seeds: null, invariant: null, message: '' }
 }
 
 /** Says whether the bug was found by one of the expected violations. */
