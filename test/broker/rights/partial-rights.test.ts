@@ -21,12 +21,6 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
-import {
-  CONSUMER_OFFSETS,
-  METADATA_TOPIC,
-  SHARE_GROUP_STATE,
-  TRANSACTION_STATE
-} from '../../../replication/controller/topic-names.ts'
 import { until } from '../broker-fixture.ts'
 import { securedCluster } from './fixture.ts'
 import type { Need } from './sample.ts'
@@ -110,11 +104,12 @@ test('lists, cursors and counts in responses omit resources that the user may no
   await addAcls(admin, [aclOf('DESCRIBE CLUSTER')])
   responses.push(await alice.send(describeCluster, 2, { includeMeasures: true }))
   responses.push(await alice.send(describeCluster, 2, { includePlacement: true }))
-  // Internal topics are matched by their whole names: a random cluster or topic id can contain their prefix `__`.
-  const denied = ['hidden', ids.hidden, CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE, METADATA_TOPIC]
-  for (const text of responses.map(each => JSON.stringify(each))) {
+  // The random ids that the user may see are removed, because they can contain `__`, the prefix of internal topics.
+  const { clusterId } = await admin.send(describeCluster, 2, {})
+  for (const response of responses) {
+    const text = JSON.stringify(response).replaceAll(clusterId, '').replaceAll(ids.open, '')
     t.match(text, /"open"/)
-    t.notMatch(text, new RegExp(denied.join('|')))
+    t.notMatch(text, new RegExp(`hidden|__|${ids.hidden}`))
   }
 })
 
