@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setCrc } from '../../protocol/records/batch.ts'
+import { positionsIn } from '../../storage/log/scan.ts'
 import { callOf, javaSettings, lines, noTools, produce } from './java-tools.ts'
 import { end } from './process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
@@ -95,10 +96,20 @@ async function checkQuorum(target: Target, tools: Tools, checks: Checks): Promis
 }
 
 /** Runs the tool that compares all replicas from their beginning. The tool does not end by itself, so it is stopped as
- *  soon as its output matches `said`. */
+ *  soon as its output matches `said`.
+ *
+ *  The tool's first round of fetches can omit a replica, with Apache Kafka too: the fetcher threads add their responses
+ *  to one HashMap without a lock, and the first additions race to allocate its table (ReplicaVerificationTool.java,
+ *  ReplicaBuffer). A fetch size of 1 byte limits each round to one batch, so all later batches are compared in full. */
 async function compareReplicas(target: Target, topic: string, tools: Tools, said: RegExp): Promise<string> {
   const args = ['--broker-list', target.bootstrap, '--topics-include', topic, '--time', '-2']
-  const tool = tools.launch('kafka-replica-verification', [...args, '--report-interval-ms', '1000'])
+  const tool = tools.launch('kafka-replica-verification', [
+    ...args,
+    '--fetch-size',
+    '1',
+    '--report-interval-ms',
+    '1000'
+  ])
   let text = ''
   for (const stream of [tool.stdout, tool.stderr]) {
     stream?.setEncoding('utf8').on('data', (chunk: string) => {
@@ -143,29 +154,29 @@ async function checkReplicas(target: Target, topic: string, tools: Tools, checks
     async () => {
       const other = `${topic}-differs`
       await callOf(target, tools)('kafka-topics', `--create --topic ${other} --replica-assignment 1:2:3`)
-      await produce(target, tools, other, 10)
+      // Two producers, so that the last batch is not in the tool's first round.
+      await produce(target, tools, other, 5)
+      await produce(target, tools, other, 5)
       assert.doesNotMatch(await compareReplicas(target, other, tools, /max lag is 0 .* at offset 10 /), DIFFERS)
       await third.kill()
-      alter(join(third.dataDirectory, `${other}-0`, '00000000000000000000.log'))
+      alterLastBatch(join(third.dataDirectory, `${other}-0`, '00000000000000000000.log'))
       await third.start()
       const inSync = async () => (await describeTopic(target, other, tools))[0]?.isr.length === 3 || undefined
       await until('node 3 is in sync', 30_000, inSync)
-      assert.match(
-        await compareReplicas(target, other, tools, DIFFERS),
-        /has unmatched checksum at offset \d+; replica/
-      )
+      assert.match(await compareReplicas(target, other, tools, DIFFERS), /has unmatched checksum at offset 9; replica/)
       await callOf(target, tools)('kafka-topics', `--delete --topic ${other}`)
     },
     { limitMs: 120_000 }
   )
 }
 
-/** Changes a value in the first batch, and corrects the checksum. So only a comparison of the replicas can find the
+/** Changes a value in the last batch, and corrects the checksum. So only a comparison of the replicas can find the
  *  change. */
-function alter(file: string): void {
+function alterLastBatch(file: string): void {
   const bytes = readFileSync(file)
-  bytes.write('VALUE', bytes.indexOf('value'))
-  setCrc(bytes, 0)
+  const last = Math.max(...positionsIn(bytes))
+  bytes.write('VALUE', bytes.indexOf('value', last))
+  setCrc(bytes, last)
   writeFileSync(file, bytes)
 }
 
