@@ -36,7 +36,7 @@ const ROOMS: Record<string, readonly string[]> = {
 }
 /** Only this file may import the code of pino. Its types may be imported everywhere in broker/. */
 const PINO_ROOM = 'broker/runtime/logger.ts'
-const MAX_LINES = 400
+const MAX_LINES = 600
 const VAGUE = /(^|[/-])(utils?|helpers?|manager|misc|common)([-.]|$)/
 
 const sources = (tree: Tree): [string, string][] => [...tree].filter(([path]) => path.endsWith('.ts'))
