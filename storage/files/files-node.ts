@@ -282,13 +282,17 @@ export class NodeFiles implements Files {
   }
 
   async #syncDirectory(directory: string): Promise<void> {
-    const fd = this.open(directory, 'read')
+    // Windows flushes only what was opened for writing. Unix does not open a directory for writing.
+    const flags = process.platform === 'win32' ? FLAGS.write : FLAGS.read
     try {
-      await attempt('sync', directory, fsync(fd))
-    } finally {
-      // Closing a directory is cheap, so it needs no thread.
-      this.#paths.delete(fd)
-      fs.closeSync(fd)
+      const fd = this.#opening(() => fs.openSync(directory, flags))
+      try {
+        await fsync(fd)
+      } finally {
+        fs.closeSync(fd) // Closing a directory is cheap, so it needs no thread.
+      }
+    } catch (error) {
+      if (!lacksDirectorySync(error)) throw storageFailure('sync', directory, error)
     }
   }
 
@@ -344,6 +348,14 @@ async function attempt<T>(operation: string, file: string, result: Promise<T>): 
 function isShortage(error: unknown): boolean {
   const { code } = error as { code?: string }
   return code === 'EMFILE' || code === 'ENFILE'
+}
+
+/** True if the file system cannot sync directories at all, as with network shares and the shared folders of virtual
+ *  machines. Its renames are then as durable as it makes them by itself. */
+function lacksDirectorySync(error: unknown): boolean {
+  const { code = '' } = error as { code?: string }
+  if (code === 'EINVAL' || code === 'ENOTSUP' || code === 'ENOSYS') return true
+  return process.platform === 'win32' && ['EPERM', 'EACCES', 'EISDIR', 'EBADF', 'EBUSY'].includes(code)
 }
 
 function isMissing(error: unknown): boolean {
