@@ -16,6 +16,7 @@ import { Dispatch } from './handlers/dispatch.ts'
 import type { Handler } from './handlers/handler.ts'
 import { HANDLERS } from './handlers/index.ts'
 import type { Services } from './handlers/services.ts'
+import { type Limits, limitsOf } from './limits/limits.ts'
 import { storeBrokerEpoch } from './membership/broker-epoch.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 import type { Listeners } from './net/listener.ts'
@@ -64,6 +65,7 @@ export interface Outside {
   /** One line that says what the starting broker is waiting for; null if it is not waiting. */
   readonly waitingFor: string | null
   readonly memory: MemoryBudget
+  readonly limits: Limits
   readonly security: Security
   /** The sockets with their actual ports. */
   readonly listeners: readonly BoundListener[]
@@ -98,7 +100,8 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   }
   const security = new Security(given)
   const firstUsers = await parseFirstUsers([given.config.get('moldau.first.users') ?? ''], 'moldau.first.users')
-  const parts = { ...given, security, firstUsers }
+  const limits = limitsOf(given)
+  const parts = { ...given, security, firstUsers, limits }
   const gates = { broker: new Gate(), controller: new Gate() }
   const memory = memoryBudget(parts)
   const progress = new Progress<Running>()
@@ -107,7 +110,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     await security.open()
     const firstTopics = await firstTopicsOf(parts.config, parts.files)
     const bound = await listenOn(listeners, parts, gates)
-    parts.onListening(outsideOf(progress, listeners, bound, { memory, security }))
+    parts.onListening(outsideOf(progress, listeners, bound, { memory, limits, security }))
     const [running] = await Promise.all([startBehind(parts, bound, gates.controller, progress), prepareCompression()])
     const isOneOfSeveral = parts.config.get('moldau.brokers') !== '1'
     const isAwaited = parts.config.isBroker && (running.controller.metadataLog.isOnlyVoter || isOneOfSeveral)
@@ -124,13 +127,17 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   }
 }
 
-type Parts = Required<BrokerOptions> & { readonly security: Security; readonly firstUsers: readonly FirstUser[] }
+type Parts = Required<BrokerOptions> & {
+  readonly security: Security
+  readonly limits: Limits
+  readonly firstUsers: readonly FirstUser[]
+}
 
 function outsideOf(
   progress: Progress<Running>,
   listeners: Listeners,
   bound: readonly BoundListener[],
-  parts: Pick<Outside, 'memory' | 'security'>
+  parts: Pick<Outside, 'memory' | 'limits' | 'security'>
 ): Outside {
   return {
     ...parts,

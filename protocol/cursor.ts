@@ -7,6 +7,8 @@ import { type Uuid, ZERO_UUID } from './types.ts'
 
 const LARGEST = Number.MAX_SAFE_INTEGER
 const TWO_32 = 2 ** 32
+/** Not Infinity, because V8 stores a small integer without an allocation. */
+const ANY_ELEMENTS = 2 ** 30 - 1
 /** Number of cached strings. The same names of topics, groups, members and clients are received again and again, so
  *  strings of up to KNOWN_BYTES_MAX bytes are cached. */
 const KNOWN_TEXTS = 1024
@@ -58,8 +60,12 @@ export class Cursor {
   readonly bytes: Buffer
   readonly end: number
   position: number
+  /** How many more elements may be decoded. Each element of an array, each tagged field and each 256 bytes of a text
+   *  count as one. A few bytes can stand for a large object, so the size of a message does not limit its memory. */
+  elementsLeft: number
 
-  constructor(bytes: Buffer, position = 0) {
+  constructor(bytes: Buffer, position = 0, elementsMax = ANY_ELEMENTS) {
+    this.elementsLeft = elementsMax
     this.bytes = bytes
     this.end = bytes.length
     this.position = position
@@ -75,6 +81,12 @@ export class Cursor {
     if (n < 0 || n > this.end - at) throw malformed(`${n} bytes are expected, ${this.end - at} are left`, at)
     this.position = at + n
     return at
+  }
+
+  /** Called before `elements` are decoded. Throws ERR_LIMIT if there are too many. */
+  count(elements: number): void {
+    this.elementsLeft -= elements
+    if (this.elementsLeft < 0) throw new MoldauError('ERR_LIMIT', 'too many elements')
   }
 
   bool(): boolean {

@@ -9,6 +9,7 @@ export const FAILURES = {
   ERR_CORRUPT_BATCH: 'a record batch whose checksum or structure is wrong',
   ERR_INVALID_RECORD: 'a record that violates the rules of its topic',
   ERR_TOO_LARGE: 'more bytes than the limit allows, before or after decompression',
+  ERR_LIMIT: 'more than a broker with this much memory can remember or build for its clients',
   ERR_COMPRESSION: 'compressed data that cannot be decompressed, or a codec that is not available',
   ERR_STORAGE: 'a read, write, sync or rename that the operating system refused',
   ERR_TOO_MANY_FILES: 'no file descriptor is left for this process or on the machine',

@@ -58,7 +58,12 @@ export function parseRequestHeader(frame: Buffer): RequestHeader {
 /** Reads the body of a request. Extra bytes after the body are ignored, as in Kafka (AbstractRequest.parseRequest);
  *  refusing them would break clients that work with Kafka. */
 export function decodeRequest<A extends Api>(api: A, version: number, frame: Buffer, position: number): RequestOf<A> {
-  return codecOf(api.request, version).read(new Cursor(frame, position)) as RequestOf<A>
+  return readRequest(api, version, new Cursor(frame, position))
+}
+
+/** Like `decodeRequest`, with a cursor that limits and counts the elements. */
+export function readRequest<A extends Api>(api: A, version: number, cursor: Cursor): RequestOf<A> {
+  return codecOf(api.request, version).read(cursor) as RequestOf<A>
 }
 
 /** Reads a response frame with its header. */
@@ -74,12 +79,13 @@ export function decodeResponse<A extends Api>(
   return { correlationId, body: codec.read(cursor) as ResponseOf<A> }
 }
 
-/** Encodes a response frame with its size. */
+/** Encodes a response frame with its size. Throws ERR_LIMIT if that needs a slab of more than `maxBytes`. */
 export function encodeResponse<A extends Api>(
   api: A,
   version: number,
   correlationId: number,
-  body: ResponseDraft<A>
+  body: ResponseDraft<A>,
+  maxBytes = Number.POSITIVE_INFINITY
 ): Buffer[] {
   const codec: Codec = codecOf(api.response, version)
   const hasTags = hasTaggedResponseHeader(api, version)
@@ -94,7 +100,7 @@ export function encodeResponse<A extends Api>(
       return withSize(start)
     } catch (error) {
       if (error !== FULL) throw error
-      sink.enlarge()
+      if (!sink.enlarge(maxBytes)) throw new MoldauError('ERR_LIMIT', `the response is larger than ${maxBytes} bytes`)
     }
   }
 }

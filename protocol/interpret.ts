@@ -53,7 +53,9 @@ function readStruct(cursor: Cursor, fields: Fields, mode: Mode): Values {
     if (isPresent(field, mode.version) && isTagged) tagged.set(field.shape.tagNumber, [name, field])
   }
   if (!mode.flexible) return values
-  for (let count = cursor.tagCount(); count > 0; count--) {
+  const tags = cursor.tagCount()
+  cursor.count(tags)
+  for (let count = tags; count > 0; count--) {
     const known = tagged.get(cursor.uvarint())
     const size = cursor.uvarint()
     const stop = cursor.skip(size) + size
@@ -84,12 +86,14 @@ function readValue(cursor: Cursor, field: Field, mode: Mode): unknown {
   }
   if (kind === 'text') {
     if (n > 0x7fff) throw malformed('a text longer than 32767 bytes', cursor.position)
+    cursor.count(n >> 8)
     return cursor.text(n)
   }
   if (kind !== 'array') return cursor.take(n)
   const least = Math.max(1, leastBytes(element as Field, mode.version, mode.flexible))
   if (n > ARRAY_ELEMENTS_MAX) throw malformed(`more than ${ARRAY_ELEMENTS_MAX} elements`, cursor.position)
   if (n * least > cursor.remaining) throw malformed('more elements than fit into the bytes left', cursor.position)
+  cursor.count(n)
   return Array.from({ length: n }, () => readValue(cursor, element as Field, mode))
 }
 

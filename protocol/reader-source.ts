@@ -96,6 +96,7 @@ class ReaderWriter {
     const count = this.#name()
     this.#uvarint()
     this.lines.push(`if (n > ${TAGGED_FIELDS_MAX} || n > end - p) throw malformed(n + ' tagged fields', p)`)
+    this.lines.push('if (n > 0) c.count(n)')
     this.lines.push(`for (let ${count} = n; ${count} > 0; ${count}--) {`)
     this.#uvarint()
     if (tagged.length === 0) {
@@ -178,6 +179,7 @@ class ReaderWriter {
       this.lines.push(`if (n > end - p) throw malformed('${name} is longer than the bytes left', p)`)
       if (kind === 'text') {
         this.lines.push(`if (n > 32767) throw malformed('${name} is longer than 32767 bytes', p)`)
+        this.lines.push('if (n > 255) c.count(n >> 8)')
         this.lines.push(`${local} = textAt(b, p, n); p += n`)
       } else this.lines.push(`${local} = b.subarray(p, p + n); p += n`)
     }
@@ -195,6 +197,7 @@ class ReaderWriter {
     this.lines.push(
       `if (n * ${least} > end - p) throw malformed('${name} has more elements than fit into the bytes left', p)`
     )
+    this.lines.push('c.count(n)')
     const count = this.#name()
     // A short array is allocated with its exact size, because V8 reserves 17 elements when an empty array grows. A long
     // array grows as its elements are read, so that a large declared length alone does not allocate memory.

@@ -128,9 +128,13 @@ export class Sink {
     this.#slab(SLAB_BYTES)
   }
 
-  /** Called after FULL: allocates a slab with at least twice the space. */
-  enlarge(): void {
-    this.#slab(Math.max(SLAB_BYTES, 2 * (this.limit - this.#message)))
+  /** Called after FULL: allocates a slab with at least twice the space, or with `maxBytes`. Returns false if the message
+   *  already had that much space. */
+  enlarge(maxBytes = Number.POSITIVE_INFINITY): boolean {
+    const had = this.limit - this.#message
+    const mayGrow = had < maxBytes
+    this.#slab(mayGrow ? Math.max(SLAB_BYTES, Math.min(2 * had, maxBytes)) : SLAB_BYTES)
+    return mayGrow
   }
 
   /** Adds bytes to the message. A small value is copied; a large value becomes a separate piece of the message without

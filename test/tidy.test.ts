@@ -85,7 +85,19 @@ const layers: Rule = tree =>
 /** The folders in storage/, lowest first. Each folder may only import itself and the folders before it. */
 const STORAGE_PARTS = ['files', 'journal', 'log', 'cleaner', 'catalog']
 const BROKER_PARTS = [
-  ...['version.ts', 'runtime', 'memory', 'net', 'config', 'security', 'quotas', 'quorum', 'partitions', 'membership'],
+  ...[
+    'version.ts',
+    'runtime',
+    'memory',
+    'net',
+    'config',
+    'limits',
+    'security',
+    'quotas',
+    'quorum',
+    'partitions',
+    'membership'
+  ],
   ...['controller', 'coordination', 'share-state', 'groups', 'transactions', 'transaction-writes', 'fetch', 'shares'],
   ...['handlers', 'startup', 'broker.ts', 'http', 'start.ts']
 ]

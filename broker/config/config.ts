@@ -12,6 +12,7 @@ import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } f
 import { groupComplaint } from './group-bounds.ts'
 import { logConfigOf, topicComplaint } from './log-settings.ts'
 import { differsByListener, namesFor } from './of-listener.ts'
+import { type MemoryFacts, memoryFacts, type ProcessMemory, processMemory, withDefaultsFor } from './process-memory.ts'
 import { canonicalText, parseSetting } from './setting.ts'
 import {
   BUILT_IN,
@@ -49,10 +50,14 @@ export interface LoadedConfig {
  * Reads the settings from all sources and validates them. Checks that need disk access are not made here. Throws
  * ERR_CONFIG.
  */
-export function loadConfig(sources: Sources = {}): LoadedConfig {
-  const { values, warnings }: Gathered = gather(sources)
-  const alone = new BrokerConfig(values)
-  const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values)) : alone
+export function loadConfig(sources: Sources = {}, facts: MemoryFacts = memoryFacts()): LoadedConfig {
+  const { values: given, warnings }: Gathered = gather(sources)
+  const found = processMemory(facts, given.get('moldau.brokers')?.text.trim() ?? '1')
+  const heapBytes = Number(given.get('moldau.heap.bytes')?.text)
+  const memory = heapBytes > 0 ? { ...found, heapBytes } : found
+  const values = withDefaultsFor(memory, given)
+  const alone = new BrokerConfig(values, memory)
+  const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values), memory) : alone
   const prefixes = config.listeners
     .concat(config.outgoingListener ?? [])
     .map(({ name }) => namesFor(name, '')[0] as string)
@@ -93,6 +98,8 @@ export class BrokerConfig {
    * node's cluster later.
    */
   readonly hasOtherNodes: boolean
+  /** The memory from which the limits on clients are derived (broker/limits). */
+  readonly memory: ProcessMemory
   readonly #given: ReadonlyMap<string, Given>
   #ofBroker: ReadonlyMap<string, string> = NO_OVERRIDES
   #ofCluster: ReadonlyMap<string, string> = NO_OVERRIDES
@@ -103,7 +110,8 @@ export class BrokerConfig {
   #plainLogConfig: LogConfig | null = null
   readonly #changeListeners = new Set<ChangeListener>()
 
-  constructor(given: ReadonlyMap<string, Given>) {
+  constructor(given: ReadonlyMap<string, Given>, memory: ProcessMemory = processMemory(memoryFacts(), '1')) {
+    this.memory = memory
     this.#given = withOlderNames(given)
     this.#texts = this.#effectiveTexts()
     this.#values = this.#parsed()
@@ -151,7 +159,7 @@ export class BrokerConfig {
    * validate a change before the change is made.
    */
   withOverrides(brokerOverrides: ReadonlyMap<string, string>): BrokerConfig {
-    const copy = new BrokerConfig(this.#given)
+    const copy = new BrokerConfig(this.#given, this.memory)
     copy.applyDynamic(brokerOverrides, this.#ofCluster)
     return copy
   }

@@ -106,9 +106,13 @@ export const logSettings = {
     update: 'cluster-wide',
     min: 0
   }),
-  'log.cleaner.dedupe.buffer.size': long(134217728, 'Memory for the keys of one compaction, in bytes.', {
-    update: 'cluster-wide'
-  }),
+  'log.cleaner.dedupe.buffer.size': long(
+    134217728,
+    'Memory for the keys of one compaction, in bytes. The default is at most 1/16 of the memory of the process.',
+    {
+      update: 'cluster-wide'
+    }
+  ),
   'log.cleaner.io.buffer.size': int(524288, 'Bytes that compaction reads at a time.', {
     update: 'cluster-wide',
     min: 0

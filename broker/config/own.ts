@@ -27,7 +27,11 @@ export const ownSettings = {
     'The heartbeat interval while a member of a consumer, share or streams group waits for partitions. For a minute after a member has left, the remaining members use five times this value. 0: always the usual interval, as in Kafka.',
     { min: 0, update: 'cluster-wide' }
   ),
-  'moldau.tail.cache.bytes': long(67108864, 'The maximum memory for the newest records of all partitions.', { min: 0 }),
+  'moldau.tail.cache.bytes': long(
+    67108864,
+    'The maximum memory for the newest records of all partitions. The default is at most 1/16 of the memory of the process.',
+    { min: 0 }
+  ),
   'moldau.brokers': text(
     '1',
     'The number of broker processes that moldau start runs on this machine; auto: one for each core. Limits on memory apply to each process.',
@@ -40,12 +44,17 @@ export const ownSettings = {
   ),
   'moldau.memory.bytes': long(
     268435456,
-    'The maximum memory for the newest records and for all requests and responses that the broker is processing.',
+    'The maximum memory for the newest records and for all requests and responses that the broker is processing. The default is at most 1/4 of the memory of the process.',
     { min: 0 }
+  ),
+  'moldau.heap.bytes': long(
+    -1,
+    'The size of the JavaScript heap from which the limits on clients are derived. -1: the heap limit of Node.js, but at most half of the memory of the process.',
+    { min: 1048576, or: -1 }
   ),
   'moldau.transactions.memory.bytes': long(
     268435456,
-    'The maximum memory for transactional ids and their open transactions on one broker. An id takes 240 bytes and two more bytes for each character. New ids are refused when 90% of this memory is used.',
+    'The maximum memory for transactional ids and their open transactions on one broker. An id takes 240 bytes and two more bytes for each character. New ids are refused when 90% of this memory is used. The default is at most 1/16 of the heap.',
     { min: 0, update: 'cluster-wide' }
   ),
   'moldau.transaction.max.partitions': int(20000, 'The maximum number of partitions in one transaction.', {

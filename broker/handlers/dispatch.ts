@@ -4,14 +4,15 @@
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import {
-  decodeRequest,
   decodeResponse,
   encodeResponse,
   parseRequestHeader,
-  type RequestHeader
+  type RequestHeader,
+  readRequest
 } from '../../protocol/frame.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { Api, Listener, RequestOf } from '../../protocol/schema.ts'
+import { UNCOUNTED_ELEMENTS } from '../limits/waiting-requests.ts'
 import type { PeerKind, ResponseMemory } from '../memory/responses.ts'
 import type { Connection } from '../net/connection.ts'
 import { errorCodeOf } from '../net/error-code.ts'
@@ -22,6 +23,7 @@ import { MeteredRequest } from '../quotas/metered-request.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
 import type { Handler } from './handler.ts'
+import { bodyOf, encodeWithinLimit, refuseUndecoded, whileWaiting } from './request-limits.ts'
 import type { Services } from './services.ts'
 
 const FETCH = 1
@@ -47,9 +49,8 @@ export class Dispatch {
 
   /** Returns the response. Throws a MoldauError (or rejects with one) if the connection must be closed. */
   handle(frame: Buffer, connection: Connection): Answer | DeferredRequest {
-    const { clock, measures, quotas } = this.#services
+    const { clock, quotas, limits, waitingRequests } = this.#services
     const meteredSinceMs = quotas.hasClientQuotas ? clock.monotonicMs() : null
-    const arrivedMs = connection.receivedMs
     const header = headerOf(frame)
     const found = this.#handlers.get(header.apiKey)
     const listener = this.#controllerListeners.has(connection.listenerName) ? 'controller' : 'broker'
@@ -58,7 +59,31 @@ export class Dispatch {
     }
     const [lowest, highest] = found.api.versions
     if (header.apiVersion < lowest || header.apiVersion > highest) return this.#refuseVersion(found.api, header)
-    const request = decodeRequest(found.api, header.apiVersion, frame, header.position)
+    const body = bodyOf(frame, header, limits)
+    const elementsMax = body.elementsLeft
+    let request: RequestOf<Api>
+    try {
+      request = readRequest(found.api, header.apiVersion, body)
+    } catch (error) {
+      return refuseUndecoded(found.api, header, error, limits)
+    }
+    const elements = elementsMax - body.elementsLeft
+    const answer = this.#answer(found, header, request, frame, connection, listener, meteredSinceMs)
+    if (elements <= UNCOUNTED_ELEMENTS) return answer
+    return whileWaiting(answer, () => waitingRequests.add(connection, elements))
+  }
+
+  #answer(
+    found: Handler,
+    header: RequestHeader,
+    request: RequestOf<Api>,
+    frame: Buffer,
+    connection: Connection,
+    listener: Listener,
+    meteredSinceMs: number | null
+  ): Answer | DeferredRequest {
+    const { clock, measures } = this.#services
+    const arrivedMs = connection.receivedMs
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
     let metered: MeteredRequest | null = null
@@ -107,13 +132,13 @@ export class Dispatch {
   ): Answer {
     const { clock } = this.#services
     const encoded = (body: object | null): Response => {
-      const buffers = encode(found.api, header, body, metered)
+      const buffers = this.#encode(found.api, header, body, metered)
       timer.done(clock.monotonicMs())
       return buffers
     }
     const failed = (error: unknown): Response => {
       timer.done(clock.monotonicMs())
-      return encode(found.api, header, this.#failed(found, header, request, context, error), metered)
+      return this.#encode(found.api, header, this.#failed(found, header, request, context, error), metered)
     }
     let response: ReturnType<Handler['handle']>
     try {
@@ -136,17 +161,25 @@ export class Dispatch {
     frame: Buffer,
     metered: MeteredRequest | null
   ): Promise<Response> {
-    const here = async () => encode(found.api, header, await found.handle(request, context, this.#services), null) ?? []
+    const here = async () =>
+      this.#encode(found.api, header, await found.handle(request, context, this.#services), null) ?? []
     try {
       const response = await this.#services.channel.forward(frame, context, here)
       if (metered === null) return response
       // Decode the controller's response, because this broker has to read and update the response's throttle time.
       const { body } = decodeResponse(found.api, header.apiVersion, Buffer.concat(response).subarray(4))
-      return encode(found.api, header, body, metered)
+      return this.#encode(found.api, header, body, metered)
     } catch (error) {
       if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
-      return encode(found.api, header, this.#failed(found, header, request, context, error), metered)
+      return this.#encode(found.api, header, this.#failed(found, header, request, context, error), metered)
     }
+  }
+
+  #encode(api: Api, header: RequestHeader, body: object | null, metered: MeteredRequest | null): Response {
+    if (body === null) return null
+    const buffers = encodeWithinLimit(api, header, metered?.withThrottleTime(body) ?? body, this.#services.limits)
+    metered?.chargeTime()
+    return buffers
   }
 
   #refuseVersion(api: Api, header: RequestHeader): readonly Buffer[] {
@@ -188,13 +221,6 @@ function headerOf(frame: Buffer): RequestHeader {
     if (!isFailure(cause)) throw cause
     throw new MoldauError(cause.code, `the header of a request cannot be read: ${cause.message}`, { cause })
   }
-}
-
-function encode(api: Api, header: RequestHeader, body: object | null, metered: MeteredRequest | null): Response {
-  if (body === null) return null
-  const buffers = encodeResponse(api, header.apiVersion, header.correlationId, metered?.withThrottleTime(body) ?? body)
-  metered?.chargeTime()
-  return buffers
 }
 
 function messageOf(error: unknown, errorCode: number): string | null {

@@ -3,13 +3,14 @@
 // response itself has an error code only if the envelope is invalid or this node is not the active controller.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
-import { decodeRequest, encodeResponse, parseRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
+import { encodeResponse, parseRequestHeader, type RequestHeader, readRequest } from '../../protocol/frame.ts'
 import { envelope } from '../../protocol/messages/envelope.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { clientHostIn, principalIn } from '../net/envelopes.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { type Handler, handler } from './handler.ts'
+import { bodyOf } from './request-limits.ts'
 import type { Services } from './services.ts'
 
 type Answer = ResponseDraft<typeof envelope>
@@ -28,7 +29,7 @@ export function envelopeHandler(handlers: () => readonly Handler[]) {
     const { apiVersion, correlationId, clientId } = header
     const [lowest, highest] = found.api.versions
     if (apiVersion < lowest || apiVersion > highest) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
-    const inner = requestIn(found.api, header, frame)
+    const inner = requestIn(found.api, header, frame, services)
     if (!inner) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     if (!services.controller.isActive) return { errorCode: ErrorCode.NOT_CONTROLLER }
     const client = { apiVersion, correlationId, clientId, ...principal, clientHost, isForwarded: true }
@@ -78,9 +79,9 @@ function headerOf(frame: Buffer): RequestHeader | null {
   }
 }
 
-function requestIn(api: Api, header: RequestHeader, frame: Buffer): RequestOf<Api> | null {
+function requestIn(api: Api, header: RequestHeader, frame: Buffer, { limits }: Services): RequestOf<Api> | null {
   try {
-    return decodeRequest(api, header.apiVersion, frame, header.position)
+    return readRequest(api, header.apiVersion, bodyOf(frame, header, limits))
   } catch (error) {
     if (isFailure(error)) return null
     throw error

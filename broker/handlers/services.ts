@@ -9,6 +9,8 @@ import type { ProducerIds } from '../controller/producer-ids.ts'
 import type { FetchSessions } from '../fetch/sessions.ts'
 import type { WokenFetches } from '../fetch/woken.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
+import type { Limits } from '../limits/limits.ts'
+import type { WaitingRequests } from '../limits/waiting-requests.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Quotas } from '../quotas/quotas.ts'
 import type { ReplicationThrottle } from '../quotas/replication.ts'
@@ -30,6 +32,8 @@ export interface Services extends TransactionServices {
   readonly logger: Logger
   /** Counters for /metrics. */
   readonly measures: Measures
+  readonly limits: Limits
+  readonly waitingRequests: WaitingRequests
   /** The committed metadata. */
   readonly metadata: MetadataCache
   /** Makes decisions about the cluster if this node is the active controller. */

@@ -16,6 +16,8 @@ import { WokenFetches } from '../fetch/woken.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { coordinateGroups } from '../groups/setup.ts'
 import type { Services } from '../handlers/services.ts'
+import type { Limits } from '../limits/limits.ts'
+import { WaitingRequests } from '../limits/waiting-requests.ts'
 import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../membership/broker-epoch.ts'
 import { Registration, type RegistrationOptions } from '../membership/registration.ts'
 import type { Network } from '../net/network.ts'
@@ -46,6 +48,7 @@ export interface AssemblyOptions {
   readonly files: Files
   readonly network: Network
   readonly security: Security
+  readonly limits: Limits
   readonly firstUsers: readonly FirstUser[]
   readonly hostGateway: string | null
   readonly onFatal: (reason: MoldauError) => void
@@ -190,7 +193,7 @@ function registrationOf(
 
 /** What the request handlers use. */
 function servicesOf(
-  { config, clock, random, logger, hostGateway, security }: AssemblyOptions,
+  { config, clock, random, logger, hostGateway, security, limits }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> & Pick<Services, 'measures' | 'producerIds'>
 ): Services {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
@@ -205,6 +208,8 @@ function servicesOf(
     logger,
     metadata,
     security,
+    limits,
+    waitingRequests: new WaitingRequests(limits['waiting-requests']),
     authorizer: new Authorizer({ config, metadata, logger, clock }),
     leaderThrottle: new ReplicationThrottle('leader', { nodeId, config, metadata, clock }),
     quotas: new Quotas({ config, metadata, clock, logger }),

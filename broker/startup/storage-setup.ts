@@ -10,6 +10,7 @@ import { type OpenKeyStore, openLevelStore } from '../../storage/catalog/snapsho
 import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { bootstrapCheckpoint } from '../controller/open.ts'
+import type { Limits } from '../limits/limits.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 
@@ -19,6 +20,7 @@ export interface StorageParts {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
+  readonly limits: Limits
   readonly openKeyStore: OpenKeyStore
   readonly onOffline: (error: MoldauError) => void
 }
@@ -29,6 +31,7 @@ export async function openCatalog({
   clock,
   random,
   logger,
+  limits,
   openKeyStore,
   onOffline
 }: StorageParts): Promise<Catalogs> {
@@ -51,6 +54,7 @@ export async function openCatalog({
     policy: config.get('moldau.log.flush.policy') as 'group-commit' | 'page-cache',
     settings: catalogSettings(config),
     tailCacheBytes: config.get('moldau.tail.cache.bytes'),
+    producerLimits: { heap: limits.producers, packed: limits['packed-producers'] },
     journalBytes: config.get('moldau.log.journal.bytes'),
     // After a failed sync, storage writes a file that marks the failure. The failing disk may not accept this file. So
     // the file is also written to the parent directory, which may be on another disk, and to the temporary directory.

@@ -30,6 +30,9 @@ export const producerSnapshot = message({
 export type ProducerEntry = RecordOf<typeof producerSnapshot>['producerEntries'][number]
 
 const AFTER_CRC = 6
+/** The version, the checksum and the number of entries. */
+const HEAD_BYTES = 10
+export const PRODUCER_ENTRY_BYTES = 46
 
 /** Throws ERR_MALFORMED for an invalid file (Kafka's CorruptSnapshotException). The producer state must then be rebuilt
  *  from the log. */
@@ -48,4 +51,52 @@ export function encodeProducerSnapshot(producerEntries: readonly ProducerEntry[]
   const file = encodeBody(codecOf(producerSnapshot, version), { producerEntries }, sink => sink.i16(version))
   file.writeUInt32BE(crc32c(file.subarray(AFTER_CRC)), 2)
   return file
+}
+
+// The functions below work on encoded entries, which take a tenth of the memory of decoded ones.
+
+/** Checks a file like `decodeProducerSnapshot`, and returns its encoded entries. */
+export function entryBytesOf(file: Buffer): Buffer {
+  const cursor = new Cursor(file)
+  const version = cursor.i16()
+  if (!isKnownVersion(producerSnapshot, version)) throw malformed(`unknown producer snapshot version ${version}`, 0)
+  if (cursor.u32() !== crc32c(file.subarray(AFTER_CRC))) throw malformed('a producer snapshot has a wrong checksum', 2)
+  const entries = cursor.take(cursor.i32() * PRODUCER_ENTRY_BYTES)
+  if (cursor.remaining > 0) throw malformed('bytes after a producer snapshot', cursor.position)
+  return entries
+}
+
+export function encodeEntries(entries: readonly ProducerEntry[]): Buffer {
+  return encodeProducerSnapshot(entries).subarray(HEAD_BYTES)
+}
+
+/** A snapshot file with the encoded entries of all `parts`. */
+export function snapshotOfEntries(parts: readonly Buffer[]): Buffer {
+  const file = Buffer.concat([Buffer.alloc(HEAD_BYTES), ...parts])
+  file.writeInt16BE(producerSnapshot.versions[1], 0)
+  file.writeInt32BE((file.length - HEAD_BYTES) / PRODUCER_ENTRY_BYTES, AFTER_CRC)
+  file.writeUInt32BE(crc32c(file.subarray(AFTER_CRC)), 2)
+  return file
+}
+
+export function entryAt(entries: Buffer, position: number): ProducerEntry {
+  const cursor = new Cursor(entries, position)
+  return {
+    producerId: cursor.i64(),
+    epoch: cursor.i16(),
+    lastSequence: cursor.i32(),
+    lastOffset: cursor.i64(),
+    offsetDelta: cursor.i32(),
+    timestamp: cursor.i64(),
+    coordinatorEpoch: cursor.i32(),
+    currentTxnFirstOffset: cursor.i64()
+  }
+}
+
+export function* entriesIn(entries: Buffer): Generator<ProducerEntry> {
+  for (let position = 0; position < entries.length; position += PRODUCER_ENTRY_BYTES) yield entryAt(entries, position)
+}
+
+export function producerIdAt(entries: Buffer, position: number): number {
+  return entries.readInt32BE(position) * 2 ** 32 + entries.readUInt32BE(position + 4)
 }

@@ -6,6 +6,7 @@ import { shareDescriptors } from '../files/descriptors.ts'
 import type { Files } from '../files/files.ts'
 import { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
+import { type ProducerLimits, ProducerMemory } from '../log/producer-memory.ts'
 import { TailCache } from '../log/tail-cache.ts'
 import type { FlushPolicy } from '../log/writer.ts'
 import type { OpenKeyStore } from './snapshot-cache.ts'
@@ -67,6 +68,8 @@ export interface CatalogOptions {
   readonly policy: FlushPolicy
   readonly settings: CatalogSettings
   readonly tailCacheBytes: number
+  /** Absent: producer states have no limit. */
+  readonly producerLimits?: ProducerLimits
   /** moldau.log.journal.bytes; 0 or absent: no journal is written. */
   readonly journalBytes?: number
   readonly openFilesMax?: number
@@ -88,9 +91,14 @@ export interface CatalogOptions {
 export interface Caches {
   readonly openFiles: OpenFiles
   readonly tailCache: TailCache
+  readonly producerMemory: ProducerMemory
 }
 
-export function cachesOf({ files, openFilesMax, tailCacheBytes }: CatalogOptions): Caches {
+export function cachesOf({ files, clock, openFilesMax, tailCacheBytes, producerLimits }: CatalogOptions): Caches {
   const limit = openFilesMax ?? shareDescriptors(files.descriptorsMax ?? Number.POSITIVE_INFINITY).logFiles
-  return { openFiles: new OpenFiles(files, limit), tailCache: new TailCache(tailCacheBytes) }
+  return {
+    openFiles: new OpenFiles(files, limit),
+    tailCache: new TailCache(tailCacheBytes),
+    producerMemory: new ProducerMemory(clock, producerLimits)
+  }
 }

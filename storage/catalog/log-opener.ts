@@ -94,6 +94,7 @@ export class LogOpener {
       files,
       openFiles,
       tailCache,
+      producerMemory: storage.producerMemory,
       clock,
       random,
       diskSpace,

@@ -20,6 +20,7 @@ export async function close(log: LogState): Promise<Offset> {
 export async function discard(log: LogState): Promise<void> {
   await log.writer.stop(new MoldauError('ERR_CLOSED', 'the log is closed'))
   log.tail.clear()
+  log.producers.release()
   for (const segment of log.segments) log.options.openFiles.close(segment.file)
 }
 

@@ -2,7 +2,7 @@
 // restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four previous
 // batches in a second file next to each snapshot. Kafka ignores the second file. That file is not synced and may be
 // lost in a power failure. If the file is missing, older-search.ts finds the batches in the log.
-import { decodeProducerSnapshot, encodeProducerSnapshot } from '../../protocol/cluster/producer-snapshot.ts'
+import { encodeProducerSnapshot, entriesIn, entryBytesOf } from '../../protocol/cluster/producer-snapshot.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { type ProducerBatch, type ProducerStates, prependBatch } from './producers.ts'
 
@@ -14,7 +14,7 @@ const CHECKSUM_BYTES = 4
 /** Encodes the older batches in the format of Kafka's snapshots, newest first. Returns null if there are none. */
 export function encodeOlderBatches(producers: ProducerStates, snapshot: Buffer): Buffer | null {
   const entries = []
-  for (const { producerId, producerEpoch: epoch, batches } of producers.all()) {
+  for (const { producerId, producerEpoch: epoch, batches } of producers.unpacked()) {
     for (let index = batches.length - 2; index >= 0; index--) {
       const { lastSequence, lastOffset, offsetDelta, timestamp } = batches[index] as ProducerBatch
       const none = { coordinatorEpoch: -1, currentTxnFirstOffset: -1 }
@@ -30,7 +30,7 @@ export function encodeOlderBatches(producers: ProducerStates, snapshot: Buffer):
 export function readOlderBatches(producers: ProducerStates, bytes: Buffer, snapshot: Buffer): void {
   if (bytes.length < CHECKSUM_BYTES || bytes.readUInt32BE(0) !== snapshot.readUInt32BE(CHECKSUM_AT)) return
   try {
-    for (const { producerId, ...batch } of decodeProducerSnapshot(bytes.subarray(CHECKSUM_BYTES))) {
+    for (const { producerId, ...batch } of entriesIn(entryBytesOf(bytes.subarray(CHECKSUM_BYTES)))) {
       const { lastSequence, lastOffset, offsetDelta, timestamp } = batch
       const state = producers.get(producerId)
       if (state) prependBatch(state, { lastSequence, lastOffset, offsetDelta, timestamp })

@@ -7,6 +7,7 @@ import type { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LogConfig } from './config.ts'
+import type { ProducerMemory } from './producer-memory.ts'
 import type { TailCache } from './tail-cache.ts'
 import type { FailedOperation, FlushPolicy } from './writer.ts'
 
@@ -15,6 +16,7 @@ export interface SharedStorage {
   readonly files: Files
   readonly openFiles: OpenFiles
   readonly tailCache: TailCache
+  readonly producerMemory?: ProducerMemory | undefined
   readonly clock: StorageClock
   readonly random: { below(limit: number): number }
   readonly policy: FlushPolicy

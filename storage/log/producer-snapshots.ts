@@ -61,7 +61,7 @@ export class ProducerSnapshots {
       if (!isFailure(error)) throw error
       return false
     }
-    if (![...producers.all()].some(lacksBatches)) return true
+    if (![...producers.unpacked()].some(lacksBatches)) return true
     const older = await this.#files.readFile(this.#path(offset) + OLDER_SUFFIX)
     if (older !== null) readOlderBatches(producers, older, snapshot)
     return true

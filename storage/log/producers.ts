@@ -3,11 +3,14 @@
 // is refused. `check` only checks a batch; `update` adds the batch once the offsets are assigned. The rules are those
 // of Kafka's ProducerAppendInfo.java and ProducerStateEntry.java. Kafka's snapshot files contain only the last batch of
 // each producer. The four earlier batches come from a second file (older-batches.ts) or from the log (older-search.ts).
+// If memory is short, states are packed until their producers write again (producer-memory.ts).
 import { EPOCH_PER_TRANSACTION, type Marker, readMarker } from '../../protocol/cluster/marker.ts'
 import {
-  decodeProducerSnapshot,
-  encodeProducerSnapshot,
-  type ProducerEntry
+  encodeEntries,
+  entriesIn,
+  entryBytesOf,
+  type ProducerEntry,
+  snapshotOfEntries
 } from '../../protocol/cluster/producer-snapshot.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -27,6 +30,8 @@ import {
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import type { AbortedTransaction } from './aborted-index.ts'
 import { OpenTransactions } from './open-transactions.ts'
+import { PackedProducers } from './packed-producers.ts'
+import type { LogProducers, ProducerMemory } from './producer-memory.ts'
 
 /** Determines which checks a batch needs. client: all. coordinator: only the epoch, since these batches have no
  *  sequence numbers. replication and quorum: none, since the leader has already checked the batches. */
@@ -67,27 +72,49 @@ const BATCHES_TO_RETAIN = 5
 const NO_EPOCH = -1
 const OK: ProducerVerdict = { kind: 'ok' }
 
-export class ProducerStates {
+export interface ProducerOptions {
+  /** producer.id.expiration.ms */
+  readonly producerIdExpirationMs: number
+  /** Without it, the states have no limit. */
+  readonly producerMemory?: ProducerMemory | undefined
+}
+
+export class ProducerStates implements LogProducers {
   readonly #states = new Map<number, ProducerState>()
   /** Null until the first transaction, because most logs never have one. */
   #transactions: OpenTransactions | null = null
+  /** Null until the first state is packed. */
+  #packed: PackedProducers | null = null
   readonly #expirationMs: number
+  #memory: ProducerMemory | undefined
+  /** What `#memory` has counted for this log. */
+  #countedStates = 0
+  #countedPackedBytes = 0
 
-  /** `producerIdExpirationMs`: producer.id.expiration.ms. */
-  constructor(o: { producerIdExpirationMs: number }) {
+  constructor(o: ProducerOptions) {
     this.#expirationMs = o.producerIdExpirationMs
+    this.#memory = o.producerMemory
   }
 
   get size(): number {
-    return this.#states.size
+    return this.#states.size + (this.#packed?.size ?? 0)
   }
 
+  /** A packed state stays packed, and the result is a copy. */
   get(id: number): ProducerState | undefined {
-    return this.#states.get(id)
+    const state = this.#states.get(id)
+    const entry = state === undefined ? this.#packed?.get(id) : undefined
+    return entry === undefined ? state : stateFrom(entry)
   }
 
   /** All producers, for DescribeProducers. */
-  all(): Iterable<ProducerState> {
+  *all(): Iterable<ProducerState> {
+    yield* this.#states.values()
+    for (const block of this.#packed?.encoded ?? []) for (const entry of entriesIn(block)) yield stateFrom(entry)
+  }
+
+  /** The states that are not packed. They include all with an open transaction, and all with more than one batch. */
+  unpacked(): Iterable<ProducerState> {
     return this.#states.values()
   }
 
@@ -106,8 +133,11 @@ export class ProducerStates {
   check(buffer: Buffer, at: number, origin: AppendOrigin): ProducerVerdict {
     const id = producerId(buffer, at)
     if (id < 0 || origin === 'replication' || origin === 'quorum') return OK
-    const state = this.#states.get(id)
-    if (state === undefined) return OK
+    const state = this.#used(id)
+    if (state === undefined) {
+      const reason = origin === 'client' ? this.#memory?.refusalOfNew(this) : null
+      return reason ? refused(ErrorCode.POLICY_VIOLATION, reason) : OK
+    }
     const epoch = producerEpoch(buffer, at)
     if (origin === 'client' && epoch === state.producerEpoch) {
       const duplicate = findDuplicate(state, baseSequence(buffer, at), lastSequence(buffer, at))
@@ -128,7 +158,7 @@ export class ProducerStates {
   /** Returns the error code with which the leader refuses a marker, or NONE. */
   checkMarker(marker: Marker): number {
     if (marker.producerId < 0 || marker.producerEpoch < 0) return ErrorCode.INVALID_REQUEST
-    const state = this.#states.get(marker.producerId)
+    const state = this.get(marker.producerId)
     if (state === undefined) return ErrorCode.NONE
     // With transaction version 2, each marker bumps the producer epoch. So a marker with the same epoch as the open
     // transaction is a late retry for the previous transaction, and must not end the open transaction (KIP-1228).
@@ -177,9 +207,9 @@ export class ProducerStates {
   }
 
   #stateOf(id: number): ProducerState {
-    let state = this.#states.get(id)
-    if (state === undefined) {
-      state = {
+    return (
+      this.#used(id) ??
+      this.#add({
         producerId: id,
         producerEpoch: NO_EPOCH,
         batches: [],
@@ -187,10 +217,47 @@ export class ProducerStates {
         coordinatorEpoch: -1,
         lastTimestamp: -1,
         currentTxnFirstOffset: -1
-      }
-      this.#states.set(id, state)
-    }
+      })
+    )
+  }
+
+  /** Returns the state of a producer that is writing, and unpacks it if necessary. */
+  #used(id: number): ProducerState | undefined {
+    const state = this.#states.get(id)
+    const entry = state === undefined ? this.#packed?.take(id) : undefined
+    return entry === undefined ? state : this.#add(stateFrom(entry))
+  }
+
+  #add(state: ProducerState): ProducerState {
+    this.#memory?.makeRoom(this, this.#states.size)
+    this.#states.set(state.producerId, state)
+    this.#count()
     return state
+  }
+
+  #count(): void {
+    const packedBytes = this.#packed?.bytes ?? 0
+    this.#memory?.changed(this.#states.size - this.#countedStates, packedBytes - this.#countedPackedBytes)
+    this.#countedStates = this.#states.size
+    this.#countedPackedBytes = packedBytes
+  }
+
+  get oldestPackedMs(): number {
+    return this.#packed?.oldestMs ?? Number.POSITIVE_INFINITY
+  }
+
+  packOlderHalf(nowMs: number): void {
+    const idle = [...this.#states.values()].filter(each => each.currentTxnFirstOffset < 0).map(entryOf)
+    const older = idle.sort((a, b) => a.lastOffset - b.lastOffset).slice(0, Math.ceil(idle.length / 2))
+    for (const { producerId } of older) this.#states.delete(producerId)
+    this.#packed ??= new PackedProducers()
+    this.#packed.add(older, nowMs)
+    this.#count()
+  }
+
+  forgetOldest(): void {
+    this.#packed?.removeOldestBlock()
+    this.#count()
   }
 
   /** Removes producers that were inactive for producer.id.expiration.ms, unless they have an open transaction. */
@@ -199,52 +266,46 @@ export class ProducerStates {
       if (state.currentTxnFirstOffset >= 0 || nowMs - state.lastTimestamp < expirationMs) continue
       this.#states.delete(state.producerId)
     }
+    this.#packed?.removeWhere(({ timestamp }) => nowMs - timestamp >= expirationMs)
+    this.#count()
   }
 
   clear(): void {
     this.#states.clear()
+    this.#packed = null
     this.#transactions = null
+    this.#count()
   }
 
-  /** The content of a `.snapshot` file, which holds only the last batch of each producer, as in Kafka. */
+  /** Called when the log is closed. The states stay readable, but do not count towards the limits. */
+  release(): void {
+    this.#memory?.changed(-this.#countedStates, -this.#countedPackedBytes)
+    this.#memory?.remove(this)
+    this.#memory = undefined
+  }
+
+  /** The content of a `.snapshot` file, which holds only the last batch of each producer, as in Kafka. The packed states
+   *  come first, so that they are the first to be packed again when the file is read. */
   takeSnapshot(): Buffer {
-    const entries: ProducerEntry[] = []
-    for (const state of this.#states.values()) {
-      const last = state.batches[state.batches.length - 1]
-      entries.push({
-        producerId: state.producerId,
-        epoch: state.producerEpoch,
-        lastSequence: last?.lastSequence ?? NO_SEQUENCE,
-        lastOffset: last?.lastOffset ?? -1,
-        offsetDelta: last?.offsetDelta ?? 0,
-        timestamp: state.lastTimestamp,
-        coordinatorEpoch: state.coordinatorEpoch,
-        currentTxnFirstOffset: state.currentTxnFirstOffset
-      })
-    }
-    return encodeProducerSnapshot(entries)
+    return snapshotOfEntries([...(this.#packed?.encoded ?? []), encodeEntries(Array.from(this.unpacked(), entryOf))])
   }
 
   /** Replaces the whole state by a snapshot. Throws ERR_MALFORMED and changes nothing if the snapshot is invalid. A
-   *  snapshot with batches at or beyond `offset` counts as invalid, because it must belong to another log. */
+   *  snapshot with batches at or beyond `offset` counts as invalid, because it must belong to another log. The entries
+   *  are decoded one at a time, because all of them may not fit on the heap. */
   readSnapshot(bytes: Buffer, offset: Offset): void {
-    const entries = decodeProducerSnapshot(bytes)
-    for (const entry of entries) {
+    const entries = entryBytesOf(bytes)
+    for (const entry of entriesIn(entries)) {
       if (entry.lastOffset >= offset) throw notOfThisLog(entry.lastOffset, offset)
     }
     this.clear()
-    for (const entry of entries) {
-      const state = this.#stateOf(entry.producerId)
-      state.producerEpoch = entry.epoch
-      state.coordinatorEpoch = entry.coordinatorEpoch
-      state.lastTimestamp = entry.timestamp
-      const { lastSequence, lastOffset, offsetDelta, timestamp } = entry
-      if (lastOffset >= 0) state.batches.push({ lastSequence, lastOffset, offsetDelta, timestamp })
-      state.mayLackBatches = true
+    const open: ProducerState[] = []
+    for (const entry of entriesIn(entries)) {
+      const state = this.#add(stateFrom(entry))
+      if (state.currentTxnFirstOffset >= 0) open.push(state)
     }
-    const open = entries.filter(entry => entry.currentTxnFirstOffset >= 0)
     open.sort((a, b) => a.currentTxnFirstOffset - b.currentTxnFirstOffset)
-    for (const entry of open) this.#begin(this.#stateOf(entry.producerId), entry.currentTxnFirstOffset)
+    for (const state of open) this.#begin(state, state.currentTxnFirstOffset)
   }
 
   /** Called for a refused batch. Returns the producer's state if it may lack some of the last five batches; the refused
@@ -253,6 +314,33 @@ export class ProducerStates {
     const state = this.#states.get(producerId(buffer, at))
     if (state === undefined || state.producerEpoch !== producerEpoch(buffer, at)) return null
     return lacksBatches(state) ? state : null
+  }
+}
+
+function entryOf(state: ProducerState): ProducerEntry {
+  const last = state.batches.at(-1)
+  return {
+    producerId: state.producerId,
+    epoch: state.producerEpoch,
+    lastSequence: last?.lastSequence ?? NO_SEQUENCE,
+    lastOffset: last?.lastOffset ?? -1,
+    offsetDelta: last?.offsetDelta ?? 0,
+    timestamp: state.lastTimestamp,
+    coordinatorEpoch: state.coordinatorEpoch,
+    currentTxnFirstOffset: state.currentTxnFirstOffset
+  }
+}
+
+function stateFrom(entry: ProducerEntry): ProducerState {
+  const { lastSequence, lastOffset, offsetDelta, timestamp } = entry
+  return {
+    producerId: entry.producerId,
+    producerEpoch: entry.epoch,
+    batches: lastOffset >= 0 ? [{ lastSequence, lastOffset, offsetDelta, timestamp }] : [],
+    mayLackBatches: true,
+    coordinatorEpoch: entry.coordinatorEpoch,
+    lastTimestamp: timestamp,
+    currentTxnFirstOffset: Math.max(-1, entry.currentTxnFirstOffset)
   }
 }
 

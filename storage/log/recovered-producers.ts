@@ -3,26 +3,26 @@
 import { baseOffset } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { encodeProducers, type ProducerFiles, type ProducerSnapshots } from './producer-snapshots.ts'
-import { ProducerStates } from './producers.ts'
+import { type ProducerOptions, ProducerStates } from './producers.ts'
 import type { Segment } from './segment.ts'
 
 export class RecoveredProducers {
   readonly #snapshots: ProducerSnapshots
-  readonly #expirationMs: number
+  readonly #options: ProducerOptions
   #states: ProducerStates
   /** The producer state that replaces `#states` when recovery reaches `offset`. */
   #later: { readonly offset: Offset; readonly states: ProducerStates } | null = null
   /** Producer snapshots, each taken when recovery reached the base offset of a segment. */
   #atRoll: { readonly offset: Offset; readonly files: ProducerFiles }[] = []
 
-  constructor(snapshots: ProducerSnapshots, producerIdExpirationMs: number) {
+  constructor(snapshots: ProducerSnapshots, options: ProducerOptions) {
     this.#snapshots = snapshots
-    this.#expirationMs = producerIdExpirationMs
+    this.#options = options
     this.#states = this.#none()
   }
 
   #none(): ProducerStates {
-    return new ProducerStates({ producerIdExpirationMs: this.#expirationMs })
+    return new ProducerStates(this.#options)
   }
 
   get states(): ProducerStates {
@@ -30,6 +30,7 @@ export class RecoveredProducers {
   }
 
   clear(): void {
+    this.#states.release()
     this.#states = this.#none()
   }
 
@@ -55,6 +56,7 @@ export class RecoveredProducers {
   /** Called when recovery has found valid batches up to `offset`. */
   reach(offset: Offset): void {
     if (this.#later === null || offset < this.#later.offset) return
+    this.#states.release()
     this.#states = this.#later.states
     this.#later = null
   }

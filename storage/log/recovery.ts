@@ -73,7 +73,7 @@ export function nothingYet(o: LogOptions): Recovered {
     logStartOffset: 0,
     endOffset: 0,
     epochs: new LeaderEpochs(),
-    producers: new ProducerStates({ producerIdExpirationMs: o.producerIdExpirationMs }),
+    producers: new ProducerStates(o),
     snapshots: new ProducerSnapshots(o.files, () => o.directory, []),
     recoveryPoint: 0,
     wasWalked: false,
@@ -111,7 +111,7 @@ class Recovery {
       if (parsed?.kind === 'snapshot') snapshots.push(parsed.baseOffset)
     }
     this.#snapshots = new ProducerSnapshots(o.files, () => o.directory, snapshots)
-    this.#producers = new RecoveredProducers(this.#snapshots, o.producerIdExpirationMs)
+    this.#producers = new RecoveredProducers(this.#snapshots, o)
   }
 
   async run(): Promise<Recovered> {

@@ -24,6 +24,7 @@ async function serve(t: Test, ...more: string[]) {
   const outside: Outside = {
     readiness: 'ready',
     waitingFor: null,
+    limits: services.limits,
     connectionCount: 0,
     memory,
     listeners,

@@ -116,6 +116,7 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
     security: services.security,
     authorizer: services.authorizer,
     quotas: services.quotas,
+    limits: services.limits,
     clock: systemClock,
     controller: { isActive: true, metadataLog: services.controller.metadataLog },
     catalog: { offlineCount: 0, online: [] }

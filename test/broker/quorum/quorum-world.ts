@@ -7,6 +7,8 @@ import { bootstrapCheckpoint, hasLived, metadataLogConfig } from '../../../broke
 import { Dispatch } from '../../../broker/handlers/dispatch.ts'
 import type { Handler } from '../../../broker/handlers/handler.ts'
 import type { Services } from '../../../broker/handlers/services.ts'
+import { limitsOf } from '../../../broker/limits/limits.ts'
+import { WaitingRequests } from '../../../broker/limits/waiting-requests.ts'
 import { MemoryBudget } from '../../../broker/memory/budget.ts'
 import { Listeners } from '../../../broker/net/listener.ts'
 import { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
@@ -256,6 +258,8 @@ export class QuorumNode {
     })
     services.controller = { metadataLog: log } as unknown as Services['controller']
     services.metadata = log.cache
+    services.limits = limitsOf({ config, clock, logger })
+    services.waitingRequests = new WaitingRequests(services.limits['waiting-requests'])
     dispatch = new Dispatch(services, handlers)
     for (const each of config.listeners) if (each.controller) await listeners.listen(each)
     this.log = log

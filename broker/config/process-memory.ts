@@ -1,0 +1,65 @@
+// The memory that this process can use, and the defaults that are lower in a process with little memory.
+import { availableParallelism, totalmem } from 'node:os'
+import { BUILT_IN, type Given } from './sources.ts'
+import { type BrokerKey, brokerSettings } from './table.ts'
+
+export interface ProcessMemory {
+  /** The limit of the old generation of the JavaScript heap. */
+  readonly heapBytes: number
+  /** All memory of the process: the limit of its control group, or the memory of the machine. */
+  readonly totalBytes: number
+}
+
+/** What the operating system and Node.js report. */
+export interface MemoryFacts {
+  readonly machineBytes: number
+  /** The limit of the control group (version 1 or 2). 0, or more than the machine has, if there is none. */
+  readonly controlGroupBytes: number
+  /** V8's heap_size_limit, which includes the young generation. */
+  readonly heapSizeLimit: number
+  /** NODE_OPTIONS, followed by the options on Node's command line. */
+  readonly nodeOptions: string
+  readonly cores: number
+}
+
+const MIB = 1024 * 1024
+const YOUNG_GENERATION_BYTES = 48 * MIB
+
+export function memoryFacts(): MemoryFacts {
+  return {
+    machineBytes: totalmem(),
+    controlGroupBytes: process.constrainedMemory() ?? 0,
+    heapSizeLimit: process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit,
+    nodeOptions: [process.env.NODE_OPTIONS, ...process.execArgv].join(' '),
+    cores: availableParallelism()
+  }
+}
+
+/** `brokers` is moldau.brokers: these processes share the memory of the machine or container. */
+export function processMemory(facts: MemoryFacts, brokers: string): ProcessMemory {
+  const { machineBytes, controlGroupBytes, heapSizeLimit, nodeOptions, cores } = facts
+  const processes = brokers === 'auto' ? cores : Math.max(1, Number(brokers) || 1)
+  const totalBytes = Math.floor(Math.min(machineBytes, controlGroupBytes || machineBytes) / processes)
+  // The size of the young generation differs between versions of Node.js, so the option is more exact.
+  const option = [...nodeOptions.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1)
+  const oldBytes = option ? Number(option[1]) * MIB : heapSizeLimit - YOUNG_GENERATION_BYTES
+  // Records, sockets and Node.js itself need memory outside of the heap.
+  return { heapBytes: Math.floor(Math.min(oldBytes, heapSizeLimit, totalBytes / 2)), totalBytes }
+}
+
+/** Adds built-in values for the settings whose usual default is too large for `memory`. */
+export function withDefaultsFor(memory: ProcessMemory, given: ReadonlyMap<string, Given>): ReadonlyMap<string, Given> {
+  const { heapBytes, totalBytes } = memory
+  const fitting: readonly (readonly [BrokerKey, number])[] = [
+    ['moldau.memory.bytes', totalBytes / 4],
+    ['moldau.tail.cache.bytes', totalBytes / 16],
+    ['log.cleaner.dedupe.buffer.size', totalBytes / 16],
+    ['moldau.transactions.memory.bytes', heapBytes / 16]
+  ]
+  const values = new Map(given)
+  for (const [key, bytes] of fitting) {
+    if (given.has(key) || bytes >= Number(brokerSettings[key].defaultText)) continue
+    values.set(key, { text: String(Math.floor(bytes)), origin: BUILT_IN })
+  }
+  return values
+}

@@ -1,0 +1,16 @@
+// Metrics of the limits on what clients can make the broker remember or build.
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
+import type { Limits } from '../limits/limits.ts'
+import { headOf, type MetricType } from './exposition.ts'
+
+export function limitLines(limits: Limits): string[] {
+  const lines = (name: string, type: MetricType, help: string, value: (limit: MemoryLimit) => number): string[] => [
+    ...headOf(name, type, help),
+    ...Object.entries(limits).map(([label, limit]) => `${name}{limit="${label}"} ${value(limit)}`)
+  ]
+  return [
+    ...lines('moldau_limit_used_bytes', 'gauge', 'Estimated memory that counts towards a limit.', of => of.usedBytes),
+    ...lines('moldau_limit_max_bytes', 'gauge', 'The value of each limit.', of => of.maxBytes),
+    ...lines('moldau_limit_reached_total', 'counter', 'Refusals and evictions by each limit.', of => of.reachedCount)
+  ]
+}
