@@ -2,7 +2,12 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeClientQuotas } from '../../protocol/messages/describe-client-quotas.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { ENTITY_TYPES, type QuotaEntity } from '../../replication/controller/client-quotas.ts'
+import {
+  byAnswerOrder,
+  ENTITY_TYPES,
+  inAnswerOrder,
+  type QuotaEntity
+} from '../../replication/controller/client-quotas.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
@@ -22,8 +27,8 @@ export const onDescribeClientQuotas = handler(
     const { clientQuotas } = services.metadata.image
     const found = [...clientQuotas.values()].filter(({ entity }) => isMatch(entity, components, strict))
     const entries = found.map(({ entity, values }) => ({
-      entity,
-      values: [...values].map(([key, value]) => ({ key, value }))
+      entity: inAnswerOrder(entity),
+      values: [...values].sort(([one], [other]) => byAnswerOrder(one, other)).map(([key, value]) => ({ key, value }))
     }))
     return { errorCode: ErrorCode.NONE, entries }
   }

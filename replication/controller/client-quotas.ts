@@ -37,11 +37,30 @@ const WHOLE_MAX: ReadonlyMap<string, number> = new Map([
 ])
 const ROUNDING_ERROR = 1e-6
 
+/** Kafka lists the parts of an entity, and the quotas, in the order of its hash maps. Tests that were written against
+ *  Kafka compare them as lists. */
+const ANSWER_ORDER: readonly string[] = [
+  'client-id',
+  'user',
+  'consumer_byte_rate',
+  'controller_mutation_rate',
+  'request_percentage',
+  'producer_byte_rate'
+]
+
+export function byAnswerOrder(one: string, other: string): number {
+  return ANSWER_ORDER.indexOf(one) - ANSWER_ORDER.indexOf(other)
+}
+
+export function inAnswerOrder(entity: QuotaEntity): QuotaEntity {
+  return entity.toSorted((one, other) => byAnswerOrder(one.entityType, other.entityType))
+}
+
 export function decideAlterClientQuotas(image: MetadataImage, request: Request): Decision<AlteredEntity[]> {
   const records: MetadataRecord[] = []
   const entries = [...grouped(request.entries, ({ entity }) => quotaKeyOf(entity)).values()]
   const response = entries.map(([entry, twice]): AlteredEntity => {
-    const { entity } = entry
+    const entity = inAnswerOrder(entry.entity)
     const fault = twice ? 'the request names this entity more than once' : faultOf(entry)
     if (fault !== null) return { entity, ...refused(ErrorCode.INVALID_REQUEST, fault) }
     records.push(...changesOf(image, entry))

@@ -52,3 +52,21 @@ test('AlterClientQuotas stores valid entries, and stores no part of an invalid e
   t.same(await stored(), [])
   t.equal(quotas.hasClientQuotas, false)
 })
+
+test('answers list the parts of an entity and the quotas in the order of Apache Kafka', async t => {
+  const admin = await (await worldOf(t)).client()
+  const limits = { producer_byte_rate: 5, consumer_byte_rate: 6, request_percentage: 7 }
+  const entries = [entryOf({ ...ANN, 'client-id': 'till' }, limits)]
+  const altered = await admin.send(alterClientQuotas, 1, { entries })
+  const described = await admin.send(describeClientQuotas, 1, {})
+  for (const answer of [altered.entries[0], described.entries?.[0]]) {
+    t.strictSame(
+      answer?.entity.map(each => each.entityType),
+      ['client-id', 'user']
+    )
+  }
+  t.strictSame(
+    described.entries?.[0]?.values.map(each => each.key),
+    ['consumer_byte_rate', 'request_percentage', 'producer_byte_rate']
+  )
+})
