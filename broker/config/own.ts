@@ -1,6 +1,12 @@
 // Settings that exist only in moldau; their names begin with `moldau.`.
 import { boolean, int, list, long, text, word } from './setting.ts'
 
+/** Kafka takes any text for a cluster id. Spaces and backslashes would need escapes in meta.properties. */
+export const CLUSTER_ID_FORM = {
+  like: /^[!-[\]-~]{1,255}$/,
+  says: "letters, digits and punctuation without \\, preferably 22 characters as in Kafka's ids"
+}
+
 export const ownSettings = {
   'moldau.log.flush.policy': word(
     'group-commit',
@@ -62,7 +68,7 @@ export const ownSettings = {
     update: 'cluster-wide'
   }),
   'moldau.cluster.id': text(null, 'The cluster id of a new data directory; default: a random one.', {
-    pattern: { like: /^[\w-]{1,64}$/, says: "letters, digits, _ and -, preferably 22 of them as in Kafka's ids" }
+    pattern: CLUSTER_ID_FORM
   }),
   'moldau.topics': text(
     '',

@@ -7,6 +7,7 @@ import { formatDirectories } from '../../storage/catalog/directory-set.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { loadConfig } from '../config/config.ts'
+import { CLUSTER_ID_FORM } from '../config/own.ts'
 import type { Sources } from '../config/sources.ts'
 import { bootstrapCheckpoint } from '../controller/open.ts'
 import { type Clock, type Random, systemClock, systemRandom } from '../runtime/clock.ts'
@@ -26,19 +27,14 @@ interface System {
   readonly clock: Clock
 }
 
-const CLUSTER_ID = /^[\w-]{1,64}$/
-
 /** Returns one line for each directory, saying what was done there. Throws MoldauError. */
 export async function format(
   options: FormatOptions,
   system: System = { files: new NodeFiles(), random: systemRandom, clock: systemClock }
 ): Promise<string> {
   const { file, clusterId, ignoreFormatted, addScram = [] } = options
-  if (!CLUSTER_ID.test(clusterId)) {
-    throw new MoldauError(
-      'ERR_CONFIG',
-      `--cluster-id ${clusterId}: use only letters, digits, _ and -; Kafka's ids have 22 characters`
-    )
+  if (!CLUSTER_ID_FORM.like.test(clusterId)) {
+    throw new MoldauError('ERR_CONFIG', `--cluster-id ${clusterId}: use only ${CLUSTER_ID_FORM.says}`)
   }
   const { config } = loadConfig({ file })
   const voters = firstVotersOf(options, config, system.random)
