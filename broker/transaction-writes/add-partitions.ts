@@ -4,10 +4,10 @@ import { EPOCH_PER_TRANSACTION } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { addPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
-import type { BrokerId } from '../../protocol/types.ts'
+import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
 import { TRANSACTION_STATE } from '../../replication/controller/topic-names.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { NO_LEADER } from '../../replication/metadata/partition.ts'
+import { NO_LEADER, type Partition } from '../../replication/metadata/partition.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 
@@ -21,10 +21,16 @@ export interface AdditionParts {
 }
 
 /** Returns NO_LEADER if the id has no coordinator now. */
-export function coordinatorOf(id: string, { metadata, transactions }: AdditionParts): BrokerId {
-  return (
-    metadata.image.topicsByName.get(TRANSACTION_STATE)?.partitions[transactions.partitionOf(id)]?.leader ?? NO_LEADER
-  )
+export function coordinatorOf(id: string, parts: AdditionParts): BrokerId {
+  return statePartitionOf(id, parts)?.leader ?? NO_LEADER
+}
+
+export function coordinatorEpochOf(id: string, parts: AdditionParts): LeaderEpoch {
+  return statePartitionOf(id, parts)?.leaderEpoch ?? -1
+}
+
+function statePartitionOf(id: string, { metadata, transactions }: AdditionParts): Partition | undefined {
+  return metadata.image.topicsByName.get(TRANSACTION_STATE)?.partitions[transactions.partitionOf(id)]
 }
 
 /** Adds all partitions or none. The result has the topics and partitions in the order of the request. */

@@ -12,6 +12,7 @@ import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { TransactionRefusals } from '../transactions/refusals.ts'
 import { COMMIT_TIMEOUT_MS, coordinateTransactions, type TransactionSetup } from '../transactions/setup.ts'
+import { coordinatorEpochOf } from './add-partitions.ts'
 import { CoordinatorRequests } from './coordinator-requests.ts'
 import { MarkerConnections } from './marker-connections.ts'
 import { MarkerSender } from './marker-sender.ts'
@@ -57,6 +58,7 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
   const transactionRefusals = new TransactionRefusals(logger, clock)
   const verification: Verification = new Verification({
     isEnabled: () => config.get('transaction.partition.verification.enable'),
+    coordinatorEpochOf: id => coordinatorEpochOf(id, { config, metadata, transactions }),
     ask: (writer, partition, done) => requests.ask(writer, partition, done)
   })
   const markerWriter = new MarkerWriter({ clock: dataClock, partitions, groups, verification })

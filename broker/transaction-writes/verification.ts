@@ -25,6 +25,8 @@ export type Verdict = (errorCode: number) => void
 export interface VerificationOptions {
   /** transaction.partition.verification.enable */
   isEnabled(): boolean
+  /** The leader epoch of the coordinator that `ask` would ask, by this broker's metadata. */
+  coordinatorEpochOf(transactionalId: string): LeaderEpoch
   ask(writer: Writer, partition: TopicPartition, done: Verdict): void
 }
 
@@ -80,6 +82,13 @@ export class Verification {
     if (earlier) this.#settle(partition, earlier, ErrorCode.INVALID_PRODUCER_EPOCH)
     const pending = { writer, leaderEpoch: partition.leaderEpoch, writes: [{ sequence, done }] }
     all.set(writer.producerId, pending)
+    // A coordinator that was replaced without noticing still approves the transactions that its successor has ended.
+    // That does harm only if the marker is already in this log, and then the marker shows the successor's epoch.
+    const markedBy = partition.log.state.producers.get(writer.producerId)?.coordinatorEpoch ?? -1
+    if (markedBy > this.#o.coordinatorEpochOf(writer.transactionalId)) {
+      this.#settle(partition, pending, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+      return
+    }
     this.#o.ask(writer, partition.topicPartition, errorCode => {
       if (all.get(writer.producerId) !== pending) return
       // The result is valid only if this broker has been the leader throughout. Otherwise another leader may have

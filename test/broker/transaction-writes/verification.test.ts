@@ -15,7 +15,11 @@ function verdictsWith(
   const verdicts: string[] = []
   const producers = new ProducerStates({ producerIdExpirationMs: 1 })
   const partition = { isLeader: true, leaderEpoch: 1, log: { state: { producers } } } as Partition
-  const verification = new Verification({ isEnabled: () => true, ask: (_writer, _at, done) => asked.push(done) })
+  const verification = new Verification({
+    isEnabled: () => true,
+    coordinatorEpochOf: () => 0,
+    ask: (_writer, _at, done) => asked.push(done)
+  })
   const write = (producerEpoch: number): void => {
     const writer = { transactionalId: 'a', producerId: 1, producerEpoch, verifyOnly: true }
     const done: Verdict = code => verdicts.push(`${producerEpoch} ${errorName(code)}`)
