@@ -12,6 +12,11 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     ...counter('moldau_share_sessions_refused_total', 'Share sessions refused at the limit.', sessions.refused)
   ]
   yield `${lines.join('\n')}\n`
+  yield* metricOf(
+    { name: 'moldau_share_archived_records_total', type: 'counter', help: 'Records that share groups have given up.' },
+    Object.entries(partitions.archived),
+    ([cause, count]) => `{cause="${cause}"} ${count}\n`
+  )
   const all = [...partitions.all()].flatMap(figuresOf)
   yield* metricOf(
     { name: 'moldau_share_records', type: 'gauge', help: 'Unfinished records of a share group.' },

@@ -20,12 +20,24 @@ import { type Acknowledgements, acknowledge } from './window/acknowledge.ts'
 import { Acquisition, type Demand, nextOffset } from './window/acquire.ts'
 import { expire, releaseMember, untilExpiryMs } from './window/expiry.ts'
 import type { Time } from './window/status.ts'
+import type { Exhausted } from './window/stored.ts'
 import { NEVER, type Window } from './window/window.ts'
 
 /** The minimum delay of the timer, so that locks and delays that expire close together are handled together. */
 const TIMER_MS_MIN = 5
+/** The number of ranges of offsets that one log line names. */
+const RANGES_LOGGED = 10
+
+/** The records that the share partitions of this process have given up. */
+export interface Archived {
+  /** At the delivery limit. */
+  exhausted: number
+  /** Deleted from the log before the group had finished them. */
+  deleted: number
+}
 
 export interface SharePartitionOptions extends Omit<DeadLetterOptions, 'onChange'> {
+  readonly archived: Archived
   readonly onClose: () => void
 }
 
@@ -89,6 +101,7 @@ export class SharePartition implements Waiting {
       initialOffset: () => initialOffset(partition, o.settings().offsetReset, parts),
       logEndOffset: () => partition.logEndOffset,
       onChange: () => this.look(),
+      onExhausted: records => this.#exhausted(records),
       onClose: () => this.#closed()
     })
     partition.consumers.add(this)
@@ -220,9 +233,24 @@ export class SharePartition implements Waiting {
     this.#setTimer(Math.max(TIMER_MS_MIN, untilExpiryMs(window, time)))
   }
 
+  #exhausted(ranges: readonly Exhausted[]): void {
+    const { archived, logger, settings } = this.#o
+    const { deliveryLimit, hasDeadLetters, deadLetterTopic } = settings()
+    const records = ranges.reduce((sum, each) => sum + each.lastOffset - each.firstOffset + 1, 0)
+    archived.exhausted += records
+    const offsets = ranges.slice(0, RANGES_LOGGED).map(each => `${each.firstOffset}-${each.lastOffset}`)
+    const details = { records, offsets, deliveryLimit, deadLetterTopic: hasDeadLetters ? deadLetterTopic : null }
+    logger.warn(details, 'share-records-archived')
+  }
+
   #followLogStart(window: Window): void {
     const { logStartOffset } = this.partition
-    if (window.startOffset < logStartOffset) window.skip(window.startOffset, logStartOffset - 1)
+    const { startOffset } = window
+    if (startOffset >= logStartOffset) return
+    const records = window.skip(startOffset, logStartOffset - 1)
+    if (records === 0) return
+    this.#o.archived.deleted += records
+    this.#o.logger.warn({ records, startOffset, logStartOffset }, 'share-records-deleted')
   }
 
   #nextOffset(): Offset {

@@ -1,5 +1,6 @@
-// The share partitions that this broker has in memory. A share partition is loaded at its first use. It is removed when
-// its leader epoch ends, when its stored state is reset or deleted, or when it is idle.
+// The share partitions that this broker has in memory. A share partition is loaded at its first use, or by
+// pending-dead-letters.ts. It is removed when its leader epoch ends, when its stored state is reset or deleted, or when
+// it is idle.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DONE } from '../../replication/controller/decision.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -8,7 +9,7 @@ import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { DeadLetterTopics } from './dead-letter-topics.ts'
 import type { ShareLogger, ShareParts } from './parts.ts'
 import { type ShareSettings, shareSettings } from './settings.ts'
-import { SharePartition } from './share-partition.ts'
+import { type Archived, SharePartition } from './share-partition.ts'
 import { NOT_LEADER, OUTDATED } from './stored-window.ts'
 import { describeWindow } from './window/view.ts'
 
@@ -19,6 +20,7 @@ export type Description = Partial<ReturnType<typeof describeWindow> & { errorCod
 
 export class SharePartitions {
   readonly settingsOf: (groupId: string) => ShareSettings
+  readonly archived: Archived = { exhausted: 0, deleted: 0 }
   readonly #parts: ShareParts
   readonly #groups = new Map<string, Map<Partition, SharePartition>>()
   readonly #deadLetterTopics: DeadLetterTopics
@@ -94,6 +96,7 @@ export class SharePartitions {
       deadLetterTopics: this.#deadLetterTopics,
       settings: () => this.settingsOf(groupId),
       logger: { warn },
+      archived: this.archived,
       onClose: () => {
         group.delete(partition)
         if (group.size === 0) this.#groups.delete(groupId)

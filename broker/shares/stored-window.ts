@@ -9,7 +9,7 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Persister, ReadResult, SharePartitionKey } from '../share-state/persister.ts'
 import type { ShareLogger } from './parts.ts'
 import type { Rules } from './window/status.ts'
-import { beginWrite, endWrite, restore } from './window/stored.ts'
+import { beginWrite, type Exhausted, endWrite, restore } from './window/stored.ts'
 import type { Window } from './window/window.ts'
 
 export const NOT_LEADER = refused(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -28,6 +28,7 @@ export interface StoredWindowOptions {
   readonly initialOffset: () => Promise<Offset>
   readonly logEndOffset: () => Offset
   readonly onChange: () => void
+  readonly onExhausted: (records: readonly Exhausted[]) => void
   readonly onClose: () => void
 }
 
@@ -162,7 +163,8 @@ export class StoredWindow {
     const outcome = this.#outcomeOf(
       await persister.write(key, { stateEpoch: this.#stateEpoch, leaderEpoch, ...changes })
     )
-    endWrite(window, outcome === DONE)
+    const exhausted = endWrite(window, outcome === DONE)
+    if (exhausted.length > 0) this.#o.onExhausted(exhausted)
     if (outcome === DONE) {
       this.#storedStart = changes.startOffset
       this.#storedEnd = Math.max(this.#storedEnd, (changes.stateBatches.at(-1)?.lastOffset ?? -1) + 1)

@@ -6,6 +6,12 @@ import { type Range, Window } from './window.ts'
 
 const INT32_MAX = 2 ** 31 - 1
 
+/** Consecutive records that have reached the delivery limit. */
+export interface Exhausted {
+  readonly firstOffset: Offset
+  readonly lastOffset: Offset
+}
+
 export type Changes = Pick<StateWrite, 'startOffset' | 'deliveryCompleteCount' | 'stateBatches'>
 
 /** Builds a window from the stored state. Offsets that are in no stored batch count as never delivered. */
@@ -76,13 +82,16 @@ function storedStateOf({ to, events }: Changing): number {
 /**
  * Applies the changes of the write. If the write has failed, acknowledgements are undone, because the members that sent
  * them get an error. All other changes apply even after a failure: if they are not stored, the next leader just repeats
- * a delivery or a dead letter.
+ * a delivery or a dead letter. Returns the records that have reached the delivery limit with this write.
  */
-export function endWrite(window: Window, isStored: boolean): void {
+export function endWrite(window: Window, isStored: boolean): Exhausted[] {
+  const exhausted: Exhausted[] = []
   window.update(({ first, last, status }) => {
     if (status.kind !== 'changing' || !status.isSent) return status
     if (!isStored && status.from.kind === 'acquired' && !status.events.includes('expired')) return status.from
     for (const event of status.events) window.totals[event] += last - first + 1
+    if (status.events.includes('exhausted')) exhausted.push({ firstOffset: first, lastOffset: last })
     return status.to
   })
+  return exhausted
 }

@@ -138,12 +138,16 @@ export class Window {
 
   /**
    * Finishes offsets that have no record to deliver. Locked records stay until their lock ends. Nothing has to be
-   * stored, because the next leader will skip the same offsets when it reads its log.
+   * stored, because the next leader will skip the same offsets when it reads its log. Returns their number.
    */
-  skip(from: Offset, to: Offset): void {
+  skip(from: Offset, to: Offset): number {
+    let skipped = 0
     this.forEachPart(from, to, (first, last, { kind }) => {
-      if (kind === 'waiting' || kind === 'delayed') this.set(first, last, null)
+      if (kind !== 'waiting' && kind !== 'delayed') return
+      this.set(first, last, null)
+      skipped += last - first + 1
     })
+    return skipped
   }
 
   #indexFrom(offset: Offset): number {

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { test } from 'tap'
 import { sharePieces } from '../../../broker/http/share-metrics.ts'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { ResourceType } from '../../../replication/metadata/delta.ts'
@@ -115,4 +116,28 @@ test('an oversized dead letter blocks no others, and waits until it fits or dead
     (await lettersOf(world)).map(each => each.value?.length),
     [5000, 5, 2000]
   )
+})
+
+test('records that a group gives up are logged once a minute, and all are counted', async t => {
+  const { world, worker, view, add, admin, shares } = await queueOf(t, { 'share.delivery.count.limit': '2' })
+  const a = await worker('a')
+  await add(3)
+  await a.take()
+  t.equal(await a.take(a.acknowledging(0, 2, RELEASE)), '0-2#2')
+  await a.acknowledge(0, 1, RELEASE)
+  await a.acknowledge(2, 2, RELEASE)
+  await add(5)
+  const topics = [{ name: 'jobs', partitions: [{ partitionIndex: 0, offset: 7 }] }]
+  await admin.send(deleteRecords, 2, { topics, timeoutMs: 10_000 })
+  await eventually(view, each => each.startOffset === 7)
+  const logged = (event: string, ...fields: string[]) =>
+    world.lines.filter(each => each.msg === event).map(line => fields.map(name => Reflect.get(line, name)))
+  t.strictSame(logged('share-records-archived', 'groupId', 'topic', 'offsets', 'deadLetterTopic'), [
+    ['billing', 'jobs', ['0-1'], null]
+  ])
+  t.strictSame(logged('share-records-deleted', 'records', 'logStartOffset'), [[4, 7]])
+  t.strictSame([...sharePieces({ shares })].join('').match(/^moldau_share_archived.*/gm), [
+    'moldau_share_archived_records_total{cause="exhausted"} 3',
+    'moldau_share_archived_records_total{cause="deleted"} 4'
+  ])
 })
