@@ -8,6 +8,7 @@ import { prepareCompression } from '../protocol/records/compression.ts'
 import { type OpenKeyStore, openLevelStore } from '../storage/catalog/snapshot-cache.ts'
 import type { Files } from '../storage/files/files.ts'
 import { NodeFiles } from '../storage/files/files-node.ts'
+import { withUnixRules } from '../storage/files/files-windows.ts'
 import type { BoundListener } from './config/broker-settings.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { tellMinInsyncReplicas } from './config/dynamic-config.ts'
@@ -86,7 +87,8 @@ export interface Broker {
 }
 
 export async function startBroker(options: BrokerOptions): Promise<Broker> {
-  const system = { clock: systemClock, random: systemRandom, files: new NodeFiles(), network: nodeNetwork }
+  const files = withUnixRules(new NodeFiles(), systemClock)
+  const system = { clock: systemClock, random: systemRandom, files, network: nodeNetwork }
   const unobserved = { onAssembled: () => {}, onListening: () => {} }
   const dataClock = options.clock ?? system.clock
   const given = {

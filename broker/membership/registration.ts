@@ -58,6 +58,8 @@ export interface RegistrationOptions {
   readonly isController: boolean
   readonly rack: string | null
   readonly machine: string | null
+  /** Bits of NameRule, for the file systems of the log directories. */
+  readonly nameRules: () => Promise<number>
   /** The recent client load on this broker. The controller uses the load to place new leaders. */
   readonly load: () => number
   /** The ids of this broker's log directories. They are read again for each request. */
@@ -126,8 +128,9 @@ export class Registration {
     // return the epoch from before the crash.
     this.#previousBrokerEpoch ??= this.#o.previousBrokerEpoch()
     const previousBrokerEpoch = await this.#previousBrokerEpoch
+    const nameRules = await this.#o.nameRules()
     for (let attempt = 0; ; attempt++) {
-      const response = await channel.registerBroker({ ...this.#self(), previousBrokerEpoch }).catch(passing)
+      const response = await channel.registerBroker({ ...this.#self(), previousBrokerEpoch, nameRules }).catch(passing)
       if (response?.errorCode === ErrorCode.NONE) {
         this.#brokerEpoch = response.brokerEpoch
         await onRegistered(response.brokerEpoch)

@@ -2,6 +2,7 @@
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Files } from '../../storage/files/files.ts'
+import { nameRulesOf } from '../../storage/files/name-rules.ts'
 import { advertised, advertisedControllers, type BoundListener } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { followDynamicConfig } from '../config/dynamic-config.ts'
@@ -178,6 +179,11 @@ function registrationOf(
     isController: config.isController,
     rack: config.get('broker.rack'),
     machine: config.get('moldau.machine'),
+    nameRules: () =>
+      nameRulesOf(
+        files,
+        catalog.online.map(each => each.directory)
+      ),
     load: recentLoad(measures, clock),
     directories: partitions.directories,
     sickness: () => sicknessOf(catalog, metadata),

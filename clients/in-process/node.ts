@@ -8,6 +8,7 @@ import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broke
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { openLevelStore } from '../../storage/catalog/snapshot-cache.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
+import { withUnixRules } from '../../storage/files/files-windows.ts'
 import { Disk } from './files.ts'
 import { clockOf, Life } from './life.ts'
 import type { Links } from './links.ts'
@@ -82,7 +83,7 @@ export class InProcessNode {
       dataClock: clockOf(life, dataClock),
       handlers: faults.wrap(HANDLERS),
       random: systemRandom,
-      files: disk.files,
+      files: withUnixRules(disk.files, clockOf(life, systemClock)),
       network: new LifeNetwork(life, nodeId, links, nodeNetwork),
       openKeyStore: disk.openKeyStore,
       onFatal: error => {

@@ -6,7 +6,8 @@ import { dirname } from 'node:path'
 import { MemoryKeyStores, type OpenKeyStore } from '../../storage/catalog/snapshot-cache.ts'
 import type { FailingOperation, Fault } from '../../storage/files/disk-faults.ts'
 import type { Files } from '../../storage/files/files.ts'
-import { MemoryFiles } from '../../storage/files/files-memory.ts'
+import { MemoryFiles, type System } from '../../storage/files/files-memory.ts'
+import { WindowsFiles } from '../../storage/files/files-windows.ts'
 import type { CrashKind } from '../../storage/files/memory-disk.ts'
 import type { Agenda } from './agenda.ts'
 import type { Dice } from './dice.ts'
@@ -33,6 +34,8 @@ export interface DiskParts {
   readonly dice: Dice
   /** Directories that exist on an empty disk. */
   readonly directories: readonly string[]
+  /** Linux by default. */
+  readonly system?: System
 }
 
 export class SimDisk {
@@ -53,6 +56,7 @@ export class SimDisk {
 
   #empty(): MemoryFiles {
     const files = new MemoryFiles({
+      system: this.#o.system ?? 'linux',
       later: (complete, operation) => this.#later(complete, operation),
       nowMs: () => Math.floor(this.#o.agenda.nowUs / 1000)
     })
@@ -90,7 +94,10 @@ export class SimDisk {
       await files.syncDirectory(dirname(directory))
       this.#toReplace.delete(directory)
     }
-    return { files, openKeyStore: this.#stores.open }
+    return {
+      files: files.system === 'windows' ? new WindowsFiles(files, process.clock) : files,
+      openKeyStore: this.#stores.open
+    }
   }
 
   /** Called when the process has ended and the machine continues. Written data stays, but a power failure can still

@@ -1,4 +1,5 @@
 // The nodes of a simulated cluster: their roles, machines, racks and log directories, and the first voters.
+import { SYSTEMS, type System } from '../../storage/files/files-memory.ts'
 
 /** The optional features of a run. Without them, the cluster has fixed voters and one log directory per node. */
 export const FEATURES = ['voters', 'directories', 'throttles', 'racks'] as const
@@ -35,12 +36,15 @@ export interface LayoutOptions {
   readonly brokers: number
   readonly machines?: number
   readonly features?: readonly Feature[]
+  /** Whose rules the disks follow. By default the seed decides. */
+  readonly system?: System
 }
 
 export interface Layout {
   /** The brokers come first. Ids begin at 1. */
   readonly nodes: readonly NodePlan[]
   readonly features: readonly Feature[]
+  readonly system: System
   readonly sharesMachines: boolean
   readonly firstVoters: readonly number[]
   /** The nodes that can be voters at some time. */
@@ -51,7 +55,8 @@ export interface Layout {
 }
 
 /** Returns the layout for a run. With the feature 'voters' and an odd seed, the quorum starts with a single voter. */
-export function layoutOf({ brokers, machines = brokers, features = [] }: LayoutOptions, seed = 0): Layout {
+export function layoutOf({ brokers, machines = brokers, features = [], ...o }: LayoutOptions, seed = 0): Layout {
+  const system = o.system ?? (SYSTEMS[seed % SYSTEMS.length] as System)
   const sharesMachines = machines < brokers
   const isPlain = brokers <= SMALL && !sharesMachines && features.length === 0
   const replicationFactor = isPlain ? brokers : Math.min(USUAL_COPIES, machines)
@@ -72,7 +77,7 @@ export function layoutOf({ brokers, machines = brokers, features = [] }: LayoutO
     directories: [DATA_DIRECTORY, ...(id <= brokers && features.includes('directories') ? FURTHER_DIRECTORIES : [])]
   }))
   const partitions = brokers <= SMALL ? USUAL_COPIES : brokers
-  return { nodes, features, sharesMachines, firstVoters, candidates, replicationFactor, partitions }
+  return { nodes, features, system, sharesMachines, firstVoters, candidates, replicationFactor, partitions }
 }
 
 export function hostOf(id: number): string {

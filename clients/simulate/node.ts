@@ -69,7 +69,7 @@ export class SimNode {
     this.host = hostOf(this.id)
     const { agenda, trace, dice } = parts
     const directories = [path.dirname(DATA_DIRECTORY), tmpdir()]
-    this.disk = new SimDisk({ agenda, trace, dice: dice.of('disk'), directories })
+    this.disk = new SimDisk({ agenda, trace, dice: dice.of('disk'), directories, system: parts.layout.system })
   }
 
   get status(): NodeStatus {

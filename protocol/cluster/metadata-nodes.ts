@@ -29,7 +29,9 @@ export const registerBrokerRecord = message({
     logDirs: array(uuid).tag(0, 3),
     cordonedLogDirs: array(uuid).orNull().tag(1, 4).default(null),
     /** The broker's moldau.machine setting. Kafka skips this field. */
-    machine: text.orNull().tag(1000, 0).default(null)
+    machine: text.orNull().tag(1000, 0).default(null),
+    /** Bits of NameRule, for the file systems of the broker's log directories. Kafka skips this field. */
+    nameRules: i16.tag(1001, 0)
   }
 })
 

@@ -30,7 +30,9 @@ export const brokerRegistration = api({
     logDirs: array(uuid).since(2),
     previousBrokerEpoch: i64.since(3).default(-1),
     /** The broker's moldau.machine setting. Kafka skips this field. */
-    machine: text.orNull().tag(1000, 0).default(null)
+    machine: text.orNull().tag(1000, 0).default(null),
+    /** Bits of NameRule, for the file systems of the broker's log directories. Kafka skips this field. */
+    nameRules: i16.tag(1001, 0)
   },
   response: {
     throttleTimeMs: i32,

@@ -73,6 +73,7 @@ export function decideRegisterBroker(
       features: request.features,
       rack: request.rack,
       machine: request.machine,
+      nameRules: request.nameRules,
       fenced: isSameLife ? existing.fenced : true,
       inControlledShutdown: isSameLife && existing.inControlledShutdown,
       logDirs: request.logDirs

@@ -27,7 +27,7 @@ import {
 } from './decision.ts'
 import { newPartition } from './election.ts'
 import { machineCount, Placement, replicasFault } from './placement.ts'
-import { collisionKey, METADATA_TOPIC, mayCollide, topicNameFault } from './topic-names.ts'
+import { collisionKey, DirectoryNames, METADATA_TOPIC, mayCollide, topicNameFault } from './topic-names.ts'
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
 
@@ -47,6 +47,11 @@ export interface CreatedTopic extends Outcome {
   readonly configs: ReadonlyMap<string, string>
 }
 
+interface TakenNames {
+  readonly byCollisionKey: ReadonlyMap<string, string>
+  readonly directories: DirectoryNames
+}
+
 export function decideCreateTopics(
   image: MetadataImage,
   request: Pick<RequestOf<typeof createTopics>, 'topics' | 'validateOnly'>,
@@ -54,7 +59,7 @@ export function decideCreateTopics(
   admits: AdmitsPartitions = ALWAYS
 ): Decision<CreatedTopic[]> {
   const records: MetadataRecord[] = []
-  const taken = collisionNames(image, request.topics)
+  const taken = { byCollisionKey: collisionNames(image, request.topics), directories: new DirectoryNames(image) }
   const place = placerOf(image, rules)
   const response = [...grouped(request.topics, topic => topic.name)].map(([name, [topic, twice]]) => {
     const made = twice
@@ -62,7 +67,8 @@ export function decideCreateTopics(
       : createOne(image, topic, taken, RECORDS_MAX - records.length, rules, place)
     if ('errorCode' in made) return notCreated(name, made)
     if (!admits(made.created.partitionCount)) return notCreated(name, THROTTLED)
-    taken.set(collisionKey(name), name)
+    taken.byCollisionKey.set(collisionKey(name), name)
+    taken.directories.add(name)
     records.push(...made.records)
     return made.created
   })
@@ -82,7 +88,7 @@ function notCreated(name: string, outcome: Outcome): CreatedTopic {
 function createOne(
   image: MetadataImage,
   topic: CreatableTopic,
-  taken: ReadonlyMap<string, string>,
+  taken: TakenNames,
   recordsMax: number,
   rules: Rules,
   place: Place
@@ -114,13 +120,15 @@ function createOne(
   return { records, created }
 }
 
-function nameFault(image: MetadataImage, name: string, taken: ReadonlyMap<string, string>): Outcome | null {
+function nameFault(image: MetadataImage, name: string, taken: TakenNames): Outcome | null {
   // No topic may have the name of the metadata log (ControllerApis.createTopics).
   if (name === METADATA_TOPIC) return refused(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const fault = topicNameFault(name)
   if (fault !== null) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
   if (image.topicsByName.has(name)) return refused(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
-  const other = mayCollide(name) ? taken.get(collisionKey(name)) : undefined
+  const unstorable = taken.directories.fault(name)
+  if (unstorable !== null) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, unstorable)
+  const other = mayCollide(name) ? taken.byCollisionKey.get(collisionKey(name)) : undefined
   if (other === undefined) return null
   return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, `Topic '${name}' collides with existing topic: ${other}`)
 }

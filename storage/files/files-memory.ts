@@ -3,11 +3,19 @@
 // completes. Any operation can be made to fail. `crash` and `abandon` end the simulated process and return a new object
 // for the next one. After that, operations of the old object have no effect.
 import path from 'node:path'
+import { isDeviceName } from '../../protocol/file-names.ts'
 import { DiskFaults, type FailingOperation, type Fault } from './disk-faults.ts'
-import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure } from './files.ts'
-import { type CrashKind, type Dice, MemoryDirectory, MemoryFile } from './memory-disk.ts'
+import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure, writeAtomically } from './files.ts'
+import { type CrashKind, type Dice, MemoryDirectory, MemoryFile, type Node } from './memory-disk.ts'
+
+/** Whose rules a disk follows. macOS and Windows ignore case in names. Windows also reserves the names of devices, and
+ *  does not rename, replace or delete an open file or a directory that contains one. */
+export const SYSTEMS = ['linux', 'macos', 'windows'] as const
+export type System = (typeof SYSTEMS)[number]
 
 export interface MemoryFilesOptions {
+  /** Linux by default. */
+  readonly system?: System
   /** Schedules the completion of asynchronous operations (reads, syncs). By default they complete in a microtask. */
   readonly later?: (complete: () => void, operation: FailingOperation) => void
   readonly totalBytes?: number
@@ -30,6 +38,9 @@ export class MemoryFiles implements Files {
   #nextFd = 3
   #faults = new DiskFaults()
   #isDead = false
+  /** Directories that are open for a sync, and files that another program has open. */
+  readonly #held: Node[] = []
+  system: System
   totalBytes: number
   /** Called for every operation that changes or syncs something, with a text such as `sync /dir/file`, in order of
    *  completion. */
@@ -38,6 +49,7 @@ export class MemoryFiles implements Files {
   constructor(o: MemoryFilesOptions = {}, root = new MemoryDirectory()) {
     this.#o = o
     this.#root = root
+    this.system = o.system ?? 'linux'
     this.totalBytes = o.totalBytes ?? TERABYTE
   }
 
@@ -48,6 +60,7 @@ export class MemoryFiles implements Files {
     const next = new MemoryFiles(this.#o, this.#root.afterCrash(dice, kind))
     next.totalBytes = this.totalBytes
     next.#faults = this.#faults
+    next.system = this.system
     return next
   }
 
@@ -58,6 +71,7 @@ export class MemoryFiles implements Files {
     const next = new MemoryFiles(this.#o, this.#root)
     next.totalBytes = this.totalBytes
     next.#faults = this.#faults
+    next.system = this.system
     return next
   }
 
@@ -73,19 +87,21 @@ export class MemoryFiles implements Files {
     const visit = (node: MemoryDirectory, at: string): void => {
       for (const name of [...node.entries.keys()].sort()) {
         const entry = node.entries.get(name)
-        if (entry instanceof MemoryDirectory) visit(entry, path.join(at, name))
-        else found.push(path.join(at, name))
+        if (entry instanceof MemoryDirectory) visit(entry, path.posix.join(at, name))
+        else found.push(path.posix.join(at, name))
       }
     }
     const start = this.#directoryAt(directory)
-    if (start !== null) visit(start, directory)
+    if (start !== null) visit(start, unixPath(directory))
     return found
   }
 
   /** Reads only bytes that are certain to survive a power loss. Returns the number of bytes read. */
   readDurable(file: string, buffer: Uint8Array, position: number): number {
     let node: MemoryFile | MemoryDirectory | undefined = this.#root
-    for (const part of partsOf(file)) node = node instanceof MemoryDirectory ? node.durableEntries.get(part) : undefined
+    for (const part of partsOf(file)) {
+      node = node instanceof MemoryDirectory ? node.durableEntries.get(this.#spelled(node, part)) : undefined
+    }
     return node instanceof MemoryFile ? node.readDurable(buffer, position) : 0
   }
 
@@ -114,7 +130,40 @@ export class MemoryFiles implements Files {
 
   #check(operation: FailingOperation, file: string): void {
     if (this.#isDead) throw storageFailure(operation, file, { code: 'crashed' })
-    this.#faults.check(operation, file)
+    this.#faults.check(operation, unixPath(file))
+  }
+
+  /** Simulates another program that opens a file. The returned function closes it. */
+  hold(file: string): () => void {
+    const node = this.#nodeAt(file)
+    if (!node) throw storageFailure('open', file, { code: 'ENOENT' })
+    this.#held.push(node)
+    return () => void this.#held.splice(this.#held.indexOf(node), 1)
+  }
+
+  #checkClosed(operation: FailingOperation, file: string, node: Node | undefined): void {
+    if (this.system !== 'windows' || node === undefined) return
+    const open = [...this.#held, ...[...this.#descriptors.values()].map(each => each.file)]
+    if (open.some(each => isAtOrBelow(node, each))) throw storageFailure(operation, file, { code: 'EBUSY' })
+  }
+
+  #checkNewName(file: string, name: string): void {
+    if (this.system === 'windows' && isDeviceName(name)) throw storageFailure('create', file, { code: 'EINVAL' })
+  }
+
+  /** The name under which a directory has an entry, or would get it. */
+  #spelled(directory: MemoryDirectory, given: string): string {
+    if (this.system === 'linux') return given
+    // Windows drops dots and spaces from the end of a name.
+    const name = this.system === 'windows' ? given.replace(/[. ]+$/, '') : given
+    if (directory.entries.has(name)) return name
+    const folded = name.toLowerCase()
+    for (const each of directory.entries.keys()) if (each.toLowerCase() === folded) return each
+    return name
+  }
+
+  #report(operation: string, file: string, bytes: number): void {
+    this.onOperation?.(operation, unixPath(file), bytes)
   }
 
   /** Runs `effect` later. If the simulated process has ended by then, the promise never settles. */
@@ -136,13 +185,13 @@ export class MemoryFiles implements Files {
   #parentOf(file: string): { parent: MemoryDirectory; name: string } {
     const parent = this.#directoryAt(path.dirname(file))
     if (!parent) throw storageFailure('open', file, { code: 'ENOENT' })
-    return { parent, name: path.basename(file) }
+    return { parent, name: this.#spelled(parent, path.basename(file)) }
   }
 
   #directoryAt(directory: string): MemoryDirectory | null {
     let node: MemoryDirectory = this.#root
     for (const part of partsOf(directory)) {
-      const next = node.entries.get(part)
+      const next = node.entries.get(this.#spelled(node, part))
       if (!(next instanceof MemoryDirectory)) return null
       node = next
     }
@@ -152,7 +201,8 @@ export class MemoryFiles implements Files {
   #nodeAt(file: string): MemoryFile | MemoryDirectory | null {
     const parts = partsOf(file)
     if (parts.length === 0) return this.#root
-    return this.#directoryAt(path.dirname(file))?.entries.get(parts[parts.length - 1] as string) ?? null
+    const parent = this.#directoryAt(path.dirname(file))
+    return parent?.entries.get(this.#spelled(parent, parts[parts.length - 1] as string)) ?? null
   }
 
   #descriptor(fd: number): Descriptor {
@@ -168,6 +218,7 @@ export class MemoryFiles implements Files {
     if (node instanceof MemoryDirectory) throw storageFailure('open', file, { code: 'EISDIR' })
     if (!node) {
       if (mode !== 'create') throw storageFailure('open', file, { code: 'ENOENT' })
+      this.#checkNewName(file, name)
       node = new MemoryFile()
       node.modifiedMs = this.#o.nowMs?.() ?? 0
       parent.apply([[name, node]])
@@ -197,7 +248,7 @@ export class MemoryFiles implements Files {
     }
     file.write(bytes, position)
     file.modifiedMs = this.#o.nowMs?.() ?? 0
-    this.onOperation?.('write', name, position + bytes.length)
+    this.#report('write', name, position + bytes.length)
   }
 
   readSync(fd: number, buffer: Uint8Array, position: number): number {
@@ -218,7 +269,7 @@ export class MemoryFiles implements Files {
     const { file, path: name } = this.#descriptor(fd)
     this.#check('truncate', name)
     file.truncate(sizeInBytes)
-    this.onOperation?.('truncate', name, sizeInBytes)
+    this.#report('truncate', name, sizeInBytes)
   }
 
   fdatasync(fd: number): Promise<void> {
@@ -232,7 +283,7 @@ export class MemoryFiles implements Files {
         throw error
       }
       file.endSync(sync)
-      this.onOperation?.('sync', name, sync.sizeInBytes)
+      this.#report('sync', name, sync.sizeInBytes)
     })
   }
 
@@ -242,6 +293,9 @@ export class MemoryFiles implements Files {
     const target = this.#parentOf(to)
     const node = source.parent.entries.get(source.name)
     if (!node) throw storageFailure('rename', from, { code: 'ENOENT' })
+    this.#checkClosed('rename', from, node)
+    this.#checkClosed('rename', to, target.parent.entries.get(target.name))
+    this.#checkNewName(to, target.name)
     if (source.parent === target.parent) {
       source.parent.apply([
         [source.name, null],
@@ -251,16 +305,20 @@ export class MemoryFiles implements Files {
       target.parent.apply([[target.name, node]])
       source.parent.apply([[source.name, null]])
     }
-    this.onOperation?.('rename', to, 0)
+    this.#report('rename', to, 0)
   }
 
   sizeOf(file: string): number | null {
     this.#check('stat', file)
     const node = this.#nodeAt(file)
-    return node instanceof MemoryFile ? node.sizeInBytes : null
+    return node instanceof MemoryDirectory ? 0 : (node?.sizeInBytes ?? null)
   }
 
   readFileSync(file: string): Buffer | null {
+    return this.#content(file)
+  }
+
+  #content(file: string): Buffer | null {
     this.#check('read', file)
     const node = this.#nodeAt(file)
     if (!(node instanceof MemoryFile)) return null
@@ -270,7 +328,7 @@ export class MemoryFiles implements Files {
   }
 
   readFile(file: string): Promise<Buffer | null> {
-    return this.#later('read', () => this.readFileSync(file))
+    return this.#later('read', () => this.#content(file))
   }
 
   stat(file: string): Promise<FileStat | null> {
@@ -300,10 +358,12 @@ export class MemoryFiles implements Files {
     return this.#later('open', () => {
       this.#check('open', directory)
       let node = this.#root
-      for (const part of partsOf(directory)) {
+      for (const given of partsOf(directory)) {
+        const part = this.#spelled(node, given)
         let next = node.entries.get(part)
         if (next instanceof MemoryFile) throw storageFailure('create', directory, { code: 'ENOTDIR' })
         if (!next) {
+          this.#checkNewName(directory, part)
           next = new MemoryDirectory()
           node.apply([[part, next]])
         }
@@ -323,20 +383,24 @@ export class MemoryFiles implements Files {
   #remove(file: string): void {
     this.#check('delete', file)
     const parent = this.#directoryAt(path.dirname(file))
-    const name = path.basename(file)
-    if (!parent?.entries.has(name)) return
+    if (parent === null) return
+    const name = this.#spelled(parent, path.basename(file))
+    if (!parent.entries.has(name)) return
+    this.#checkClosed('delete', file, parent.entries.get(name))
     parent.apply([[name, null]])
-    this.onOperation?.('delete', file, 0)
+    this.#report('delete', file, 0)
   }
 
   syncDirectory(directory: string): Promise<void> {
     const node = this.#directoryAt(directory)
     const count = node?.beginSync() ?? 0
+    const close = node && this.system === 'windows' ? this.hold(directory) : null
     return this.#later('sync', () => {
+      close?.()
       this.#check('sync', directory)
       if (!node) throw storageFailure('sync', directory, { code: 'ENOENT' })
       node.endSync(count)
-      this.onOperation?.('sync', directory, 0)
+      this.#report('sync', directory, 0)
     })
   }
 
@@ -348,19 +412,19 @@ export class MemoryFiles implements Files {
     return this.totalBytes === TERABYTE ? TERABYTE : Math.max(0, this.totalBytes - usedBytes(this.#root))
   }
 
-  async writeFileAtomically(file: string, bytes: Uint8Array): Promise<void> {
-    const temporary = `${file}.tmp`
-    const fd = this.open(temporary, 'create')
-    try {
-      this.ftruncate(fd, 0)
-      this.writev(fd, [bytes], 0)
-      await this.fdatasync(fd)
-    } finally {
-      this.close(fd)
-    }
-    this.rename(temporary, file)
-    await this.syncDirectory(path.dirname(file))
+  writeFileAtomically(file: string, bytes: Uint8Array): Promise<void> {
+    return writeAtomically(this, file, bytes)
   }
+}
+
+/** The path as Unix writes it, so that faults and traces are the same when the tests run on Windows. */
+function unixPath(file: string): string {
+  return path.sep === '/' ? file : file.replace(/^[a-z]:/i, '').replaceAll('\\', '/')
+}
+
+function isAtOrBelow(outer: Node, inner: Node): boolean {
+  if (outer === inner) return true
+  return outer instanceof MemoryDirectory && [...outer.entries.values()].some(each => isAtOrBelow(each, inner))
 }
 
 /** Cached, because the same few paths are split again and again. */
@@ -370,8 +434,8 @@ const PARTS_MAX = 4096
 function partsOf(file: string): readonly string[] {
   const known = PARTS.get(file)
   if (known !== undefined) return known
-  const parts = path
-    .normalize(file)
+  const parts = path.posix
+    .normalize(unixPath(file))
     .split('/')
     .filter(part => part !== '' && part !== '.')
   if (PARTS.size >= PARTS_MAX) PARTS.clear()

@@ -8,7 +8,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { FEW_DESCRIPTORS } from './descriptors.ts'
-import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure } from './files.ts'
+import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure, writeAtomically } from './files.ts'
 import { Lane } from './lane.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
@@ -277,8 +277,8 @@ export class NodeFiles implements Files {
     return attempt('delete', directory, fs.promises.rm(directory, { recursive: true, force: true }))
   }
 
-  syncDirectory(directory: string): Promise<void> {
-    return this.#directorySyncs.run(() => this.#syncDirectory(directory))
+  syncDirectory(directory: string, urgent = false): Promise<void> {
+    return urgent ? this.#syncDirectory(directory) : this.#directorySyncs.run(() => this.#syncDirectory(directory))
   }
 
   async #syncDirectory(directory: string): Promise<void> {
@@ -302,19 +302,8 @@ export class NodeFiles implements Files {
     return { freeBytes: stat.bavail * stat.bsize, totalBytes: stat.blocks * stat.bsize, device: String(dev) }
   }
 
-  async writeFileAtomically(file: string, bytes: Uint8Array, urgent = false): Promise<void> {
-    const temporary = `${file}.tmp`
-    const fd = this.open(temporary, 'create')
-    try {
-      this.ftruncate(fd, 0)
-      this.writev(fd, [bytes], 0)
-      await this.fdatasync(fd, urgent)
-    } finally {
-      this.close(fd, true)
-    }
-    this.rename(temporary, file)
-    const directory = path.dirname(file)
-    await (urgent ? this.#syncDirectory(directory) : this.syncDirectory(directory))
+  writeFileAtomically(file: string, bytes: Uint8Array, urgent = false): Promise<void> {
+    return writeAtomically(this, file, bytes, urgent)
   }
 }
 

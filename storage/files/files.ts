@@ -2,6 +2,7 @@
 // in memory with simulated crashes. Frequent operations (appends, index loads) are synchronous; operations that may
 // wait for the disk return a promise. Every system error becomes a MoldauError (ERR_STORAGE, ERR_NO_SPACE or
 // ERR_TOO_MANY_FILES) with the original error as its cause. A missing file yields null where the return type allows it.
+import { dirname } from 'node:path'
 import { type FailureCode, MoldauError } from '../../protocol/failure.ts'
 import type { Sendfile } from './sendfile.ts'
 
@@ -25,6 +26,8 @@ export interface DiskUsage {
 export interface Files {
   /** Number of files and sockets that this process may open; absent if there is no limit. */
   readonly descriptorsMax?: number
+  /** True on Windows, where `nul` or `com1.x` name a device in every directory. */
+  readonly reservesDeviceNames?: boolean
   /** Registers `relieve`, which is called when the system refuses to open another file. `relieve` closes idle files and
    *  returns whether there were any. */
   onShortage?(relieve: () => boolean): void
@@ -60,11 +63,26 @@ export interface Files {
   unlink(path: string): Promise<void>
   /** Removes a directory with its content. No error if it is missing. */
   removeDirectory(path: string): Promise<void>
-  syncDirectory(path: string): Promise<void>
+  syncDirectory(path: string, urgent?: boolean): Promise<void>
   diskUsage(path: string): Promise<DiskUsage>
   /** Writes the file so that after a crash it has either the old or the new content. For this, the method writes
    *  `path`.tmp, syncs that file, renames it to `path`, and syncs the directory. */
   writeFileAtomically(path: string, bytes: Uint8Array, urgent?: boolean): Promise<void>
+}
+
+/** `Files.writeFileAtomically`, from the other operations. */
+export async function writeAtomically(files: Files, file: string, bytes: Uint8Array, urgent = false): Promise<void> {
+  const temporary = `${file}.tmp`
+  const fd = files.open(temporary, 'create')
+  try {
+    files.ftruncate(fd, 0)
+    files.writev(fd, [bytes], 0)
+    await files.fdatasync(fd, urgent)
+  } finally {
+    files.close(fd, true)
+  }
+  files.rename(temporary, file)
+  await files.syncDirectory(dirname(file), urgent)
 }
 
 const FAILURE_OF_CODE: Readonly<Record<string, FailureCode>> = {

@@ -69,6 +69,7 @@ class Story {
     metadataEndOffset: () => 5,
     clock: this.clock,
     heartbeatIntervalMs: () => 500,
+    nameRules: () => Promise.resolve(0),
     previousBrokerEpoch: async () => this.stored.at(-1) ?? 7,
     isAlone: async () => {
       this.looks++

@@ -93,6 +93,7 @@ export function registration(
     incarnationId,
     rack,
     machine: o.machine ?? null,
+    nameRules: 0,
     previousBrokerEpoch,
     isMigratingZkBroker: false,
     listeners: [{ name: 'PLAINTEXT', host: `host-${brokerId}`, port: 9092, securityProtocol: 0 }],
