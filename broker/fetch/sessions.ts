@@ -3,6 +3,7 @@
 // -1 closes the session, or asks for a response without a session. Otherwise the epoch increases with each request;
 // 2^31-1 is followed by 1. Callers pass the time and the random session ids. (server/.../FetchManager.java)
 import { ErrorCode } from '../../protocol/errors.ts'
+import { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { INT64_MAX } from '../../protocol/schema.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { IdleTargets } from './idle-targets.ts'
@@ -11,6 +12,8 @@ import { IdleTargets } from './idle-targets.ts'
 const EVICTION_MS = 120_000
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
+/** One partition of a session, without its key and its topic name. */
+const TARGET_BYTES = 300
 
 /** A requested partition, and the offsets that the last response reported for it. */
 export interface FetchTarget {
@@ -57,6 +60,8 @@ interface Session {
   readonly createdMs: number
   lastUsedMs: number
   epoch: number
+  /** The memory of `targets`. */
+  bytes: number
   /** The partitions in the order in which they are served. A partition that has returned records moves to the end, so
    *  that the other partitions are served next. */
   readonly targets: Map<string, FetchTarget>
@@ -86,10 +91,12 @@ export interface FetchContext {
 export class FetchSessions {
   readonly #slots: () => number
   readonly #newId: () => number
+  readonly #limit: MemoryLimit
   /** The sessions in the order of their last use. The first session has been unused for the longest time. */
   readonly #sessions = new Map<number, Session>()
 
-  constructor(slots: () => number, newId: () => number) {
+  constructor(slots: () => number, newId: () => number, limit: MemoryLimit = new MemoryLimit()) {
+    this.#limit = limit
     this.#slots = slots
     this.#newId = newId
   }
@@ -104,7 +111,7 @@ export class FetchSessions {
     // Treat a session of another principal as unknown, so that a client can neither close it nor learn its topics.
     const session = found?.principal === request.principal ? found : undefined
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
-      if (session !== undefined) this.#sessions.delete(sessionId)
+      if (session !== undefined) this.#remove(session)
       return sessionEpoch === FINAL_EPOCH ? sessionless(request.targets) : this.#full(request, nowMs)
     }
     if (session === undefined) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
@@ -119,7 +126,10 @@ export class FetchSessions {
       targets,
       finish: results => {
         const include = targets.map(() => true)
-        if (targets.length === 0 || !this.#makeRoom(request, nowMs)) return { sessionId: 0, include }
+        const bytes = targets.reduce((sum, target) => sum + bytesOf(target), 0)
+        const hasRoom =
+          bytes > 0 && this.#freeMemory(request.isFollower, bytes, nowMs) && this.#makeRoom(request, nowMs)
+        if (!hasRoom) return { sessionId: 0, include }
         for (const [index, target] of targets.entries()) remember(target, results[index] as FetchedPartition)
         return { sessionId: this.#create(request, nowMs), include }
       }
@@ -129,7 +139,7 @@ export class FetchSessions {
   #create(request: SessionRequest, nowMs: number): number {
     let id = 0
     while (id === 0 || this.#sessions.has(id)) id = this.#newId()
-    this.#sessions.set(id, {
+    const session: Session = {
       id,
       usesTopicIds: request.usesTopicIds,
       isFollower: request.isFollower,
@@ -137,16 +147,25 @@ export class FetchSessions {
       createdMs: nowMs,
       lastUsedMs: nowMs,
       epoch: 1,
+      bytes: 0,
       targets: new Map(request.targets.map(target => [target.key, target])),
       idle: request.isFollower ? new IdleTargets() : undefined
-    })
+    }
+    this.#sessions.set(id, session)
+    for (const target of session.targets.values()) this.#count(session, bytesOf(target))
     return id
   }
 
-  #incremental(session: Session, request: SessionRequest, nowMs: number): FetchContext {
-    for (const target of request.targets) update(session, target)
-    for (const target of request.forgotten) forget(session, keyOf(target))
+  #incremental(session: Session, request: SessionRequest, nowMs: number): FetchContext | { errorCode: number } {
+    let growth = 0
+    for (const target of request.targets) growth += update(session, target)
+    for (const target of request.forgotten) growth -= forget(session, keyOf(target))
     this.#sessions.delete(session.id)
+    if (growth > 0 && !this.#freeMemory(session.isFollower, growth, nowMs)) {
+      this.#remove(session)
+      return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
+    }
+    this.#count(session, growth)
     const targets = activeTargets(session)
     if (targets.length === 0) return sessionless(targets)
     session.lastUsedMs = nowMs
@@ -162,6 +181,31 @@ export class FetchSessions {
     }
   }
 
+  #count(session: Session, bytes: number): void {
+    session.bytes += bytes
+    this.#limit.usedBytes += bytes
+  }
+
+  #remove(session: Session): true {
+    this.#sessions.delete(session.id)
+    this.#count(session, -session.bytes)
+    return true
+  }
+
+  /** Evicts unused sessions, and for a follower also those of consumers, until `bytes` more fit. Returns false if that
+   *  is not enough. A client without a session still gets its records. */
+  #freeMemory(isFollower: boolean, bytes: number, nowMs: number): boolean {
+    const limit = this.#limit
+    if (limit.fits(bytes)) return true
+    limit.reached('fetch sessions have too many partitions, so some clients fetch without a session')
+    if (bytes > limit.maxBytes) return false
+    for (const each of this.#sessions.values()) {
+      const mayEvict = nowMs - each.lastUsedMs > EVICTION_MS || (isFollower && !each.isFollower)
+      if (mayEvict && this.#remove(each) && limit.fits(bytes)) return true
+    }
+    return false
+  }
+
   /** Evicts a session if the cache is full. Returns false if no session may be evicted. Any new session may evict a
    *  session that was unused for EVICTION_MS. A follower's session may evict a consumer's session. Between two follower
    *  sessions or two consumer sessions, the larger may evict the smaller if the smaller is older than EVICTION_MS. */
@@ -169,13 +213,13 @@ export class FetchSessions {
     if (this.#sessions.size < this.#slots()) return true
     const [oldest] = this.#sessions.values()
     if (oldest === undefined) return false
-    if (nowMs - oldest.lastUsedMs > EVICTION_MS) return this.#sessions.delete(oldest.id)
+    if (nowMs - oldest.lastUsedMs > EVICTION_MS) return this.#remove(oldest)
     for (const each of this.#sessions.values()) {
       const outranked =
         request.isFollower === each.isFollower
           ? each.targets.size < request.targets.length && nowMs - each.createdMs > EVICTION_MS
           : request.isFollower
-      if (outranked) return this.#sessions.delete(each.id)
+      if (outranked) return this.#remove(each)
     }
     return false
   }
@@ -235,17 +279,26 @@ function activeTargets({ targets, idle }: Session): FetchTarget[] {
   return active
 }
 
-function forget({ targets, idle }: Session, key: string): void {
-  const target = targets.get(key)
-  if (target !== undefined) idle?.wake(target)
-  targets.delete(key)
+/** The key contains the topic's name or id. */
+function bytesOf({ key }: FetchTarget): number {
+  return TARGET_BYTES + 2 * key.length
 }
 
-function update(session: Session, wanted: FetchTarget): void {
+/** Returns the bytes by which the session has shrunk. */
+function forget({ targets, idle }: Session, key: string): number {
+  const target = targets.get(key)
+  if (target === undefined) return 0
+  idle?.wake(target)
+  targets.delete(key)
+  return bytesOf(target)
+}
+
+/** Returns the bytes by which the session has grown. */
+function update(session: Session, wanted: FetchTarget): number {
   const known = session.targets.get(wanted.key)
   if (known === undefined) {
     session.targets.set(wanted.key, wanted)
-    return
+    return bytesOf(wanted)
   }
   session.idle?.wake(known)
   known.topic = wanted.topic ?? known.topic
@@ -258,6 +311,7 @@ function update(session: Session, wanted: FetchTarget): void {
   // watermark is sent again. This happens because a follower ignores the high watermark in a response that makes it
   // truncate.
   if (wanted.reportedHighWatermark < known.toldHighWatermark) known.toldHighWatermark = wanted.reportedHighWatermark
+  return 0
 }
 
 function remember(target: FetchTarget, result: FetchedPartition): boolean {

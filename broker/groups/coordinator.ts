@@ -4,6 +4,7 @@
 
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { Coordinator } from '../coordination/coordinator.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import type { CoordinatorClock, CoordinatorLogger, Snapshots } from '../coordination/ports.ts'
@@ -12,11 +13,12 @@ import { type AssignedGroup, CommittingGroup, type GroupClass } from './assigned
 import type { Operation, Surroundings } from './assigned/groups.ts'
 import { leaveGroup } from './assigned/members.ts'
 import type { Producer } from './changes.ts'
-import { NO_ASSIGNMENT } from './classic/group.ts'
+import { NO_ASSIGNMENT, type Token } from './classic/group.ts'
 import {
   type Client,
   type HeartbeatRequest,
   type HeartbeatResponse,
+  type Input,
   type JoinRequest,
   type JoinResponse,
   type LeaveResponse,
@@ -52,6 +54,8 @@ export interface CoordinatorParts {
   /** The number of partitions of __consumer_offsets; 0 while the topic does not exist. */
   numPartitions(): number
   readonly snapshots: Snapshots
+  /** The limit on the memory of all groups on this broker. */
+  readonly limit: MemoryLimit
   /** Answers all consumer fetches that are waiting on this broker for records of this partition (after-seek.ts). */
   endFetches(topic: string, partition: number): void
 }
@@ -102,13 +106,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     // A classic group takes the place of an empty consumer or streams group, and keeps that group's offsets.
     const erased = assigned && shard.assigned.run(assigned, () => assigned.erase())
     if (erased instanceof Refusal) return refusedJoin(memberId, erased.errorCode)
-    return shard.ask(groupId, token => ({
-      kind: 'join',
-      token,
-      request,
-      client,
-      newMemberId: this.#newMemberId(request, client)
-    }))
+    const newMemberId = this.#newMemberId(request, client)
+    const join = (token: Token): Input => ({ kind: 'join', token, request, client, newMemberId })
+    return shard.admits(groupId, join)
+      ? shard.ask(groupId, join)
+      : refusedJoin(memberId, ErrorCode.GROUP_MAX_SIZE_REACHED)
   }
 
   syncGroup(request: SyncRequest): SyncResponse | Promise<SyncResponse> {
@@ -126,7 +128,10 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       )
       return responseOf(synced, ({ errorCode }) => refused(errorCode))
     }
-    return shard.ask(request.groupId, token => ({ kind: 'sync', token, request }))
+    const sync = (token: Token): Input => ({ kind: 'sync', token, request })
+    return shard.admits(request.groupId, sync)
+      ? shard.ask(request.groupId, sync)
+      : refused(ErrorCode.GROUP_MAX_SIZE_REACHED)
   }
 
   heartbeat(request: HeartbeatRequest): HeartbeatResponse | Promise<HeartbeatResponse> {

@@ -2,6 +2,7 @@
 // transaction's commit marker, unless the group's current offset comes from a later record in the log
 // (OffsetMetadataManager.replayEndTransactionMarker). Compaction also keeps the later record, so replaying a compacted
 // log gives the same offsets.
+import { type GroupMemory, pendingBytes } from './memory.ts'
 import type { OffsetRecord } from './records.ts'
 
 interface Pending {
@@ -23,6 +24,11 @@ export class PendingOffsets {
   readonly #byKey = new Map<string, readonly Pending[]>()
   readonly #keysOfProducer = new Map<number, Set<string>>()
   readonly #keysOfGroup = new Map<string, Set<string>>()
+  readonly #memory: GroupMemory
+
+  constructor(memory: GroupMemory) {
+    this.#memory = memory
+  }
 
   get isEmpty(): boolean {
     return this.#byKey.size === 0
@@ -95,10 +101,12 @@ export class PendingOffsets {
     for (const { producerId, record } of this.#at(key)) {
       removeKey(this.#keysOfProducer, producerId, key)
       removeKey(this.#keysOfGroup, record.group, key)
+      this.#memory.add(record.group, -pendingBytes(record))
     }
     for (const { producerId, record } of all) {
       addKey(this.#keysOfProducer, producerId, key)
       addKey(this.#keysOfGroup, record.group, key)
+      this.#memory.add(record.group, pendingBytes(record))
     }
     if (all.length === 0) this.#byKey.delete(key)
     else this.#byKey.set(key, all)

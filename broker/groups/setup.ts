@@ -6,6 +6,7 @@ import type { SnapshotCache } from '../../storage/catalog/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { groupConfigs } from '../config/group-config.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'
+import type { Limits } from '../limits/limits.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -20,6 +21,7 @@ export interface GroupParts {
   readonly awakeMs: () => number
   readonly random: Random
   readonly logger: Logger
+  readonly limits: Limits
   readonly metadata: MetadataCache
   readonly partitions: Partitions
   readonly snapshots: SnapshotCache
@@ -36,6 +38,7 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
     random,
     logger,
     snapshots,
+    limit: parts.limits.groups,
     numPartitions: () => metadata.image.topicsByName.get(CONSUMER_OFFSETS)?.partitions.length ?? 0,
     endFetches: (topic, index) => {
       const found = metadata.image.topicsByName.get(topic)

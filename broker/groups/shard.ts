@@ -2,6 +2,7 @@
 // and answers requests. coordination/shard.ts loads the state and appends the records.
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
 import { type Load, Shard, type ShardParts } from '../coordination/shard.ts'
@@ -16,6 +17,7 @@ import { LiveGroups } from './classic/live-groups.ts'
 import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
+import { EXCESS, GroupMemory, pendingBytes } from './memory.ts'
 import {
   type CommitRequest,
   checkCommit,
@@ -46,6 +48,7 @@ import { StreamsGroup } from './streams/group.ts'
 export interface GroupShardParts extends ShardParts, AfterSeekParts {
   readonly settings: GroupSettings
   readonly surroundings: Surroundings
+  readonly limit: MemoryLimit
 }
 
 /** The maximum number of tombstones in one batch. This limit keeps a batch far below max.message.bytes. */
@@ -67,7 +70,7 @@ export class GroupShard extends Shard<GroupChange> {
   readonly #toForget: DeletedTopicId[] = []
 
   constructor(parts: GroupShardParts) {
-    const state = new GroupsState()
+    const state = new GroupsState(new GroupMemory(parts.limit))
     super(parts, state, storedGroups(state))
     this.#parts = parts
     this.#state = state
@@ -79,11 +82,17 @@ export class GroupShard extends Shard<GroupChange> {
   override close(errorCode: number): void {
     super.close(errorCode)
     this.#afterSeek.close()
+    this.#state.memory.release()
   }
 
   /** Runs a step of one group. The response comes from this step or from a later one. */
   ask<T extends object>(groupId: string, makeInput: (token: Token) => Input): T | Promise<T> {
     return this.#live.ask(groupId, makeInput)
+  }
+
+  /** Whether there is memory for what the input of `ask` would add to the group. */
+  admits(groupId: string, makeInput: (token: Token) => Input): boolean {
+    return this.#live.admits(groupId, makeInput(0))
   }
 
   group(groupId: string): ClassicGroup | undefined {
@@ -94,18 +103,19 @@ export class GroupShard extends Shard<GroupChange> {
     const { clock, settings } = this.#parts
     const { groupId, memberId } = request
     const group = this.#live.get(groupId)
-    const decide = () => decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
-    if (group && isSeek(group, request, this.#state.metadata.get(groupId))) return this.#seek(groupId, decide())
+    const decision = decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
+    if (this.#refusalOf(groupId, decision.records) !== null) return refuse(ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
+    if (group && isSeek(group, request, this.#state.metadata.get(groupId))) return this.#seek(groupId, decision)
     const assigned = this.assigned.all.get(groupId)
     if (request.removeMembers && assigned instanceof CommittingGroup && assigned.size > 0 && isFromOutside(request)) {
-      return this.#seekAssigned(assigned, decide())
+      return this.#seekAssigned(assigned, decision)
     }
     const refused = assigned
       ? checkMemberCommit(assigned, request, apiVersion)
       : checkCommit(group, request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
-    return this.write(decide)
+    return this.write(() => decision)
   }
 
   commitInTransaction(request: CommitRequest, producer: Producer, apiVersion: number): Promise<Outcome<TopicCodes[]>> {
@@ -117,6 +127,10 @@ export class GroupShard extends Shard<GroupChange> {
       : checkTransactionalCommit(this.#live.get(groupId), request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
     const { records, response } = decideCommit(request, clock.nowMs(), settings.offsetMetadataMax)
+    const bytes = records.reduce((sum, each) => sum + (each.kind === 'offset' ? pendingBytes(each) : 0), 0)
+    // A running application needs this memory again for each transaction, and frees it at the end.
+    const refusal = this.#state.memory.refusalOf(groupId, bytes, EXCESS) ?? this.#refusalOf(groupId, records)
+    if (refusal !== null) return refuse(ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
     return this.write(() => ({ records: inTransaction(records, producer), response }))
   }
 
@@ -240,7 +254,8 @@ export class GroupShard extends Shard<GroupChange> {
       surroundings,
       now: () => this.#now(),
       highWatermark: () => this.log.highWatermark,
-      append: records => this.#append(records),
+      memory: this.#state.memory,
+      append: (groupId, records) => this.#append(groupId, records),
       committed: async () => (await this.write(() => ({ records: [], response: null }))).errorCode,
       classic: groupId => this.#live.get(groupId) ?? (this.#state.hasOffsets(groupId) ? null : undefined),
       classicChanged: groupId => this.#live.reload(groupId),
@@ -248,8 +263,19 @@ export class GroupShard extends Shard<GroupChange> {
     })
   }
 
-  #append(records: readonly GroupRecord[]): Offset | Refusal {
+  /** Returns why there is no memory for these records of a group, or null. */
+  #refusalOf(groupId: string, records: readonly GroupRecord[], excess = 1): string | null {
+    return this.#state.memory.refusalOf(groupId, this.#state.growthOf(groupId, records), excess)
+  }
+
+  #append(groupId: string, records: readonly GroupRecord[]): Offset | Refusal {
     if (this.log.hasTooFewReplicas) return new Refusal(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    // While partitions move between members, records grow and shrink again. That must go on when new members are
+    // refused already.
+    const known = this.#state.assigned.get(groupId)
+    const addsRecords = records.some(each => each.kind === 'assigned' && each.value !== null && !known?.has(each.key))
+    const refusal = this.#refusalOf(groupId, records, addsRecords ? 1 : EXCESS)
+    if (refusal !== null) return new Refusal(ErrorCode.GROUP_MAX_SIZE_REACHED, refusal)
     const before = this.log.logEndOffset
     void this.submit(() => ({ records, response: null }))
     if (this.log.logEndOffset > before) return this.log.logEndOffset
@@ -265,6 +291,7 @@ export class GroupShard extends Shard<GroupChange> {
       partition: this.#parts.index,
       logger: this.#parts.logger,
       settings: this.#parts.settings,
+      memory: this.#state.memory,
       now: () => this.#now(),
       stored: groupId => this.#state.metadata.get(groupId),
       store: async (groupId, value, offsets) => {

@@ -1,9 +1,11 @@
 // The state of one partition of __consumer_offsets: committed offsets and the latest records of each group. Only
 // `apply` and `replay` change the state. Changes made by uncommitted records can be reverted.
+import { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { GroupChange } from './changes.ts'
+import { ASSIGNED_GROUP_BYTES, assignedBytes, GroupMemory, generationBytes, offsetBytes, topicBytes } from './memory.ts'
 import { type OnChange, PendingOffsets } from './pending-offsets.ts'
-import type { CommittedOffset, GroupMetadata, OffsetRecord } from './records.ts'
+import type { CommittedOffset, GroupMetadata, GroupRecord, OffsetRecord } from './records.ts'
 
 export type OffsetsByTopic = Map<string, Map<number, CommittedOffset>>
 
@@ -25,12 +27,39 @@ export class GroupsState {
   readonly offsets: Map<string, OffsetsByTopic> = new Map()
   /** For each consumer, share and streams group: the encoded key -> the encoded value. */
   readonly assigned: Map<string, Map<string, string>> = new Map()
-  readonly pending = new PendingOffsets()
+  readonly pending: PendingOffsets
+  readonly memory: GroupMemory
   /** Called for each applied generation, which may not be committed yet. */
   onGeneration: (groupId: string, value: GroupMetadata) => void = () => {}
   #undo: Undo[] = []
   #offsetCount = 0
   #assignedCount = 0
+
+  constructor(memory: GroupMemory = new GroupMemory(new MemoryLimit())) {
+    this.memory = memory
+    this.pending = new PendingOffsets(memory)
+  }
+
+  /** By how much these records of one group would make the state grow. */
+  growthOf(group: string, records: readonly GroupRecord[]): number {
+    const offsets = this.offsets.get(group)
+    const assigned = this.assigned.get(group)
+    let bytes = !assigned && records.some(({ kind }) => kind === 'assigned') ? ASSIGNED_GROUP_BYTES : 0
+    let newTopic: string | null = null
+    for (const record of records) {
+      if (record.kind === 'group') bytes += generationBytes(record.value) - generationBytes(this.metadata.get(group))
+      else if (record.kind === 'assigned') {
+        bytes += assignedBytes(record.key, record.value) - assignedBytes(record.key, assigned?.get(record.key))
+      } else {
+        const partitions = offsets?.get(record.topic)
+        bytes += offsetBytes(record.value) - offsetBytes(partitions?.get(record.partition))
+        if (partitions || record.topic === newTopic) continue
+        newTopic = record.topic
+        bytes += topicBytes(newTopic)
+      }
+    }
+    return bytes
+  }
 
   /** Applies a change that may have to be reverted. `endOffset` is the log end offset after its batch. */
   apply(change: GroupChange, endOffset: Offset): void {
@@ -98,6 +127,7 @@ export class GroupsState {
     this.assigned.clear()
     this.#assignedCount = 0
     this.pending.clear()
+    this.memory.clear()
     this.#undo = []
   }
 
@@ -142,10 +172,12 @@ export class GroupsState {
         return []
       case 'marker':
         return this.pending.end(change.producerId, change.commits, onChange)
-      case 'group':
-        onChange(replace(this.metadata, change.group, change.value))
+      case 'group': {
+        const before = this.#setGeneration(change.group, change.value)
+        onChange(() => this.#setGeneration(change.group, before))
         if (change.value !== null) this.onGeneration(change.group, change.value)
         return []
+      }
       case 'assigned': {
         const before = this.#setAssigned(change, change.value)
         onChange(() => this.#setAssigned(change, before))
@@ -156,12 +188,21 @@ export class GroupsState {
     }
   }
 
+  #setGeneration(group: string, value: GroupMetadata | null): GroupMetadata | null {
+    const before = this.metadata.get(group) ?? null
+    replace(this.metadata, group, value)
+    this.memory.add(group, generationBytes(value) - generationBytes(before))
+    return before
+  }
+
   #setAssigned({ group, key }: { group: string; key: string }, value: string | null): string | null {
     const records = this.assigned.get(group) ?? new Map<string, string>()
     const before = records.get(key) ?? null
-    this.#assignedCount -= records.size
+    const sizeBefore = records.size
     replace(records, key, value)
-    this.#assignedCount += records.size
+    this.#assignedCount += records.size - sizeBefore
+    const groups = Math.sign(records.size) - Math.sign(sizeBefore)
+    this.memory.add(group, groups * ASSIGNED_GROUP_BYTES + assignedBytes(key, value) - assignedBytes(key, before))
     replace(this.assigned, group, records.size === 0 ? null : records)
     return before
   }
@@ -170,6 +211,7 @@ export class GroupsState {
     let topics = this.offsets.get(at.group)
     let partitions = topics?.get(at.topic)
     const before = partitions?.get(at.partition) ?? null
+    let bytes = offsetBytes(value) - offsetBytes(before)
     if (value !== null) {
       if (!topics) {
         topics = new Map()
@@ -178,25 +220,22 @@ export class GroupsState {
       if (!partitions) {
         partitions = new Map()
         topics.set(at.topic, partitions)
+        bytes += topicBytes(at.topic)
       }
       partitions.set(at.partition, value)
       if (before === null) this.#offsetCount++
     } else if (topics && partitions && before !== null) {
       partitions.delete(at.partition)
-      if (partitions.size === 0) topics.delete(at.topic)
+      if (partitions.size === 0 && topics.delete(at.topic)) bytes -= topicBytes(at.topic)
       if (topics.size === 0) this.offsets.delete(at.group)
       this.#offsetCount--
     }
+    this.memory.add(at.group, bytes)
     return before
   }
 }
 
-function replace<T>(map: Map<string, T>, key: string, value: T | null): () => void {
-  const before = map.get(key)
+function replace<T>(map: Map<string, T>, key: string, value: T | null): void {
   if (value === null) map.delete(key)
   else map.set(key, value)
-  return () => {
-    if (before === undefined) map.delete(key)
-    else map.set(key, before)
-  }
 }

@@ -1,6 +1,7 @@
 // Limits the rate of new connections (KIP-612). A connection that exceeds the limit for its IP address is closed after
 // a delay. Connections that exceed the limit of the broker or the listener wait, and are accepted one after the other.
 // As in Kafka, each delay lasts at most one sample window.
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { ADDRESS_QUOTA } from '../../replication/controller/client-quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Meters } from './meters.ts'
@@ -17,6 +18,7 @@ export const WAITING_MAX = 256
 export interface ConnectionRateOptions {
   readonly clock: Clock
   readonly window: Window
+  readonly limit?: MemoryLimit
   readonly counts: Pick<ThrottleCounts, 'add'>
   readonly addressLimit: (address: string, listener: string) => number | null
   readonly brokerLimit: (listener: string) => number | null
@@ -43,7 +45,7 @@ export class ConnectionRates {
   constructor(o: ConnectionRateOptions) {
     this.#o = o
     this.#ofBroker = new SampledRate(o.window)
-    this.#ofAddresses = new Meters(() => new SampledRate(o.window))
+    this.#ofAddresses = new Meters(() => new SampledRate(o.window), o.limit)
   }
 
   get waiting(): number {

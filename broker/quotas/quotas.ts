@@ -1,5 +1,6 @@
 // The quotas of one broker: their limits from the metadata, and what each client has used. Every broker measures
 // independently, so a client may use its whole quota on each broker.
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { CLIENT_QUOTAS, type ClientQuota } from '../../replication/controller/client-quotas.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -18,6 +19,8 @@ export interface QuotasOptions {
   readonly metadata: MetadataCache
   readonly clock: Clock
   readonly logger: Logger
+  /** The limit on the memory of the measurements. */
+  readonly limit: MemoryLimit
 }
 
 export type RateQuota = Exclude<ClientQuota, 'controller_mutation_rate'>
@@ -50,9 +53,9 @@ export class Quotas {
     this.mutes = new Mutes(clock)
     this.counts = new ThrottleCounts(clock, logger)
     this.#window = windowOf(config, 'quota')
-    const rates = (): Meters<SampledRate> => new Meters(() => new SampledRate(this.#window))
+    const rates = (): Meters<SampledRate> => new Meters(() => new SampledRate(this.#window), o.limit)
     this.#rates = { producer_byte_rate: rates(), consumer_byte_rate: rates(), request_percentage: rates() }
-    this.#buckets = new Meters(() => new TokenBucket(windowOf(config, 'controller.quota')))
+    this.#buckets = new Meters(() => new TokenBucket(windowOf(config, 'controller.quota')), o.limit)
     this.#connections = this.#connectionRates()
     this.#limits = new Limits(metadata.image.clientQuotas.values())
     metadata.onChange((image, delta) => {
@@ -161,6 +164,7 @@ export class Quotas {
       clock,
       window: this.#window,
       counts: this.counts,
+      limit: this.#o.limit,
       addressLimit: (address, listener) => (ofControllers.has(listener) ? null : this.#limits.ofAddress(address)),
       brokerLimit: listener => (exempt.has(listener) ? null : limitOf(config.get(CREATION_RATE))),
       listenerLimit: listener => {

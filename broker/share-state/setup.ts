@@ -8,6 +8,7 @@ import { linkTo } from '../controller/links.ts'
 import type { CallOptions } from '../coordination/broker-calls.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'
 import type { Snapshots } from '../coordination/ports.ts'
+import type { Limits } from '../limits/limits.ts'
 import type { Network } from '../net/network.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -32,6 +33,7 @@ export interface ShareStateOptions {
   readonly dataClock: Clock
   readonly awakeMs: () => number
   readonly logger: Logger
+  readonly limits: Limits
   readonly network: Network
   readonly metadata: MetadataCache
   readonly partitions: Partitions
@@ -57,6 +59,7 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
     awakeMs: o.awakeMs,
     logger,
     snapshots: o.snapshots,
+    limit: o.limits['share-state'],
     settings: {
       commitTimeoutMs,
       updatesPerSnapshot: config.get('share.coordinator.snapshot.update.records.per.snapshot'),

@@ -1,14 +1,17 @@
 // The share partitions of one partition of __share_group_state. On the leader, this class stores the decisions of
 // decide.ts and prunes the log. coordination/shard.ts loads the state and appends the records.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import { type Load, Shard, type ShardParts, type ShardPlace } from '../coordination/shard.ts'
+import type { Decision } from '../runtime/machine.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { decide, type Facts, snapshotOf } from './decide.ts'
 import { failure, type Operation, type OperationResult } from './operations.ts'
 import type { SharePartitionKey } from './persister.ts'
 import { type Change, encodeChange, type ShareState } from './records.ts'
-import { ShareStates } from './state.ts'
+import { ShareStates, stateBytes } from './state.ts'
 
 export interface ShareStateParts extends Omit<ShardParts, keyof ShardPlace> {
   readonly settings: {
@@ -17,6 +20,8 @@ export interface ShareStateParts extends Omit<ShardParts, keyof ShardPlace> {
     readonly coldSnapshotMs: number
     readonly pruneIntervalMs: number
   }
+  /** The limit on the memory of all share states on this broker. */
+  readonly limit: MemoryLimit
   /** The number of partitions of __share_group_state; 0 while the topic does not exist. */
   readonly numPartitions: () => number
   /** Whether this broker's metadata contains the partition. */
@@ -27,22 +32,40 @@ export interface ShareStateParts extends Omit<ShardParts, keyof ShardPlace> {
   readonly onLoaded: () => void
 }
 
+/** New share partitions may use this fraction of the limit. The rest is kept for acknowledgements. */
+const SHARE_OF_NEW_STATES = 0.75
+
 export class ShareStateShard extends Shard<Change> {
   readonly #states: ShareStates
   readonly #parts: ShareStateParts & ShardPlace
 
   constructor(parts: ShareStateParts & ShardPlace) {
-    const states = new ShareStates()
+    const states = new ShareStates(parts.limit)
     super(parts, states, states)
     this.#states = states
     this.#parts = parts
   }
 
+  override close(errorCode: number): void {
+    super.close(errorCode)
+    this.#states.release()
+  }
+
   /** `id` is the coordinator key of `key`. */
   async run(id: string, key: SharePartitionKey, operation: Operation): Promise<OperationResult> {
-    const decision = () => decide(key, this.#states.get(id), operation, this.#facts())
+    const decision = () => this.#decide(key, this.#states.get(id), operation)
     const { errorCode, response } = await (operation.kind === 'summary' ? this.submit(decision) : this.write(decision))
     return response ?? failure(errorCode)
+  }
+
+  #decide(key: SharePartitionKey, state: ShareState | null, operation: Operation): Decision<Change, OperationResult> {
+    const { limit } = this.#parts
+    const decision = decide(key, state, operation, this.#facts())
+    const [change] = decision.records
+    const growth = change ? stateBytes(change.next) - stateBytes(state) : 0
+    if (limit.fits(growth, state ? 1 : SHARE_OF_NEW_STATES)) return decision
+    const reason = limit.reached(`share groups have too much state: delete unused share groups, ${NEEDS_MORE_MEMORY}`)
+    return { records: [], response: failure(ErrorCode.POLICY_VIOLATION, reason) }
   }
 
   forgetTopics(topicIds: ReadonlySet<Uuid>): Promise<void> {

@@ -1,5 +1,6 @@
 // The state of one partition of __share_group_state: the newest state of each share partition that is stored there.
 // Changes that are not committed yet can be reverted.
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { isControl } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -9,6 +10,8 @@ import { coordinatorKeyOf } from './operations.ts'
 import { type Change, decodeRecord, encodeChange, replayed, type ShareState } from './records.ts'
 
 const CHUNK_BYTES = 256 * 1024
+const STATE_BYTES = 500
+const BATCH_BYTES = 80
 
 /** A state in the form of a snapshot record, with the offset of the newest snapshot record in the log. */
 type Packed = readonly [key: Buffer, value: Buffer | null, offset: Offset]
@@ -19,6 +22,11 @@ interface Undo {
   readonly endOffset: Offset
 }
 
+/** An estimate. The group id is in the state and in its key. */
+export function stateBytes(state: ShareState | null): number {
+  return state ? STATE_BYTES + 4 * state.key.groupId.length + BATCH_BYTES * state.stateBatches.length : 0
+}
+
 export class ShareStates implements StoredState {
   readonly topic: string = SHARE_GROUP_STATE
   readonly snapshotName = 'share-state'
@@ -26,6 +34,18 @@ export class ShareStates implements StoredState {
   readonly #all = new Map<string, ShareState>()
   /** The states that uncommitted records have replaced, in the order of the log. */
   #undo: Undo[] = []
+  #limit: MemoryLimit | null
+  #bytes = 0
+
+  constructor(limit: MemoryLimit) {
+    this.#limit = limit
+  }
+
+  /** Called when the broker has no replica of the partition any more. Nothing is counted afterwards. */
+  release(): void {
+    this.#count(-this.#bytes)
+    this.#limit = null
+  }
 
   get(id: string): ShareState | null {
     return this.#all.get(id) ?? null
@@ -70,6 +90,7 @@ export class ShareStates implements StoredState {
 
   clear(): void {
     this.#all.clear()
+    this.#count(-this.#bytes)
     this.#undo = []
   }
 
@@ -115,7 +136,13 @@ export class ShareStates implements StoredState {
     return true
   }
 
+  #count(bytes: number): void {
+    this.#bytes += bytes
+    if (this.#limit !== null) this.#limit.usedBytes += bytes
+  }
+
   #put(id: string, state: ShareState | null): void {
+    this.#count(stateBytes(state) - stateBytes(this.get(id)))
     if (state === null) this.#all.delete(id)
     else this.#all.set(id, state)
   }

@@ -216,16 +216,17 @@ function servicesOf(
     security,
     limits,
     waitingRequests: new WaitingRequests(limits['waiting-requests']),
-    authorizer: new Authorizer({ config, metadata, logger, clock }),
+    authorizer: new Authorizer({ config, metadata, logger, clock, cacheLimit: limits['acl-cache'] }),
     leaderThrottle: new ReplicationThrottle('leader', { nodeId, config, metadata, clock }),
-    quotas: new Quotas({ config, metadata, clock, logger }),
+    quotas: new Quotas({ config, metadata, clock, logger, limit: limits['quota-meters'] }),
     controller,
     channel,
     partitions,
     catalog,
     fetchSessions: new FetchSessions(
       () => config.get('max.incremental.fetch.session.cache.slots'),
-      () => 1 + random.below(2 ** 31 - 1)
+      () => 1 + random.below(2 ** 31 - 1),
+      limits['fetch-sessions']
     ),
     groups,
     shareState,

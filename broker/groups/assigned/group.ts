@@ -84,6 +84,8 @@ export abstract class AssignedGroup {
    * topics change.
    */
   topicsVersion = -1
+  /** The memory of what members have reported to improve assignments. These hints are not in records. */
+  hintBytes = 0
   readonly #tables = new Map<RecordType, Table<unknown>>()
   /** Member epoch -> the number of members in that epoch whose state is STABLE, because they have their whole target
    *  assignment. */
@@ -92,6 +94,9 @@ export abstract class AssignedGroup {
   constructor(groupId: string) {
     this.groupId = groupId
   }
+
+  /** Called if there is no memory for the hints. */
+  dropHints(): void {}
 
   /** The names of the topics on which the assignment depends. */
   abstract subscribedTopics(): ReadonlySet<string>

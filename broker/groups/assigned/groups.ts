@@ -8,6 +8,7 @@ import type { CoordinatorClock, CoordinatorLogger } from '../../coordination/por
 import type { ClassicGroup, Now } from '../classic/group.ts'
 import { Deadlines } from '../deadlines.ts'
 import { noteCause } from '../history.ts'
+import type { GroupMemory } from '../memory.ts'
 import { decodeAssigned, encodeAssigned, type GroupRecord } from '../records.ts'
 import { type Context, type Job, Refusal, type Result } from './context.ts'
 import { type AssignedGroup, type GroupClass, ofOtherType } from './group.ts'
@@ -24,10 +25,11 @@ export interface AssignedGroupsOwner {
   readonly logger: CoordinatorLogger
   readonly clock: CoordinatorClock
   readonly surroundings: Surroundings
+  readonly memory: GroupMemory
   now(): Now
   highWatermark(): Offset
   /** Appends one batch and returns the log end offset after it. */
-  append(records: readonly GroupRecord[]): Offset | Refusal
+  append(groupId: string, records: readonly GroupRecord[]): Offset | Refusal
   /** Resolves with NONE when all appended records are committed, or with an error code for the client. */
   committed(): Promise<number>
   /** Returns null for a classic group that has only offsets, and undefined if there is no classic group. */
@@ -90,6 +92,7 @@ export class AssignedGroups {
   }
 
   close(): void {
+    for (const { groupId, hintBytes } of this.#groups.values()) this.#owner.memory.add(groupId, -hintBytes)
     this.#groups.clear()
   }
 
@@ -146,7 +149,7 @@ export class AssignedGroups {
       records: [],
       jobs: []
     }
-    const stateBefore = group.state
+    const { state: stateBefore, hintBytes } = group
     let response: T
     try {
       response = operation(group, context)
@@ -158,6 +161,8 @@ export class AssignedGroups {
       if (error instanceof Refusal) return error
       throw error
     } finally {
+      if (owner.memory.refusalOf(group.groupId, group.hintBytes - hintBytes) !== null) group.dropHints()
+      owner.memory.add(group.groupId, group.hintBytes - hintBytes)
       this.#deadlines.set(group, group.exists ? group.checkAtMs : Infinity)
       owner.reschedule()
     }
@@ -170,7 +175,7 @@ export class AssignedGroups {
     const { groupId, exists } = group
     const own = lastChanges(group.journal).map(({ type, id, value }) => encodeAssigned(groupId, type, id, value))
     // When a group changes its type, the tombstones of the old type come first.
-    const endOffset = this.#owner.append(exists ? [...context.records, ...own] : [...own, ...context.records])
+    const endOffset = this.#owner.append(groupId, exists ? [...context.records, ...own] : [...own, ...context.records])
     if (endOffset instanceof Refusal) throw endOffset
     group.journal.length = 0
     group.endOffset = endOffset

@@ -4,8 +4,10 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { CoordinatorLogger } from '../../coordination/ports.ts'
 import { Deadlines } from '../deadlines.ts'
+import type { GroupMemory } from '../memory.ts'
 import type { GroupMetadata, GroupRecord } from '../records.ts'
 import { type ClassicGroup, createGroup, groupFrom, type Now, type Token } from './group.ts'
+import { ClassicMemory, growthOf } from './memory.ts'
 import { step } from './step.ts'
 import type { Effect, Input, StepSettings } from './step-context.ts'
 
@@ -13,6 +15,7 @@ export interface LiveGroupsOwner {
   readonly partition: number
   readonly logger: CoordinatorLogger
   readonly settings: StepSettings
+  readonly memory: GroupMemory
   now(): Now
   /** The last stored generation of a group, even if that generation is not committed yet. */
   stored(groupId: string): GroupMetadata | undefined
@@ -28,11 +31,13 @@ export class LiveGroups {
   readonly #groups: Map<string, ClassicGroup> = new Map()
   readonly #deadlines = new Deadlines<ClassicGroup>()
   readonly #parked: Map<Token, (response: never) => void> = new Map()
+  readonly #memory: ClassicMemory
   #lastToken = 0
   #isClosed = false
 
   constructor(owner: LiveGroupsOwner) {
     this.#owner = owner
+    this.#memory = new ClassicMemory(owner.memory)
   }
 
   get size(): number {
@@ -73,6 +78,11 @@ export class LiveGroups {
     if (this.#owner.stored(groupId)) this.#start(this.#make(groupId))
   }
 
+  /** Whether there is memory for what a request would add to its group. */
+  admits(groupId: string, input: Input): boolean {
+    return this.#memory.admits(groupId, this.#groups.get(groupId), input)
+  }
+
   /** Runs a step of a group, and creates the group if necessary. Returns the response directly if this step produces
    *  it, as happens for most heartbeats. Otherwise returns a promise that a later step resolves. */
   ask<T extends object>(groupId: string, makeInput: (token: Token) => Input): T | Promise<T> {
@@ -90,6 +100,7 @@ export class LiveGroups {
   }
 
   run(group: ClassicGroup, input: Input): void {
+    const growth = growthOf(group, input)
     this.#perform(group, step(group, input, this.#owner.now(), this.#owner.settings))
     // A group is removed if it has no members, no pending joins, and no stored data.
     const isHollow = group.state === 'Empty' && group.generationId === 0 && group.pendingJoins.size === 0
@@ -97,6 +108,7 @@ export class LiveGroups {
       this.remove(group.groupId)
       return
     }
+    if (this.#groups.get(group.groupId) === group) this.#memory.stepped(group, input, growth)
     this.#deadlines.set(group, group.checkAtMs)
     this.#owner.reschedule()
   }
@@ -105,6 +117,7 @@ export class LiveGroups {
     const group = this.#groups.get(groupId)
     if (!group) return
     this.#groups.delete(groupId)
+    this.#memory.remove(groupId)
     this.#deadlines.set(group, Infinity)
   }
 
@@ -116,6 +129,7 @@ export class LiveGroups {
   close(errorCode: number): void {
     this.#isClosed = true
     for (const group of this.#groups.values()) this.#resign(group, errorCode)
+    for (const groupId of this.#groups.keys()) this.#memory.remove(groupId)
     this.#groups.clear()
   }
 

@@ -34,6 +34,7 @@ export interface Offsets {
   readonly taskEndOffsets: readonly TaskOffset[]
 }
 
+const TASK_OFFSET_BYTES = 100
 const NO_TOPOLOGY: Topology = { epoch: 0, subtopologies: [] }
 
 export class StreamsGroup extends CommittingGroup {
@@ -65,13 +66,25 @@ export class StreamsGroup extends CommittingGroup {
   })
   readonly members = this.table('StreamsGroupMemberMetadata', this.watchInstances, (memberId, before, after) => {
     if (before?.userEndpoint || after?.userEndpoint) this.endpointEpoch++
-    if (!after) this.offsets.delete(memberId)
+    if (!after) this.setOffsets(memberId, null)
   })
   readonly targetHead = this.table('StreamsGroupTargetAssignmentMetadata')
   readonly targets = this.table('StreamsGroupTargetAssignmentMember')
   readonly currents = this.table('StreamsGroupCurrentMemberAssignment', this.watchProgress, (memberId, before, after) =>
     this.#index(memberId, before, after)
   )
+
+  setOffsets(memberId: string, offsets: Offsets | null): void {
+    const countOf = (of: Offsets | null | undefined): number =>
+      of ? of.taskOffsets.length + of.taskEndOffsets.length : 0
+    this.hintBytes += (countOf(offsets) - countOf(this.offsets.get(memberId))) * TASK_OFFSET_BYTES
+    if (offsets === null) this.offsets.delete(memberId)
+    else this.offsets.set(memberId, offsets)
+  }
+
+  override dropHints(): void {
+    for (const memberId of this.offsets.keys()) this.setOffsets(memberId, { taskOffsets: [], taskEndOffsets: [] })
+  }
 
   get topology(): Topology {
     return this.topologies.get('') ?? NO_TOPOLOGY

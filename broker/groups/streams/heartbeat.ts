@@ -56,7 +56,7 @@ export function streamsHeartbeat(
   const member = updateMember(group, request, client)
   if (request.shutdownApplication) group.shutdownBy ??= memberId
   const reported = group.offsets.get(memberId)
-  group.offsets.set(memberId, {
+  group.setOffsets(memberId, {
     taskOffsets: ofKnownTasks(group, context, request.taskOffsets) ?? reported?.taskOffsets ?? [],
     taskEndOffsets: ofKnownTasks(group, context, request.taskEndOffsets) ?? reported?.taskEndOffsets ?? []
   })

@@ -1,6 +1,8 @@
 // Decides whether a caller may perform an operation on a resource, according to the committed ACLs. Without
 // authorizer.class.name, every caller may do everything.
+
 import { CLUSTER_NAME, OPERATIONS_OF, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
+import type { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -16,6 +18,8 @@ export interface AuthorizerOptions {
   readonly metadata: MetadataCache
   readonly logger: Logger
   readonly clock: Clock
+  /** The limit on the memory of cached decisions. */
+  readonly cacheLimit?: MemoryLimit
 }
 
 /** The maximum length of a topic name. Longer resource names, which any client can send, are truncated in log lines. */
@@ -37,7 +41,7 @@ export class Authorizer {
     this.#o = o
     this.isEnabled = config.get('authorizer.class.name') !== ''
     this.#policy = policyOf([], config.get('super.users'), config.get('allow.everyone.if.no.acl.found'))
-    this.#cache = new DecisionCache(this.#policy)
+    this.#cache = new DecisionCache(this.#policy, o.cacheLimit)
     this.#quiet = new QuietPeriods(clock)
   }
 

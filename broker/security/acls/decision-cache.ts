@@ -2,10 +2,10 @@
 // cache is emptied when an ACL changes. The cache is also emptied when it is full, because clients can invent any
 // number of names.
 import type { Operation, ResourceKind } from '../../../protocol/acls.ts'
+import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import type { Requester } from './acl-index.ts'
 import { allowedOperations, allowsSome, type Policy } from './rules.ts'
 
-export const CACHE_BYTES_MAX = 16 * 1024 * 1024
 /** Estimates of the memory for one caller and for one result, without their names. */
 const CALLER_BYTES = 1500
 const RESULT_BYTES = 64
@@ -19,9 +19,10 @@ export class DecisionCache {
   readonly #policy: Policy
   /** Keyed by principal, then by address. */
   readonly #callers = new Map<string, Map<string, OfCaller>>()
-  #bytes = 0
+  readonly #limit: MemoryLimit
 
-  constructor(policy: Policy) {
+  constructor(policy: Policy, limit: MemoryLimit = new MemoryLimit()) {
+    this.#limit = limit
     this.#policy = policy
   }
 
@@ -32,7 +33,7 @@ export class DecisionCache {
     const allowed = allowedOperations(this.#policy, caller, kind, name)
     operations[kind] ??= new Map()
     operations[kind].set(name, allowed)
-    this.#bytes += RESULT_BYTES + 2 * name.length
+    this.#limit.usedBytes += RESULT_BYTES + 2 * name.length
     return allowed
   }
 
@@ -46,17 +47,20 @@ export class DecisionCache {
 
   clear(): void {
     this.#callers.clear()
-    this.#bytes = 0
+    this.#limit.usedBytes = 0
   }
 
   #of({ principal, clientHost }: Requester): OfCaller {
-    if (this.#bytes > CACHE_BYTES_MAX) this.clear()
+    if (this.#limit.usedBytes > this.#limit.maxBytes) {
+      this.#limit.reached('the cache of ACL decisions was emptied, because clients use many different names')
+      this.clear()
+    }
     const byHost = this.#callers.get(principal)
     const known = byHost?.get(clientHost)
     if (known !== undefined) return known
     const fresh: OfCaller = { operations: {}, onSome: new Map() }
     this.#callers.set(principal, (byHost ?? new Map()).set(clientHost, fresh))
-    this.#bytes += CALLER_BYTES + 2 * principal.length
+    this.#limit.usedBytes += CALLER_BYTES + 2 * principal.length
     return fresh
   }
 }

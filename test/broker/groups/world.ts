@@ -5,6 +5,7 @@ import type { CoordinatorLog } from '../../../broker/coordination/ports.ts'
 import { GroupCoordinator } from '../../../broker/groups/coordinator.ts'
 import type { GroupSettings } from '../../../broker/groups/settings.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import {
   batchesOf,
   lastOffset,
@@ -277,6 +278,7 @@ export class World {
       this.lines.push({ data: data as Record<string, unknown>, message })
     }
     return new GroupCoordinator({
+      limit: new MemoryLimit(),
       settings: this.settings,
       surroundings: this.surroundings,
       clock: this.clock,

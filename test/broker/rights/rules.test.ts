@@ -1,4 +1,5 @@
 // The authorizer, with its index and its cache, compared with a model that examines every ACL for every question.
+
 import { BlockList } from 'node:net'
 import fc from 'fast-check'
 import { test } from 'tap'
@@ -7,7 +8,7 @@ import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import type { Requester } from '../../../broker/security/acls/acl-index.ts'
 import { Authorizer } from '../../../broker/security/acls/authorizer.ts'
-import { CACHE_BYTES_MAX, DecisionCache } from '../../../broker/security/acls/decision-cache.ts'
+import { DecisionCache } from '../../../broker/security/acls/decision-cache.ts'
 import { judge, policyOf } from '../../../broker/security/acls/rules.ts'
 import {
   type Acl,
@@ -20,6 +21,7 @@ import {
   type Operation
 } from '../../../protocol/acls.ts'
 import { type AddressRange, addressOf, rangeOf } from '../../../protocol/address-ranges.ts'
+import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { METADATA_VERSION } from '../../../replication/controller/features.ts'
 import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -207,7 +209,8 @@ test('every denial is counted, and similar denials are logged once a minute', as
 
 test('the authorizer caches the results of checks, and clears the cache when it is full', async t => {
   const policy = policyOf([], '', false)
-  const cache = new DecisionCache(policy)
+  const CACHE_BYTES_MAX = 1024 * 1024
+  const cache = new DecisionCache(policy, new MemoryLimit(() => CACHE_BYTES_MAX))
   cache.allowedOperations(ALICE, 'TOPIC', 'a')
   policy.acls.set('id', aclOf('ALL TOPIC'))
   t.equal(cache.allowedOperations(ALICE, 'TOPIC', 'a'), 0)

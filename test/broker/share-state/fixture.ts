@@ -1,9 +1,11 @@
 // A share coordinator with a simulated clock and one log in memory, and a short notation for state batches.
+
 import type { CoordinatorLog } from '../../../broker/coordination/ports.ts'
 import { ShareCoordinator } from '../../../broker/share-state/coordinator.ts'
 import type { Operation, OperationResult } from '../../../broker/share-state/operations.ts'
 import type { SharePartitionKey, StateBatch, StateWrite } from '../../../broker/share-state/persister.ts'
 import { errorName } from '../../../protocol/errors.ts'
+import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { MemoryLog, MemorySnapshots, SimulatedClock } from '../groups/world.ts'
 
 export const KEY: SharePartitionKey = { groupId: 'g', topicId: 'AQIDBAUGBwgREhMUFRYXGA', partition: 0 }
@@ -78,6 +80,7 @@ export class StateWorld {
   #create(): ShareCoordinator {
     const { clock, snapshots } = this
     return new ShareCoordinator({
+      limit: new MemoryLimit(),
       clock,
       snapshots,
       awakeMs: clock.awakeMs,
