@@ -315,10 +315,6 @@ export class MemoryFiles implements Files {
   }
 
   readFileSync(file: string): Buffer | null {
-    return this.#content(file)
-  }
-
-  #content(file: string): Buffer | null {
     this.#check('read', file)
     const node = this.#nodeAt(file)
     if (!(node instanceof MemoryFile)) return null
@@ -328,7 +324,7 @@ export class MemoryFiles implements Files {
   }
 
   readFile(file: string): Promise<Buffer | null> {
-    return this.#later('read', () => this.#content(file))
+    return this.#later('read', () => this.readFileSync(file))
   }
 
   stat(file: string): Promise<FileStat | null> {

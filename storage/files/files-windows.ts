@@ -5,7 +5,7 @@
 // - A descriptor cannot be closed during a read or a sync, and another program, such as a virus scanner, may hold a
 //   file for a moment. The rename then waits in a queue. Meanwhile synchronous operations see the names as if it were
 //   done, and asynchronous ones wait for it. A crash loses the queue, as it loses any rename before `syncDirectory`.
-// - An open file that is deleted gets a hidden name until it is closed.
+// - An open file that is deleted gets a hidden name until it is closed. One that is replaced can only be closed.
 import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import { type DiskUsage, type FileStat, type Files, type OpenMode, storageFailure, writeAtomically } from './files.ts'
@@ -31,6 +31,7 @@ interface Descriptor extends Use {
   /** The number of reads and syncs in progress. */
   busy: number
   isDeleted: boolean
+  isReplaced: boolean
   isClosed: boolean
 }
 
@@ -79,6 +80,7 @@ export class WindowsFiles implements Files {
       fd,
       busy: 0,
       isDeleted: false,
+      isReplaced: false,
       isClosed: false
     })
     return this.#nextNumber++
@@ -128,6 +130,7 @@ export class WindowsFiles implements Files {
     const descriptor = this.#descriptors.get(number)
     if (descriptor === undefined || descriptor.isClosed)
       throw storageFailure('use', `file ${number}`, { code: 'EBADF' })
+    if (descriptor.isReplaced) throw storageFailure('use', descriptor.path, { code: 'ESTALE' })
     if (descriptor.fd === CLOSED) descriptor.fd = this.#disk.open(descriptor.path, descriptor.mode)
     return descriptor
   }
@@ -169,7 +172,9 @@ export class WindowsFiles implements Files {
   /** Whether a rename waits for operations in progress, and would also have to wait for one on this descriptor. */
   #isAwaitedIdle(descriptor: Descriptor | undefined): boolean {
     if (descriptor === undefined || this.#renames.length === 0) return false
-    return this.#renames.some(({ from }) => contains(from, descriptor.path) && this.#isBusy(from))
+    return this.#renames.some(({ from, to }) =>
+      [from, to].some(each => contains(each, descriptor.path) && this.#isBusy(each))
+    )
   }
 
   rename(given: string, givenTo: string): void {
@@ -182,24 +187,25 @@ export class WindowsFiles implements Files {
     this.#startTimer()
   }
 
-  /** Returns false if the rename has to wait. A file that is replaced stays until its readers have closed it. */
+  /** Returns false if the rename has to wait. */
   #tryRename({ from, to }: Rename): boolean {
-    if (this.#isBusy(from) || this.#isBusy(to) || this.#openUnder(to).length > 0) return false
-    const moved = this.#openUnder(from)
-    for (const descriptor of moved) this.#release(descriptor)
+    if (this.#isBusy(from) || this.#isBusy(to)) return false
+    const [moved, replaced] = [this.#openUnder(from), this.#openUnder(to)]
+    for (const descriptor of [...moved, ...replaced]) this.#release(descriptor)
     try {
       this.#disk.rename(from, to)
     } catch (error) {
       if (isHeld(error)) return false
       throw error
     }
+    for (const descriptor of replaced) descriptor.isReplaced = true
     for (const descriptor of moved) descriptor.path = to + descriptor.path.slice(from.length)
     return true
   }
 
   #openUnder(file: string): Descriptor[] {
     const found: Descriptor[] = []
-    for (const each of this.#descriptors.values()) if (contains(file, each.path)) found.push(each)
+    for (const each of this.#descriptors.values()) if (!each.isReplaced && contains(file, each.path)) found.push(each)
     return found
   }
 

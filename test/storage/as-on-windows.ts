@@ -4,9 +4,10 @@ import type { Files } from '../../storage/files/files.ts'
 import { MemoryFiles } from '../../storage/files/files-memory.ts'
 import { WindowsFiles } from '../../storage/files/files-windows.ts'
 
+/** The other operations of MemoryFiles call these. */
 const OPERATIONS = [
   ...['open', 'close', 'writev', 'readSync', 'read', 'ftruncate', 'fdatasync', 'rename', 'sizeOf', 'readFileSync'],
-  ...['readFile', 'stat', 'readdir', 'mkdir', 'unlink', 'removeDirectory', 'syncDirectory', 'diskUsage']
+  ...['stat', 'readdir', 'mkdir', 'unlink', 'removeDirectory', 'syncDirectory', 'diskUsage']
 ]
 /** No other program holds a file in these tests, so no rename is tried again after a time. */
 const NO_TIMERS = { after: () => ({ cancel() {} }) }

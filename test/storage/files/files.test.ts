@@ -2,9 +2,11 @@
 // in-memory disk can simulate.
 import path from 'node:path'
 import { type Test, test } from 'tap'
+import { systemClock } from '../../../broker/runtime/clock.ts'
 import type { Files } from '../../../storage/files/files.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { WindowsFiles, withUnixRules } from '../../../storage/files/files-windows.ts'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 
@@ -63,20 +65,19 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     t.same(files.readFileSync(file), Buffer.concat([bytes('hello'), Buffer.alloc(3)]))
   })
 
-  await t.test('an open file stays readable when it is renamed, replaced or deleted', async t => {
-    const fd = files.open(file, 'read')
+  await t.test('an open file stays readable when it is renamed or deleted, and can be replaced', async t => {
     const other = path.join(root, 'other')
-    await files.writeFileAtomically(other, bytes('other'))
-    files.rename(other, file)
-    const buffer = Buffer.alloc(5)
-    files.readSync(fd, buffer, 0)
-    t.equal(buffer.toString('latin1'), 'hello')
-    t.equal(files.readFileSync(file)?.toString('latin1'), 'other')
-    await files.unlink(file)
-    files.readSync(fd, buffer, 0)
-    t.equal(buffer.toString('latin1'), 'hello')
+    const [fd, buffer] = [files.open(file, 'read'), Buffer.alloc(5)]
+    files.rename(file, other)
+    t.equal(buffer.toString('latin1', 0, files.readSync(fd, buffer, 0)), 'hello')
+    await files.unlink(other)
+    t.equal(buffer.toString('latin1', 0, await files.read(fd, buffer, 0)), 'hello')
     files.close(fd)
-    t.equal(files.sizeOf(file), null)
+    t.equal(files.sizeOf(other), null)
+    const replaced = files.open(other, 'create')
+    await files.writeFileAtomically(other, bytes('other'))
+    files.close(replaced)
+    t.equal(files.readFileSync(other)?.toString('latin1'), 'other')
   })
 
   await t.test('directories can be created, listed, renamed and deleted', async t => {
@@ -106,7 +107,14 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
   })
 }
 
-test('the real disk has the behaviour that logs need', async t => conforms(t, new NodeFiles(), t.testdir()))
+test('the real disk has the behaviour that logs need', async t =>
+  conforms(t, withUnixRules(new NodeFiles(), systemClock), t.testdir()))
+
+test('behind WindowsFiles, a disk with the rules of Windows has that behaviour', async t => {
+  const files = new WindowsFiles(new MemoryFiles({ system: 'windows' }), systemClock)
+  await files.mkdir('/data')
+  await conforms(t, files, '/data')
+})
 
 test('the in-memory disk has the behaviour that logs need', async t => {
   const files = new MemoryFiles()

@@ -158,14 +158,14 @@ test('random operations on WindowsFiles have the results that they have on Linux
         const isReplaced = linux.sizeOf(each.to) !== null
         const [mine, theirs] = both(on => on.rename(each.name, each.to))
         if (mine !== theirs) return false
-        // A replacement waits for the readers of the old file.
+        // The descriptors of a replaced file can only be closed.
         if (isReplaced) for (const one of [...open]) await close(one)
       } else if (each.kind === 'rename directory') {
         const [from, to] = linux.sizeOf('/d/a') === null ? ['/d/b', '/d/a'] : ['/d/a', '/d/b']
         for (const on of [files, linux]) on.rename(from, to)
       } else if (each.kind === 'step' && 'index' in each) await step(each.index)
       else if (file === undefined) continue
-      else if (each.kind === 'sync') file.syncs.push(files.fdatasync(file.mine))
+      else if (each.kind === 'sync') file.syncs.push(files.fdatasync(file.mine).catch(() => {}))
       else if (each.kind === 'close') await close(file)
       else {
         files.writev(file.mine, [Buffer.from(String(at))], 0)

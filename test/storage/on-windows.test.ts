@@ -1,0 +1,39 @@
+// Runs every test of logs, journal, cleaner and catalog that uses the in-memory disk again, under the rules of Windows
+// (as-on-windows.ts).
+import { execFile } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import path from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { test } from 'tap'
+
+const HERE = path.dirname(fileURLToPath(import.meta.url))
+const RULES = new URL('./as-on-windows.js', import.meta.url).href
+const SEED = new URL('../fixed-seed.js', import.meta.url).href
+
+/** Whether a test file, or a fixture that it imports, creates an in-memory disk. */
+function usesMemoryDisk(file: string): boolean {
+  const text = readFileSync(file, 'utf8')
+  const imported = [...text.matchAll(/from ['"](\.\/[^'"]+)['"]/g)].map(each => each[1] as string)
+  return text.includes('new MemoryFiles(') || imported.some(each => usesMemoryDisk(path.join(path.dirname(file), each)))
+}
+
+/** Returns the failures that the file reports, or null if it passes. */
+function failuresOf(file: string): Promise<string | null> {
+  // Without tap's variables, the file reports as a program of its own.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(TAP|_TAP|NODE_OPTIONS)/.test(name)))
+  const options = { env: { ...env, TAP_TIMEOUT: '200' }, maxBuffer: 1 << 28 }
+  return new Promise(resolve => {
+    execFile(process.execPath, ['--import', RULES, '--import', SEED, file], options, (error, out) => {
+      resolve(error === null ? null : (/^ *not ok(.*\n){1,40}/m.exec(out)?.[0] ?? error.message))
+    })
+  })
+}
+
+for (const folder of ['log', 'journal', 'cleaner', 'catalog']) {
+  test(`the tests in ${folder}/ pass under the rules of Windows`, async t => {
+    const names = readdirSync(path.join(HERE, folder)).filter(name => name.endsWith('.test.js'))
+    const files = names.map(name => path.join(HERE, folder, name)).filter(usesMemoryDisk)
+    t.not(files.length, 0)
+    for (const file of files) t.equal(await failuresOf(file), null, path.basename(file))
+  })
+}
