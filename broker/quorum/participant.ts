@@ -97,6 +97,9 @@ export class Participant {
   readonly #foreign = new Set<BrokerId>()
   #view: QuorumView
   #loggedVoters: VoterSet
+  /** The leader whose loss was logged last. Without a majority, this node follows it again after each failed election,
+   *  which is not logged until the leader responds. */
+  #lost: Pick<QuorumView, 'epoch' | 'leaderId'> | null = null
   #isGrowthMarked = false
   #ending: Promise<void>[] = []
 
@@ -137,6 +140,7 @@ export class Participant {
       onAccepted: () => {
         this.#foreign.clear()
         this.#search.forget()
+        if (this.#lost !== null && this.#view.leaderId !== -1) this.#logLeader(this.#view)
       }
     })
   }
@@ -247,6 +251,7 @@ export class Participant {
       case 'lead': {
         const { epoch, grantingVoters } = effect
         logger.info({ epoch }, 'metadata-quorum-leader')
+        this.#lost = null
         this.#follower.stop()
         this.#foreign.clear()
         this.#see({ epoch, leaderId: this.quorum.nodeId, isLeader: true })
@@ -255,14 +260,17 @@ export class Participant {
       }
       case 'follow': {
         const { epoch, leaderId } = effect
-        logger.info({ epoch, leaderId }, 'metadata-quorum-follower')
+        if (this.#lost?.epoch !== epoch || this.#lost.leaderId !== leaderId) this.#logLeader(effect)
         this.#see({ epoch, leaderId, isLeader: false })
         this.#follower.follow({ leaderId, epoch })
         return
       }
       case 'unattached': {
         const { leaderId: lost } = this.#view
-        if (lost !== -1) logger.info({ epoch: effect.epoch, lost }, 'metadata-quorum-without-leader')
+        if (lost !== -1 && this.#lost === null) {
+          this.#lost = this.#view
+          logger.info({ epoch: effect.epoch, lost }, 'metadata-quorum-without-leader')
+        }
         this.#follower.stop()
         this.#see({ epoch: effect.epoch, leaderId: -1, isLeader: false })
         return
@@ -277,6 +285,11 @@ export class Participant {
       default:
         effect satisfies never
     }
+  }
+
+  #logLeader({ epoch, leaderId }: Pick<QuorumView, 'epoch' | 'leaderId'>): void {
+    this.#lost = null
+    this.#o.logger.info({ epoch, leaderId }, 'metadata-quorum-follower')
   }
 
   #resigned(): void {

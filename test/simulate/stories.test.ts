@@ -58,3 +58,7 @@ test('after a restart or a failover, pending dead letters are written without a 
   const planted = await withBug(t, one('broker/shares/pending-dead-letters.js', 'void this.#search()', '{}'))
   t.equal(await planted.deadLetterWithoutWorkers(1), 0)
 })
+
+test('a node without a majority logs the loss of its leader once, and its return', async t => {
+  t.strictSame(await stories.logWithoutMajority(), ['metadata-quorum-without-leader', 'metadata-quorum-follower'])
+})

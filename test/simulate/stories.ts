@@ -197,3 +197,29 @@ export function deadLetterWithoutWorkers(brokers: number): Promise<number | unde
     return partitionOf(last, 'dlq.jobs')?.highWatermark
   })
 }
+
+/** A follower of the quorum is cut off from the other nodes for a minute. Returns its log events about the quorum. */
+export function logWithoutMajority(): Promise<string[]> {
+  return play({ brokers: 3 }, async (world, courier) => {
+    const { clock } = courier.room
+    const alone = world.nodes.find(each => each.services?.controller.metadataLog.leaderId !== each.id) as SimNode
+    const links = world.nodes
+      .filter(each => each !== alone)
+      .flatMap(
+        ({ host }) =>
+          [
+            [alone.host, host],
+            [host, alone.host]
+          ] as const
+      )
+    await sleep(clock, 1000)
+    world.lines.length = 0
+    for (const [from, to] of links) world.network.cut(from, to)
+    await sleep(clock, 60_000)
+    for (const [from, to] of links) world.network.heal(from, to)
+    await sleep(clock, 20_000)
+    return world.lines
+      .filter(each => each.nodeId === alone.id && each.msg.startsWith('metadata-quorum'))
+      .map(each => each.msg)
+  })
+}
