@@ -9,6 +9,7 @@ import { type OpenKeyStore, openLevelStore } from '../storage/catalog/snapshot-c
 import type { Files } from '../storage/files/files.ts'
 import { NodeFiles } from '../storage/files/files-node.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
+import { ReservingFiles } from '../storage/files/reserving-files.ts'
 import type { BoundListener } from './config/broker-settings.ts'
 import type { BrokerConfig } from './config/config.ts'
 import { tellMinInsyncReplicas } from './config/dynamic-config.ts'
@@ -103,7 +104,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const security = new Security(given)
   const firstUsers = await parseFirstUsers([given.config.get('moldau.first.users') ?? ''], 'moldau.first.users')
   const limits = limitsOf(given)
-  const parts = { ...given, security, firstUsers, limits }
+  const parts = { ...given, files: new ReservingFiles(given.files), security, firstUsers, limits }
   const gates = { broker: new Gate(), controller: new Gate() }
   const memory = memoryBudget(parts)
   const progress = new Progress<Running>()
@@ -209,6 +210,8 @@ async function enter(
   progress: Progress<Running>
 ): Promise<void> {
   const { catalog, controller, partitions, registration } = running
+  const topics = () => [...controller.metadata.image.topicsById.values()]
+  catalog.reserveFor(() => topics().reduce((count, topic) => count + topic.partitions.length, 0))
   progress.stage = 'quorum'
   await controller.start()
   await controller.metadataLog.whenCaughtUp()

@@ -22,10 +22,10 @@ export async function storeBrokerEpoch(
   await files.writeFileAtomically(path.join(directory, BROKER_EPOCH_FILE), Buffer.from(`${epoch}\n`), true)
 }
 
-/** Replaces the stored epoch by -1 if a sync failed in an earlier run. Called before any log is opened, because opening
- *  a log deletes the file that marks its failed sync. */
+/** Replaces the stored epoch by -1 if a sync failed in an earlier run, or if its journal is lost. Called before any log
+ *  is opened, because opening a log deletes the marks of both. */
 export async function forgetIfSuspect(files: Files, catalog: Catalogs): Promise<void> {
-  if (catalog.hadSuspects) await storeBrokerEpoch(files, catalog.directory, UNKNOWN, false)
+  if (catalog.mayLackRecords) await storeBrokerEpoch(files, catalog.directory, UNKNOWN, false)
 }
 
 /**
@@ -40,10 +40,10 @@ export async function previousBrokerEpoch(
   catalog: Catalogs,
   isSyncedBeforeAck: boolean
 ): Promise<number> {
-  if (catalog.refusals().size > 0) return UNKNOWN
+  if (catalog.refusals().size > 0 || catalog.mayLackRecords) return UNKNOWN
   const stopped = catalog.cleanShutdown?.brokerEpoch ?? UNKNOWN
   if (stopped !== UNKNOWN) return stopped
-  if (!isSyncedBeforeAck || catalog.hadSuspects) return UNKNOWN
+  if (!isSyncedBeforeAck) return UNKNOWN
   const bytes = await files.readFile(path.join(catalog.directory, BROKER_EPOCH_FILE))
   const epoch = Number(bytes?.toString('latin1').trim() || Number.NaN)
   return Number.isSafeInteger(epoch) ? epoch : UNKNOWN

@@ -1,7 +1,8 @@
 // Handles logs of this broker that cannot be opened or read. Heartbeats report a damaged log to the controller until
 // another replica has taken over. If other replicas have all records, the damaged files are kept under another name,
 // and the log is fetched again from its leader.
-import type { Uuid } from '../../protocol/types.ts'
+import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
@@ -36,6 +37,23 @@ export class DamagedLogs {
     )
   }
 
+  /** True if another partition has the log's directory, on a file system that ignores case. */
+  isBlocked(topic: string, partition: number): boolean {
+    return this.#o.catalog.members.some(
+      ({ spellings: { blocked } }) => blocked.size > 0 && blocked.has(partitionName({ topic, partition }))
+    )
+  }
+
+  /** Returns the partitions that were blocked, and can be opened now. */
+  takeUnblocked({ topicsByName }: MetadataImage): [Topic, number][] {
+    const names = this.#o.catalog.online.flatMap(each => each.spellings.takeUnblocked())
+    return names.flatMap((name): [Topic, number][] => {
+      const found = parseDirectoryName(name) as TopicPartition
+      const topic = topicsByName.get(found.topic)
+      return topic ? [[topic, found.partition]] : []
+    })
+  }
+
   /** True if the log is damaged and other replicas have all records: another broker leads, and this broker is neither
    *  in the in-sync set nor eligible to lead. This broker may then start with an empty log. */
   isReplaceable(topic: Topic, index: number): boolean {
@@ -61,7 +79,7 @@ export class DamagedLogs {
 
 export function sicknessOf(catalog: Catalogs, { image }: Pick<MetadataCache, 'image'>): Sickness {
   const byTopic = new Map<Uuid, number[]>()
-  for (const name of catalog.online.flatMap(each => [...each.parts.unreadable.names])) {
+  for (const name of catalog.online.flatMap(each => [...each.parts.unreadable.names, ...each.spellings.blocked])) {
     const found = parseDirectoryName(name)
     const topicId = found && image.topicsByName.get(found.topic)?.topicId
     if (found && topicId) byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), found.partition])

@@ -8,6 +8,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
+import { partitionName } from '../../storage/catalog/partition-names.ts'
 import type { LogConfig } from '../../storage/log/config.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -120,11 +121,12 @@ export class OpenPartitions {
     if (catalog === undefined) return null
     const topicPartition: TopicPartition = { topic: topic.name, partition: index }
     try {
-      const opened = await catalog.getOrCreate(topicPartition, topic.topicId, this.#configOf(topic.name))
+      const isOnlyReplica = topic.partitions[index]?.replicas.length === 1
+      const opened = await catalog.getOrCreate(topicPartition, topic.topicId, this.#configOf(topic.name), isOnlyReplica)
       return this.get(topic.topicId, index) ?? this.#add(topic, index, opened)
     } catch (error) {
-      // A damaged log was already reported when storage opened it.
-      if (!isFailure(error, 'ERR_LOG_CORRUPT')) {
+      // Storage has already reported a damaged log, and one whose name is taken.
+      if (!isFailure(error, 'ERR_LOG_CORRUPT') && !catalog.spellings.blocked.has(partitionName(topicPartition))) {
         logger.error({ err: error, topic: topic.name, partition: index }, 'partition-offline')
       }
       return null

@@ -126,6 +126,14 @@ export class Partitions {
     this.#enqueue(() => this.#placeAll(undecided))
     await this.#applied()
     await this.directories.setAsideStrays()
+    this.#placeUnblocked()
+    await this.#applied()
+  }
+
+  /** Called when directories were removed. A partition whose name differs only in case may have waited for that. */
+  #placeUnblocked(): void {
+    const unblocked = this.#damaged.takeUnblocked(this.#options.metadata.image)
+    if (unblocked.length > 0 && !this.#stopped) this.#enqueue(() => this.#placeAll(unblocked))
   }
 
   /** Called after the registration. Resolves when the metadata names the right directory for every replica. Until then
@@ -235,9 +243,9 @@ export class Partitions {
    *  own. */
   isOffline(topic: Topic, index: number, open: Partition | undefined): boolean {
     if (this.#options.catalog.isOffline) return true
-    return open
-      ? open.log.isOffline
-      : this.#damaged.isRefused(topic.name, index) || this.directories.isOffline(topic, index)
+    if (open) return open.log.isOffline
+    if (this.#damaged.isRefused(topic.name, index) || this.#damaged.isBlocked(topic.name, index)) return true
+    return this.directories.isOffline(topic, index)
   }
 
   /** Opens a partition on its first use, if the metadata names this broker as the leader. */
@@ -324,6 +332,7 @@ export class Partitions {
   async #remove(topic: Topic, index: number): Promise<void> {
     const partition = this.get(topic.topicId, index)
     const registered = topic.partitions[index]
+    if (this.#damaged.isBlocked(topic.name, index)) this.#discard([{ topic: topic.name, partition: index }])
     if (partition === undefined || registered === undefined) return
     this.#roles.resign(partition, registered.leaderEpoch, registered.leader)
     this.#open.drop(topic.topicId, index)
@@ -343,9 +352,10 @@ export class Partitions {
   #discard(removed: readonly TopicPartition[]): void {
     const { catalog, logger } = this.#options
     const removals = removed.map(each => catalog.remove(each))
-    this.#removals = Promise.all([this.#removals, ...removals]).catch(error => {
-      logger.error({ err: error }, 'metadata-change-failed')
-    })
+    this.#removals = Promise.all([this.#removals, ...removals]).then(
+      () => this.#placeUnblocked(),
+      error => logger.error({ err: error }, 'metadata-change-failed')
+    )
   }
 
   /** Keeps the damaged files of a partition under another name, and opens an empty log, which is then fetched from the
@@ -374,7 +384,9 @@ export class Partitions {
     // topic of the same name. Therefore delete only the files of open partitions, whose topic id has been checked. Also
     // delete damaged logs, because they would block the newer topic.
     const indexes = Array.from({ length }, (_, index) => index)
-    const ours = indexes.filter(index => partitions.has(index) || this.#damaged.isRefused(name, index))
+    const ours = indexes.filter(
+      index => partitions.has(index) || this.#damaged.isRefused(name, index) || this.#damaged.isBlocked(name, index)
+    )
     this.#discard(ours.map(partition => ({ topic: name, partition })))
   }
 

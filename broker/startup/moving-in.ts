@@ -35,7 +35,7 @@ interface Findings {
 export async function checkData(config: BrokerConfig, files: Files): Promise<DataCheck> {
   const { nodeId, dataDirectory: directory, logDirectories } = config
   const set = { files, nodeId, directory, logDirectories, clusterId: config.get('moldau.cluster.id') }
-  const { directories, faults, clusterId } = await surveyDirectories(set)
+  const { directories, faults, clusterId } = await surveyDirectories({ ...set, isOneOfSeveral: config.hasOtherNodes })
   const holder = directories.find(each => each.names.includes(METADATA_LOG))?.directory ?? path.resolve(directory)
   const { image, unknown, damage } = await readStoredMetadata(files, holder)
   const found: Findings = { obstacles: [...faults], notes: [] }

@@ -2,7 +2,8 @@
 // durable bytes of the journal files are read, so the checkers do not depend on what the broker claims.
 import path from 'node:path'
 import type { MemoryFiles } from '../../storage/files/files-memory.ts'
-import { type Entry, JOURNAL_FILES, liveEntries } from '../../storage/journal/format.ts'
+import { type Entry, liveEntries } from '../../storage/journal/format.ts'
+import { JOURNAL_FILES } from '../../storage/journal/journal-directory.ts'
 import { parseFileName } from '../../storage/log/file-names.ts'
 
 /** The size of a durable file is unknown, so it is read into buffers of growing size. */
@@ -19,7 +20,7 @@ export class DurableJournals {
 
   /** Called after each sync of a file or a directory. */
   synced(file: string): void {
-    this.#entries.delete(isJournal(file) ? path.dirname(file) : file)
+    this.#entries.delete(isJournal(file) ? path.dirname(path.dirname(file)) : file)
   }
 
   /** Fills `buffer` with the bytes of the segment file at `position`. Returns false if no entry has all of them. */

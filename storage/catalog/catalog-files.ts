@@ -2,9 +2,12 @@
 // offsets of all logs. The synced end of a log is the offset below which all of its data is synced. The recovery points
 // and synced ends in the files are never higher than the actual values. To ensure this, the entries are lowered durably
 // before a log is truncated, and removed before another log gets the same name.
+//
+// Kafka keeps all of these files up to date, except the synced ends. An entry of that file without an active segment
+// marks a foreign log: one that another program may have written last, and that moldau has not checked since.
 import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { Offset, Uuid } from '../../protocol/types.ts'
+import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { Log } from '../log/log.ts'
 import type { ActiveSegment } from '../log/options.ts'
@@ -17,7 +20,7 @@ import {
   SYNCED_ENDS
 } from './checkpoints.ts'
 import { OffsetCheckpoint } from './offset-checkpoint.ts'
-import { METADATA_TOPIC, partitionName } from './partition-names.ts'
+import { METADATA_TOPIC, parseDirectoryName, partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
 
@@ -89,15 +92,67 @@ export class CatalogFiles {
     for (const name of this.#retained) if (!isNeeded(name)) this.#retained.delete(name)
   }
 
+  /** Called at a start if another program may have used the directory (in-use.ts). It may have truncated, compacted or
+   *  removed any log, so each synced end is believed only as far as Kafka's own files confirm it. `found` are the
+   *  partition directories. `hasOldJournal`: moldau 0.2.0 has crashed, and has not kept Kafka out. */
+  async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasOldJournal: boolean }): Promise<void> {
+    const names = new Set([...this.#syncedEnds.names(), ...found])
+    const doubted = (name: string): OffsetEntry => {
+      const { topic, partition } = parseDirectoryName(name) as TopicPartition
+      const entry = this.#syncedEnds.entry(name) ?? { topic, partition, offset: 0 }
+      const recoveryPoint = this.#recoveryPoints.get(name) ?? 0
+      // moldau compacts only below the synced end that it has recorded.
+      const isCompactedByOther = (this.#cleanerPoints.get(name) ?? 0) > entry.offset
+      if (o.wasStopped ? entry.offset <= recoveryPoint : o.hasOldJournal && !isCompactedByOther) return entry
+      const { active: _, ...rest } = entry
+      return { ...rest, offset: Math.min(entry.offset, Math.max(recoveryPoint, this.highWatermarkOf(name))) }
+    }
+    await this.#syncedEnds.update(() => [...names].filter(name => parseDirectoryName(name) !== null).map(doubted))
+  }
+
+  isForeign(name: string): boolean {
+    const entry = this.#syncedEnds.entry(name)
+    return entry !== undefined && entry.active === undefined
+  }
+
+  /** Records that the open logs are not foreign. Called before they get records, so that recovery takes a gap that a
+   *  crash leaves among these records for a torn tail. */
+  async adoptForeign(logs: Logs): Promise<void> {
+    if (![...logs.keys()].some(name => this.isForeign(name))) return
+    await this.writeRecoveryPoints(logs)
+    await this.writeSyncedEnds(logs)
+  }
+
+  /** Lowers the synced ends of logs that are not open to their recovery points. Called when the records between the two
+   *  may be lost with the journal, so that the logs can be opened once the loss is accepted (short-logs.ts). */
+  async discountJournal(names: readonly string[]): Promise<void> {
+    const short = new Set(names)
+    await this.#syncedEnds.update(() =>
+      [...this.#syncedEnds.names()].map(name => {
+        const entry = this.#syncedEnds.entry(name) as OffsetEntry
+        return short.has(name)
+          ? { ...entry, offset: Math.min(entry.offset, this.#recoveryPoints.get(name) ?? 0) }
+          : entry
+      })
+    )
+  }
+
   recordedOf(
     name: string,
     topicId: Uuid | null
-  ): { recoveryPoint: Offset; logStartOffset: Offset; syncedEnd?: Offset; activeWas?: ActiveSegment } {
+  ): {
+    recoveryPoint: Offset
+    logStartOffset: Offset
+    syncedEnd?: Offset
+    activeWas?: ActiveSegment
+    isForeign: boolean
+  } {
     const syncedEnd = this.#syncedEnds.entry(name)
     const isOfThisLog = syncedEnd && (syncedEnd.topicId === undefined || syncedEnd.topicId === topicId)
     return {
       recoveryPoint: this.#recoveryPoints.get(name) ?? 0,
       logStartOffset: this.#logStartOffsets.get(name) ?? 0,
+      isForeign: this.isForeign(name) && !name.startsWith(`${METADATA_TOPIC}-`),
       ...(isOfThisLog ? { syncedEnd: syncedEnd.offset } : {}),
       ...(isOfThisLog && syncedEnd.active ? { activeWas: syncedEnd.active } : {})
     }
@@ -167,8 +222,12 @@ export class CatalogFiles {
     await this.#syncedEnds.update(() => {
       const entries = this.#collect(this.#syncedEnds, logs, log => this.#capped(log, log.state.writer.durableEnd))
       return entries.map(entry => {
-        const log = logs.get(partitionName(entry))
+        const name = partitionName(entry)
+        const log = logs.get(name)
         if (!log?.state.options.topicId) return entry
+        // The log stays foreign until the recovery point in the file has passed the gaps that recovery has accepted.
+        const gapsEnd = Math.min(log.state.gapsEnd, log.logEndOffset)
+        if (this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd) return { ...entry, offset: 0 }
         const { baseOffset, sizeInBytes } = log.state.segments.active
         const { topic, partition, offset } = entry
         return { topic, partition, offset, topicId: log.state.options.topicId, active: { baseOffset, sizeInBytes } }

@@ -39,7 +39,13 @@ export type CatalogEvent =
   | CleanerEvent
   | 'unclean-start'
   | 'journal-restored'
+  | 'journal-entries-skipped'
+  | 'journal-set-aside'
+  | 'journal-lost'
   | 'torn-tail-cut'
+  | 'records-set-aside'
+  | 'log-name-taken'
+  | 'checkpoint-postponed'
   | 'log-corrupt'
   | 'log-read-failed'
   | 'log-deleted'

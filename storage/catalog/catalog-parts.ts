@@ -1,7 +1,9 @@
 // Creates and connects the components of one log directory. catalog.ts and future-log.ts use these components.
 import path from 'node:path'
+import type { Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import type { Files } from '../files/files.ts'
+import type { ReserveFile } from '../files/reserve-file.ts'
 import { Journal } from '../journal/journal.ts'
 import type { Log } from '../log/log.ts'
 import type { CatalogFiles } from './catalog-files.ts'
@@ -17,6 +19,9 @@ import { watchedDisk } from './watched-disk.ts'
 
 export interface LoadedDirectory {
   readonly directory: string
+  readonly directoryId: Uuid
+  /** Null if the file system keeps no reserve files. */
+  readonly reserveFile: ReserveFile | null
   readonly checkpoints: CatalogFiles
   readonly suspects: Suspects
   /** True if the previous process was shut down cleanly. */
@@ -39,15 +44,17 @@ export interface CatalogParts extends LoadedDirectory {
 
 export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): CatalogParts {
   const { files, clock, random, policy, settings } = o
-  const { directory, checkpoints, suspects } = loaded
+  const { directory, directoryId, checkpoints, suspects, reserveFile } = loaded
   const logs = new Map<string, Log>()
+  if (reserveFile) reserveFile.partitionCount = () => logs.size
   const reports = new LogReports(o)
   const unreadable = new UnreadableLogs()
   const failure = new DirectoryFailure({ ...o, directory, suspects })
-  const diskSpace = watchedDisk(o, directory)
+  const diskSpace = watchedDisk(o, directory, reserveFile)
   const bytes = policy === 'group-commit' ? (o.journalBytes ?? 0) : 0
   const onFailed = (error: unknown): void => void failure.lose(asFailure(error))
-  const journal = bytes > 0 ? new Journal({ files, directory, clock, random, bytes, diskSpace, onFailed }) : undefined
+  const journal =
+    bytes > 0 ? new Journal({ files, directory, directoryId, clock, random, bytes, diskSpace, onFailed }) : undefined
   const caches = o.caches ?? cachesOf(o)
   const housekeeping = new Housekeeping({
     openFiles: caches.openFiles,
@@ -55,6 +62,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
     settings,
     files: checkpoints,
     logs: () => logs,
+    diskSpace,
     fail: error => void failure.ofWork(error),
     onEvent: (level, event, data) => o.onEvent(level, event, data)
   })
@@ -68,6 +76,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
       reports.readFailed(path.join(directory, name), error)
     },
     onRecoveryPoint: () => housekeeping.recordSoon(),
+    onSetAside: data => o.onEvent('warn', 'records-set-aside', data),
     onTornTail: data => o.onEvent('warn', 'torn-tail-cut', data),
     recordLogStart: async () => {
       try {

@@ -7,24 +7,19 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Cleaner } from '../cleaner/cleaner.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
+import { isOutOfSpace } from '../files/files.ts'
 import { Slots, Turns } from '../files/slots.ts'
 import { isWrittenDown } from '../log/checkpoint.ts'
 import { discard, remove } from '../log/close.ts'
 import type { LogConfig } from '../log/config.ts'
 import type { Log } from '../log/log.ts'
-import { CatalogFiles } from './catalog-files.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { readTopicId } from './checkpoints.ts'
 import { asFailure } from './directory-failure.ts'
-import { replayJournal } from './journal-replay.ts'
-import {
-  holdsNoLog,
-  type LogDirectory,
-  markCleanShutdown,
-  openLogDirectory,
-  takeCleanShutdown
-} from './log-directory.ts'
+import { type FoundDirectory, loadDirectory } from './directory-loading.ts'
+import { endUse } from './in-use.ts'
+import { type LogDirectory, markCleanShutdown } from './log-directory.ts'
 import {
   type DirectoryFate,
   fateName,
@@ -33,15 +28,14 @@ import {
   partitionName,
   takeStock
 } from './partition-names.ts'
-import { openLevelStore, SnapshotCache } from './snapshot-cache.ts'
-import { Suspects } from './suspects.ts'
+import type { ShortLogs } from './short-logs.ts'
+import { SnapshotCache } from './snapshot-cache.ts'
+import { Spellings } from './spellings.ts'
 
 export type { CatalogEvent, CatalogOptions, CatalogSettings } from './catalog-options.ts'
 
 /** Number of logs opened or closed concurrently: enough to keep the disk busy, without blocking the event loop. */
 const AT_ONCE = 16
-
-type Found = Pick<Catalog, 'cleanShutdown' | 'wasUnused'> & { home: LogDirectory; suspects: Suspects; names: string[] }
 
 export class Catalog {
   readonly #o: CatalogOptions
@@ -57,7 +51,9 @@ export class Catalog {
   readonly #refused = new Map<string, unknown>()
   /** Logs that this broker needs and has not opened yet, for example because no descriptor was free. */
   readonly #wanted = new Set<string>()
-  /** Serializes operations on the same partition. */
+  readonly #shortLogs: ShortLogs
+  readonly spellings: Spellings
+  /** Serializes operations on the same partition directory. */
   readonly #turns = new Turns()
   readonly #slots: Slots
   #isClosing = false
@@ -68,42 +64,38 @@ export class Catalog {
   /** True if a sync failed in an earlier process, and the affected logs were not copied to new files before this
    *  start. */
   readonly hadSuspects: boolean
+  /** True if logs may lack records that were in a lost journal (short-logs.ts). */
+  readonly hadShortLogs: boolean
   /** True if no earlier process has stored a log here. */
   readonly wasUnused: boolean
 
   /** Locks the directory, creates it if missing, and loads the checkpoint files. Opens no logs. */
   static async open(o: CatalogOptions): Promise<Catalog> {
-    const { files } = o
-    const home = await openLogDirectory({ ...o, openKeyStore: o.openKeyStore ?? openLevelStore })
-    try {
-      const suspects = await Suspects.load(files, [home.path, ...(o.markPlaces ?? [])], home.directoryId)
-      const checkpoints = await CatalogFiles.load(files, home.path, (file, error) =>
-        o.onEvent('warn', 'checkpoint-damaged', { file, err: error })
-      )
-      const names = await files.readdir(home.path)
-      const cleanShutdown = await takeCleanShutdown(files, home.path)
-      await replayJournal({ ...o, directory: home.path, names, suspects, wasStopped: cleanShutdown !== null })
-      const wasUnused = home.isNew || (cleanShutdown === null && (await holdsNoLog(files, home.path, names)))
-      const catalog = new Catalog(o, { home, suspects, names, cleanShutdown, wasUnused }, checkpoints)
-      await catalog.diskSpace.check()
-      return catalog
-    } catch (error) {
-      await home.store.close()
-      throw error
-    }
+    const catalog = new Catalog(o, await loadDirectory(o))
+    await catalog.diskSpace.check()
+    return catalog
   }
 
-  private constructor(o: CatalogOptions, found: Found, checkpoints: CatalogFiles) {
-    const { home, suspects } = found
+  private constructor(o: CatalogOptions, found: FoundDirectory) {
+    const { home, suspects, checkpoints, reserveFile } = found
     this.#o = o
     this.#slots = new Slots(AT_ONCE, o.clock)
     this.#home = home
     this.wasUnused = found.wasUnused
+    this.#shortLogs = found.shortLogs
+    this.hadShortLogs = !found.shortLogs.isEmpty
     this.hadSuspects = suspects.all.length > 0
     this.cleanShutdown = this.hadSuspects ? null : found.cleanShutdown
     for (const suspect of suspects.all) o.onEvent('error', 'log-suspect', { ...suspect })
     const wasStopped = this.cleanShutdown !== null
-    this.parts = catalogParts(o, { directory: home.path, checkpoints, suspects, wasStopped })
+    this.parts = catalogParts(o, {
+      directory: home.path,
+      directoryId: home.directoryId,
+      checkpoints,
+      suspects,
+      reserveFile,
+      wasStopped
+    })
     this.diskSpace = this.parts.diskSpace
     this.snapshots = new SnapshotCache(
       home.store,
@@ -114,6 +106,15 @@ export class Catalog {
     this.#unclaimed = partitions
     this.#leftovers = doomed.map(name => path.join(home.path, name))
     this.futures = new Map([...futures].map(([partition, name]) => [partition, path.join(home.path, name)]))
+    this.spellings = new Spellings(
+      {
+        ignoresCase: found.ignoresCase,
+        isInUse: name => this.parts.logs.has(name) || this.holdsUnopened(name) || this.futures.has(name),
+        onBlocked: (name, error) =>
+          o.onEvent('error', 'log-name-taken', { directory: home.path, partition: name, err: error })
+      },
+      [...futures.keys(), ...partitions]
+    )
     checkpoints.retain(partitions)
     if (!wasStopped && !this.wasUnused)
       o.onEvent('warn', 'unclean-start', { directory: home.path, logs: partitions.size })
@@ -188,16 +189,24 @@ export class Catalog {
 
   /** Returns the log of a partition that the metadata assigns to this broker. A log of an older topic with the same
    *  name is first renamed to `-stray`. A null topic id accepts any log. If opening fails with ERR_LOG_CORRUPT or an
-   *  unexpected error, only this log is unavailable, and its directory keeps its name. */
-  getOrCreate(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig): Promise<Log> {
+   *  unexpected error, only this log is unavailable, and its directory keeps its name. `isOnlyReplica`: no other
+   *  broker has records that this log may have lost. */
+  getOrCreate(
+    topicPartition: TopicPartition,
+    topicId: Uuid | null,
+    config: LogConfig,
+    isOnlyReplica = false
+  ): Promise<Log> {
     const name = partitionName(topicPartition)
-    return this.#turns.run(name, async () => {
+    return this.#inTurn(name, async () => {
       const open = this.parts.logs.get(name)
       if (open && (topicId === null || open.state.options.topicId === topicId)) return open
       this.#wanted.add(name)
       this.#checkOpen()
       if (this.#refused.has(name)) throw this.#refused.get(name)
-      return await this.#slots.run(() => this.#openOrCreate(topicPartition, topicId, config))
+      const conflict = this.spellings.take(name)
+      if (conflict !== null) throw conflict
+      return await this.#slots.run(() => this.#openOrCreate(topicPartition, topicId, config, isOnlyReplica))
     })
   }
 
@@ -205,7 +214,8 @@ export class Catalog {
   has(topicPartition: TopicPartition): boolean {
     const name = partitionName(topicPartition)
     if (this.parts.logs.has(name) || this.#unclaimed.has(name) || this.#refused.has(name)) return true
-    return this.#turns.isBusy(name) || this.parts.suspects.has(name) || this.parts.checkpoints.knows(name)
+    if (this.#turns.isBusy(this.spellings.keyOf(name))) return true
+    return this.parts.suspects.has(name) || this.parts.checkpoints.knows(name)
   }
 
   /** Whether this log directory contains the partition's directory, and the partition's log is not open. */
@@ -238,22 +248,25 @@ export class Catalog {
   /** Like getOrCreate, but synchronous. Returns null if the partition already has data, or if no log can be opened. */
   begin(topicPartition: TopicPartition, topicId: Uuid, config: LogConfig): Log | null {
     if (this.parts.failure.error !== null || this.#isClosing || this.has(topicPartition)) return null
+    if (this.spellings.take(partitionName(topicPartition)) !== null) return null
     const log = this.parts.opener.openUnmade(topicPartition, topicId, config)
     this.parts.logs.set(partitionName(topicPartition), log)
     return log
   }
 
-  /** Takes the log out of service immediately. The files of a deleted log are deleted after file.delete.delay.ms, and
-   *  the files of a stray log are kept. Does nothing if there is no log. `onRenamed` is called as soon as a crash
-   *  cannot bring the log back. */
+  /** Takes the log out of service immediately. The files of a deleted log are deleted after file.delete.delay.ms, or
+   *  at once if space is low. The files of a stray log are kept. Does nothing if there is no log. `onRenamed` is called
+   *  as soon as a crash cannot bring the log back. */
   remove(topicPartition: TopicPartition, fate: DirectoryFate = 'delete', onRenamed?: () => void): Promise<void> {
     const name = partitionName(topicPartition)
-    return this.#turns.run(name, async () => {
+    return this.#inTurn(name, async () => {
       this.#checkOpen()
       this.#wanted.delete(name)
       const delayMs = this.parts.logs.get(name)?.config.fileDeleteDelayMs ?? this.#o.settings.fileDeleteDelayMs
       const renamed = await this.#retire(topicPartition, fate, onRenamed)
-      if (renamed !== null && fate === 'delete') this.parts.deletions.schedule(renamed, delayMs)
+      this.spellings.forget(name)
+      if (renamed === null || fate !== 'delete') return
+      this.parts.deletions.schedule(renamed, this.diskSpace.isLow ? 0 : delayMs)
     })
   }
 
@@ -265,7 +278,7 @@ export class Catalog {
     for (const name of [...this.#unclaimed]) {
       const stray = parseDirectoryName(name) as TopicPartition
       if (stray.topic === METADATA_TOPIC || isNeeded(name)) continue
-      await this.#turns.run(name, async () => {
+      await this.#inTurn(name, async () => {
         this.#checkOpen()
         if (this.#unclaimed.has(name) && !this.#wanted.has(name)) await this.#retire(stray, 'stray')
       })
@@ -273,6 +286,17 @@ export class Catalog {
     this.parts.checkpoints.release(
       name => this.parts.logs.has(name) || this.holdsUnopened(name) || this.#wanted.has(name)
     )
+    try {
+      await this.parts.checkpoints.adoptForeign(this.parts.logs)
+      await this.#shortLogs.save()
+    } catch (error) {
+      await this.parts.failure.ofWork(error)
+    }
+    await this.diskSpace.keepReserveFile()
+  }
+
+  #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(this.spellings.keyOf(name), work)
   }
 
   /** Syncs and closes all logs, writes the checkpoint files, marks the shutdown as clean, and releases the lock. */
@@ -286,18 +310,37 @@ export class Catalog {
     try {
       if (this.parts.failure.error === null) await this.#closeLogs()
       if (this.parts.failure.error === null) await this.parts.journal?.close(true)
-      if (this.parts.failure.error === null) await this.parts.checkpoints.writeAll(this.parts.logs)
-      if (this.parts.failure.error === null && this.#mayCallItClean()) {
-        // If this process has never registered with the controller, the previous broker epoch is still valid.
-        const brokerEpoch = o.brokerEpoch >= 0 ? o.brokerEpoch : (this.cleanShutdown?.brokerEpoch ?? -1)
-        await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
-      }
+      // If this process has never registered with the controller, the previous broker epoch is still valid.
+      const brokerEpoch = o.brokerEpoch >= 0 ? o.brokerEpoch : (this.cleanShutdown?.brokerEpoch ?? -1)
+      if (this.parts.failure.error === null) await this.#recordStop(brokerEpoch)
+      if (this.parts.failure.error === null) await this.diskSpace.keepReserveFile({ isStopping: true })
     } finally {
       await this.parts.journal?.close(false)
       // If a sync has failed, wait until the failure is recorded on disk for the next startup.
       await this.parts.failure.settled()
       await this.snapshots.close()
     }
+  }
+
+  /** Writes the checkpoint files and the clean-shutdown file, as far as the disk has room, and lets other programs use
+   *  the directory. All records are synced by now. */
+  async #recordStop(brokerEpoch: number): Promise<void> {
+    const { checkpoints, logs, suspects, failure } = this.parts
+    const isClean = this.#mayCallItClean()
+    try {
+      await checkpoints.writeAll(logs)
+      await this.#shortLogs.save()
+      // Kafka and the next start would trust the indexes of a log for whose checkpoint there was no room.
+      const areWrittenDown = [...logs.values()].every(log => log.state.recoveryPoint === log.logEndOffset)
+      if (isClean && areWrittenDown) await markCleanShutdown(this.#o.files, this.directory, brokerEpoch)
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error
+      await failure.ofWork(error)
+    }
+    // The next start has to know what this process knew about the logs that it could not check.
+    const unchecked = [...this.#unclaimed, ...this.#refused.keys()]
+    const isNothingKnown = suspects.all.length === 0 && unchecked.every(name => checkpoints.isForeign(name))
+    if (isClean || isNothingKnown) await endUse(this.#o.files, this.directory)
   }
 
   /** Whether the shutdown may be marked as clean. After a clean shutdown, the next start assumes that each log ends at
@@ -310,16 +353,23 @@ export class Catalog {
   }
 
   async #closeLogs(): Promise<void> {
+    await this.diskSpace.check()
     const close = async (log: Log) => await (isWrittenDown(log.state) ? discard(log.state) : log.close())
     const closing = [...this.parts.logs.values()].map(log => this.#slots.run(() => close(log)))
     for (const each of await Promise.allSettled(closing)) if (each.status === 'rejected') throw each.reason
   }
 
-  async #openOrCreate(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig): Promise<Log> {
+  async #openOrCreate(
+    topicPartition: TopicPartition,
+    topicId: Uuid | null,
+    config: LogConfig,
+    isOnlyReplica: boolean
+  ): Promise<Log> {
     const name = partitionName(topicPartition)
     try {
       const known = this.#unclaimed.has(name) || this.parts.logs.has(name) ? await this.topicIdOf(name) : undefined
       const isNew = known === undefined || (topicId !== null && known !== null && known !== topicId)
+      if (isOnlyReplica && (!isNew || known === undefined)) this.#shortLogs.checkComplete(name)
       if (isNew) {
         this.parts.checkpoints.checkNothingLost(name, topicId, known)
         if (known) await this.#retire(topicPartition, 'stray')
@@ -334,6 +384,7 @@ export class Catalog {
       this.parts.logs.set(name, log)
       this.#unclaimed.delete(name)
       this.#wanted.delete(name)
+      this.#shortLogs.forget(name)
       await this.parts.suspects.clear(name)
       return log
     } catch (error) {
@@ -374,6 +425,7 @@ export class Catalog {
     this.#unclaimed.delete(name)
     this.#refused.delete(name)
     this.parts.unreadable.forget(name)
+    this.#shortLogs.forget(name)
     try {
       if (log) await remove(log.state, renamed)
       if (log?.state.isUnmade) return null

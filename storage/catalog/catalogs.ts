@@ -27,7 +27,7 @@ export class Catalogs {
 
   static async open(given: CatalogsOptions): Promise<Catalogs> {
     const others = otherDirectories(given)
-    const clusterId = others.length > 0 ? await checkDirectories(given) : given.clusterId
+    const clusterId = await checkDirectories(given)
     const o = { ...given, clusterId, caches: cachesOf(given) }
     const first = await Catalog.open({ ...o, onOffline: error => catalogs.#reportOffline(error) })
     const catalogs: Catalogs = new Catalogs(o, first)
@@ -114,6 +114,13 @@ export class Catalogs {
     if (clusterId !== null) for (const each of this.online) await each.adoptClusterId(clusterId)
   }
 
+  /** Sizes the reserve file of the metadata directory by all partitions of the cluster, because the metadata log grows
+   *  with them, also with those that have no log here. */
+  reserveFor(partitionCount: () => number): void {
+    const { reserveFile } = this.ofMetadata.parts
+    if (reserveFile) reserveFile.partitionCount = partitionCount
+  }
+
   /** True if the node cannot continue. */
   get isOffline(): boolean {
     return this.ofMetadata.isOffline || this.members.every(hasFailed)
@@ -136,8 +143,9 @@ export class Catalogs {
     return isClean ? { brokerEpoch: Math.max(...epochs) } : null
   }
 
-  get hadSuspects(): boolean {
-    return this.#all.some(each => each.hadSuspects)
+  /** True if a failed sync or a lost journal may have cost acknowledged records. */
+  get mayLackRecords(): boolean {
+    return this.#all.some(each => each.hadSuspects || each.hadShortLogs)
   }
 
   /** The catalog that contains the open log of a partition. */

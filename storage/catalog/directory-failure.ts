@@ -4,6 +4,7 @@
 // operation is refused or retried later.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
+import { isOutOfSpace } from '../files/files.ts'
 import type { LogFailure } from '../log/options.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { partitionName } from './partition-names.ts'
@@ -40,10 +41,11 @@ export class DirectoryFailure {
     await this.lose(error, { partition: partitionName(topicPartition), operation, durableEndOffset, isMarked })
   }
 
-  /** Handles the failure of a periodic task. A shortage of file descriptors is only logged, because the task runs again
-   *  later. */
+  /** Handles the failure of a periodic task. A shortage of file descriptors or of space is only logged, because the
+   *  task runs again later. */
   async ofWork(error: unknown): Promise<void> {
     if (isFailure(error, 'ERR_TOO_MANY_FILES')) this.#o.onEvent('warn', 'too-many-open-files', { err: error })
+    else if (isOutOfSpace(error)) this.#o.onEvent('warn', 'checkpoint-postponed', { err: error })
     else await this.lose(asFailure(error))
   }
 

@@ -2,8 +2,9 @@
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Files } from '../files/files.ts'
-import type { MetaProperties } from './checkpoints.ts'
-import { formatAhead, holdsNoLog, type Owner, readMeta, refuseForeignOwner } from './log-directory.ts'
+import { IN_USE_DIRECTORY } from '../journal/journal-directory.ts'
+import { CLEAN_SHUTDOWN, type MetaProperties, RECOVERY_POINTS } from './checkpoints.ts'
+import { formatAhead, type Owner, readMeta, refuseForeignOwner } from './log-directory.ts'
 import { METADATA_TOPIC, takeStock } from './partition-names.ts'
 
 export interface DirectorySet extends Owner {
@@ -12,6 +13,8 @@ export interface DirectorySet extends Owner {
   readonly directory: string
   /** The directories for partitions. The list may include `directory`. Default: only `directory`. */
   readonly logDirectories?: readonly string[]
+  /** True if other nodes have the metadata too. */
+  readonly isOneOfSeveral?: boolean
 }
 
 export interface SurveyedDirectory {
@@ -62,24 +65,40 @@ export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
     }
     directories.push({ directory, meta, names })
   }
-  return { directories, clusterId, faults }
+  const lost = faults.length > 0 || o.isOneOfSeveral ? null : await lostMetadata(o.files, directories)
+  return { directories, clusterId, faults: lost === null ? faults : [lost] }
+}
+
+/** Says why the directories cannot be a new cluster, if there is no metadata in them. A start would then begin without
+ *  topics, and would set all partitions aside. */
+async function lostMetadata(files: Files, directories: readonly SurveyedDirectory[]): Promise<string | null> {
+  const first = directories[0] as SurveyedDirectory
+  // A directory with partitions and no owner is refused when it is opened, with a better reason.
+  if (first.meta === null && takeStock(first.names).partitions.size > 0 && !first.names.includes(METADATA_LOG))
+    return null
+  const log = path.join(first.directory, METADATA_LOG)
+  const inside = first.names.includes(METADATA_LOG) ? await files.readdir(log) : null
+  if (inside?.some(name => name.endsWith('.log') && files.sizeOf(path.join(log, name)) !== 0)) return null
+  const holder = directories.find(each => [...takeStock(each.names).partitions].some(name => name !== METADATA_LOG))
+  // A first start that was interrupted leaves a formatted metadata directory without records.
+  const isFirstStart = first.meta !== null && inside !== null
+  const used = holder ?? (isFirstStart ? undefined : directories.find(wasUsed))
+  if (used === undefined) return null
+  const evidence = `${used === first ? 'it' : used.directory} ${holder ? 'holds partitions' : 'was used before'}`
+  return (
+    `log directory ${first.directory}: it has no readable metadata, but ${evidence}, and no other node has the ` +
+    `metadata; the directory with ${METADATA_LOG} must be metadata.log.dir or the first of log.dirs`
+  )
+}
+
+function wasUsed({ meta, names }: SurveyedDirectory): boolean {
+  return meta !== null && [CLEAN_SHUTDOWN, IN_USE_DIRECTORY, RECOVERY_POINTS].some(name => names.includes(name))
 }
 
 /** Throws ERR_WRONG_DIRECTORY if the directories do not belong together. Returns their cluster id, if it is known. */
-export async function checkDirectories(
-  o: DirectorySet & { readonly isOneOfSeveral?: boolean }
-): Promise<string | null> {
-  const { directories, clusterId, faults } = await surveyDirectories(o)
+export async function checkDirectories(o: DirectorySet): Promise<string | null> {
+  const { clusterId, faults } = await surveyDirectories(o)
   if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
-  const [first, ...others] = directories
-  const used = others.find(each => takeStock(each.names).partitions.size > 0)
-  if (first && used && !o.isOneOfSeveral && (await holdsNoLog(o.files, first.directory, first.names))) {
-    throw new MoldauError(
-      'ERR_WRONG_DIRECTORY',
-      `log directory ${first.directory}: it has no readable metadata, but ${used.directory} holds partitions, ` +
-        'and no other node has the metadata of those partitions'
-    )
-  }
   return clusterId
 }
 
@@ -87,7 +106,8 @@ export async function checkDirectories(
 export async function formatDirectories(
   o: Parameters<typeof formatAhead>[0] & DirectorySet & { readonly ignoreFormatted: boolean }
 ): Promise<string[]> {
-  const { directories, faults } = await surveyDirectories(o)
+  // An operator who formats may replace the lost disk of a node in a cluster.
+  const { directories, faults } = await surveyDirectories({ ...o, isOneOfSeveral: true })
   if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
   const asGiven = (directory: string) =>
     [o.directory, ...(o.logDirectories ?? [])].find(each => path.resolve(each) === directory)

@@ -8,6 +8,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
+import { SET_ASIDE_SUFFIX } from '../log/set-aside.ts'
 import type { Catalog } from './catalog.ts'
 import { asFailure } from './directory-failure.ts'
 import { LogCopy, type Pace } from './log-copy.ts'
@@ -41,6 +42,8 @@ export class FutureLog {
   create(): Promise<void> {
     return this.#onTarget(async () => {
       await this.#target.remove(this.#log.topicPartition, 'stray')
+      const conflict = this.#target.spellings.conflictOf(this.#name) ?? this.#target.spellings.take(this.#name)
+      if (conflict !== null) throw conflict
       this.#target.futures.set(this.#name, this.#directory)
       await this.#target.parts.opener.make(path.basename(this.#directory), this.#log.state.options.topicId)
       await this.copy.clear()
@@ -113,7 +116,10 @@ export class FutureLog {
 
   async #switch(): Promise<void> {
     const log = this.#log
-    const { checkpoints, logs, failure } = this.#target.parts
+    const { checkpoints, logs, failure, files } = this.#target.parts
+    // What recovery has set aside is not copied, and must not be deleted with the original.
+    const names = await files.readdir(log.state.directory)
+    const fate = names.some(name => name.endsWith(SET_ASIDE_SUFFIX)) ? 'stray' : 'delete'
     try {
       await this.#onTarget(async () => {
         await this.copy.finish()
@@ -143,9 +149,7 @@ export class FutureLog {
       return await failure.lose(asFailure(error))
     }
     // A failure here takes only the source directory offline. The log is already in the target directory.
-    await new Promise<void>(renamed =>
-      this.#source.remove(log.topicPartition, 'delete', renamed).then(renamed, renamed)
-    )
+    await new Promise<void>(renamed => this.#source.remove(log.topicPartition, fate, renamed).then(renamed, renamed))
   }
 
   /** Makes the log use the files of the copy. */

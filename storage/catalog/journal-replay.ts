@@ -1,21 +1,25 @@
 // Restores the batches of the journal to their segment files after a crash, before any log is opened. Then syncs those
-// files and deletes the journal. A batch is written only directly after the batch that preceded it when it was
-// appended, and never over another valid batch. So a journal that is out of date, because another program has used the
-// directory since, destroys no data.
+// files and deletes the journal. A batch is written only to a log of the same topic id, directly after the batch that
+// preceded it when it was appended, and never over another valid batch. So a journal that is out of date, because
+// another program has used the directory since, destroys no data. If an entry cannot be restored, that is logged, and
+// the journal is set aside.
 import path from 'node:path'
-import { BATCH_HEADER_BYTES, crc, sizeInBytes } from '../../protocol/records/batch.ts'
-import type { TopicPartition } from '../../protocol/types.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import { BATCH_HEADER_BYTES, baseOffset, crc, sizeInBytes } from '../../protocol/records/batch.ts'
+import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import { Slots } from '../files/slots.ts'
-import { type Entry, generationOf, JOURNAL_FILES, liveEntries, type Place } from '../journal/format.ts'
-import { deleteJournalFiles } from '../journal/journal-file.ts'
+import { type Entry, isDamaged, liveEntries, type Place } from '../journal/format.ts'
+import { deleteJournal, type FoundFile, findJournal } from '../journal/journal-directory.ts'
 import { filePath } from '../log/file-names.ts'
 import { positionsIn } from '../log/scan.ts'
 import { replaceByCopy } from '../log/segment-files.ts'
+import { setAsidePath } from '../log/set-aside.ts'
 import { isValidBatch } from '../log/walk.ts'
 import type { CatalogOptions } from './catalog-options.ts'
+import { readTopicId } from './checkpoints.ts'
 import { asFailure } from './directory-failure.ts'
-import { parseDirectoryName } from './partition-names.ts'
+import { METADATA_TOPIC, parseDirectoryName, takeStock } from './partition-names.ts'
 import type { Suspects } from './suspects.ts'
 
 /** Number of logs that are restored concurrently. */
@@ -23,11 +27,16 @@ const AT_ONCE = 16
 
 export interface ReplayOptions extends Pick<CatalogOptions, 'files' | 'clock' | 'onEvent'> {
   readonly directory: string
+  readonly directoryId: Uuid
   /** The entries of the log directory. */
   readonly names: readonly string[]
   readonly suspects: Suspects
-  /** True after a clean shutdown. The segments are then complete, and a remaining journal is only deleted. */
+  /** True after a clean shutdown. A remaining journal is then older than the segments, and nothing is restored. */
   readonly wasStopped: boolean
+  /** True if no other program has used the directory since the crash (in-use.ts). */
+  readonly wasLeftInUse: boolean
+  /** Durably records that these logs may lack acknowledged records. */
+  readonly onShort: (names: readonly string[], reason: string) => Promise<void>
 }
 
 /** Batches that are contiguous in one segment file. */
@@ -35,49 +44,119 @@ interface Run {
   readonly place: Place
   readonly batches: Buffer[]
   end: number
+  endOffset: Offset
+}
+
+/** Why batches were not restored. */
+const SKIPPED = {
+  otherTopic: 'the directory belongs to another topic id',
+  noSegment: 'the segment is missing',
+  noPrevious: 'the segment lacks the batch before them',
+  otherBatch: 'the segment has another batch in their place',
+  stopped: 'another program has used the directory since, and has stopped cleanly'
+} as const
+type SkipReason = (typeof SKIPPED)[keyof typeof SKIPPED]
+
+interface Skip {
+  readonly reason: SkipReason
+  readonly baseOffset: Offset
+  readonly endOffset: Offset
+}
+
+interface Outcome {
+  readonly name: string
+  /** The number of bytes that the segment files had lost. */
+  restoredBytes: number
+  readonly skips: Skip[]
 }
 
 export async function replayJournal(o: ReplayOptions): Promise<void> {
   const { files, directory } = o
-  const paths = JOURNAL_FILES.filter(name => o.names.includes(name)).map(name => path.join(directory, name))
-  if (paths.length === 0) return
-  const found = await Promise.all(paths.map(async file => ({ file, bytes: (await files.readFile(file)) as Buffer })))
-  found.sort((one, other) => (generationOf(one.bytes) ?? 0) - (generationOf(other.bytes) ?? 0))
-  const live = o.wasStopped ? [] : [...liveEntries(found.map(each => each.bytes))]
-  const slots = new Slots(AT_ONCE, o.clock)
-  const results = await Promise.allSettled(live.map(([name, entries]) => slots.run(() => restoreLog(o, name, entries))))
-  const restored: number[] = []
-  for (const result of results) {
-    if (result.status === 'rejected') throw result.reason
-    if (result.value > 0) restored.push(result.value)
+  const { own, foreign, lack } = findJournal(files, directory, o.directoryId)
+  const outcomes = await restoreLogs(o, own)
+  const damaged = own.find(each => isDamaged(each.bytes))
+  const loss = lack ?? (damaged ? `${damaged.name} is damaged` : null)
+  const skipped = outcomes.filter(each => each.skips.length > 0)
+  const short = skipped.filter(each => each.skips.some(skip => skip.reason !== SKIPPED.otherTopic))
+  if (loss !== null) await o.onShort(o.wasStopped ? [] : journaledLogs(o.names), loss)
+  else if (o.wasLeftInUse && short.length > 0) {
+    const names = short.map(each => each.name)
+    await o.onShort(names, 'its entries do not fit the segments')
   }
-  if (restored.length > 0) {
-    o.onEvent('info', 'journal-restored', { directory, logs: restored.length, bytes: restored.reduce((a, b) => a + b) })
-  }
-  await deleteJournalFiles(
-    files,
-    directory,
-    found.map(each => each.file)
-  )
+  const kept = [...(loss !== null || skipped.length > 0 ? own : []), ...foreign]
+  for (const each of kept) await setAside(o, each)
+  const names = own.map(each => each.name)
+  await deleteJournal(files, directory, names)
 }
 
-/** Returns the number of bytes that the segment files had lost. */
-async function restoreLog(o: ReplayOptions, name: string, entries: readonly Entry[]): Promise<number> {
+/** The logs that may have had entries in the journal. */
+function journaledLogs(names: readonly string[]): string[] {
+  return [...takeStock(names).partitions].filter(name => parseDirectoryName(name)?.topic !== METADATA_TOPIC)
+}
+
+/** Keeps a copy of a journal file in the log directory, where Kafka ignores it. */
+async function setAside({ files, directory, onEvent }: ReplayOptions, { name, bytes }: FoundFile): Promise<void> {
+  if (liveEntries([bytes]).size === 0 && !isDamaged(bytes)) return
+  const file = setAsidePath(files, path.join(directory, path.basename(name)))
+  await files.writeFileAtomically(file, bytes)
+  onEvent('warn', 'journal-set-aside', { file })
+}
+
+async function restoreLogs(o: ReplayOptions, journal: readonly FoundFile[]): Promise<Outcome[]> {
+  const { directory, onEvent } = o
+  const live = [...liveEntries(journal.map(each => each.bytes))]
+  const slots = new Slots(AT_ONCE, o.clock)
+  const results = await Promise.allSettled(live.map(([name, entries]) => slots.run(() => restoreLog(o, name, entries))))
+  const outcomes = results.map(result => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+  for (const { name, skips } of outcomes) {
+    for (const skip of skips) onEvent('warn', 'journal-entries-skipped', { directory, partition: name, ...skip })
+  }
+  const restored = outcomes.map(each => each.restoredBytes).filter(bytes => bytes > 0)
+  if (restored.length > 0) {
+    onEvent('info', 'journal-restored', { directory, logs: restored.length, bytes: restored.reduce((a, b) => a + b) })
+  }
+  return outcomes
+}
+
+async function restoreLog(o: ReplayOptions, name: string, entries: readonly Entry[]): Promise<Outcome> {
   const { files } = o
   const directory = path.join(o.directory, name)
-  let restored = 0
-  for (const [segmentBase, runs] of runsBySegment(entries)) {
+  const outcome: Outcome = { name, restoredBytes: 0, skips: [] }
+  const note = ({ batches, endOffset }: Run, result: number | SkipReason): void => {
+    if (typeof result === 'number') outcome.restoredBytes += result
+    else outcome.skips.push({ reason: result, baseOffset: baseOffset(batches[0] as Buffer, 0), endOffset })
+  }
+  const topicId = await topicIdIn(files, directory)
+  const isOurs = (entry: Entry): boolean => entry.topicId === null || topicId === null || entry.topicId === topicId
+  for (const runs of runsBySegment(entries.filter(entry => !isOurs(entry))).values()) {
+    for (const run of runs) note(run, SKIPPED.otherTopic)
+  }
+  for (const [segmentBase, runs] of runsBySegment(entries.filter(isOurs))) {
     const file = filePath(directory, segmentBase, 'log')
-    if (files.sizeOf(file) === null) continue
+    if (files.sizeOf(file) === null) {
+      for (const run of runs) note(run, SKIPPED.noSegment)
+      continue
+    }
     const fd = files.open(file, 'write')
     try {
-      for (const run of runs) restored += await restoreRun(files, file, fd, run)
+      for (const run of runs) note(run, await restoreRun(o, file, fd, run))
       await makeDurable(o, name, file, fd)
     } finally {
       files.close(fd, true)
     }
   }
-  return restored
+  return outcome
+}
+
+/** Null if the topic id is unknown. A damaged partition.metadata is reported when the log is opened. */
+function topicIdIn(files: Files, directory: string): Promise<Uuid | null> {
+  return readTopicId(files, directory).catch(error => {
+    if (isFailure(error, 'ERR_LOG_CORRUPT')) return null
+    throw error
+  })
 }
 
 /** The file needs a sync even if it was complete: after the end of a process, its data may be only in the page cache. */
@@ -101,19 +180,28 @@ function runsBySegment(entries: readonly Entry[]): Map<number, Run[]> {
   for (const entry of entries) {
     const runs = bySegment.get(entry.segmentBase) ?? []
     bySegment.set(entry.segmentBase, runs)
-    if (runs.at(-1)?.end !== entry.position) runs.push({ place: entry, batches: [], end: entry.position })
+    if (runs.at(-1)?.end !== entry.position)
+      runs.push({ place: entry, batches: [], end: entry.position, endOffset: entry.end })
     const run = runs.at(-1) as Run
     run.batches.push(entry.batches)
     run.end += entry.batches.length
+    run.endOffset = entry.end
   }
   return bySegment
 }
 
-/** Writes the run from the first batch that the file lacks. Returns the number of written bytes. */
-async function restoreRun(files: Files, file: string, fd: number, { place, batches }: Run): Promise<number> {
+/** Writes the run from the first batch that the file lacks. Returns the number of written bytes,
+ *  or why none were written. */
+async function restoreRun(
+  { files, wasStopped }: ReplayOptions,
+  file: string,
+  fd: number,
+  { place, batches }: Run
+): Promise<number | SkipReason> {
   const wanted = Buffer.concat(batches)
   const found = await readAt(files, fd, place.position, wanted.length)
   if (found.equals(wanted)) return 0
+  if (wasStopped) return SKIPPED.stopped
   let { previousSize, previousCrc } = place
   let from = 0
   for (const at of positionsIn(wanted)) {
@@ -126,8 +214,9 @@ async function restoreRun(files: Files, file: string, fd: number, { place, batch
   const position = place.position + from
   const fileBytes = files.sizeOf(file) as number
   const previous = await readAt(files, fd, position - previousSize, BATCH_HEADER_BYTES)
-  if (fileBytes < position || sizeInBytes(previous, 0) !== previousSize || crc(previous, 0) !== previousCrc) return 0
-  if (await hasOtherBatch(files, fd, { position, fileBytes }, crc(wanted, from))) return 0
+  if (fileBytes < position || sizeInBytes(previous, 0) !== previousSize || crc(previous, 0) !== previousCrc)
+    return SKIPPED.noPrevious
+  if (await hasOtherBatch(files, fd, { position, fileBytes }, crc(wanted, from))) return SKIPPED.otherBatch
   files.writev(fd, [wanted.subarray(from)], position)
   return wanted.length - from
 }

@@ -142,15 +142,10 @@ export async function formatAhead(
   }
 }
 
-/** Reads and deletes the clean-shutdown file, so that the next start does not find the file if this process crashes.
- *  Returns null if there is no such file (LogManager.loadLogs). */
-export async function takeCleanShutdown(files: Files, directory: string): Promise<{ brokerEpoch: number } | null> {
-  const file = path.join(directory, CLEAN_SHUTDOWN)
-  const bytes = await files.readFile(file)
-  if (bytes === null) return null
-  await files.unlink(file)
-  await files.syncDirectory(directory)
-  return { brokerEpoch: parseCleanShutdown(bytes.toString('utf8')) }
+/** Returns null if there is no clean-shutdown file. */
+export async function readCleanShutdown(files: Files, directory: string): Promise<{ brokerEpoch: number } | null> {
+  const bytes = await files.readFile(path.join(directory, CLEAN_SHUTDOWN))
+  return bytes === null ? null : { brokerEpoch: parseCleanShutdown(bytes.toString('utf8')) }
 }
 
 /** Writes the clean-shutdown file. Called after all other files are written. */
@@ -275,7 +270,7 @@ const REASONS: Record<string, string> = {
 }
 
 /** Prefixes the system's error message with the log directory and a reason in plain words. */
-function explained(error: unknown, directory: string): unknown {
+export function explained(error: unknown, directory: string): unknown {
   if (!isFailure(error) || error.message.includes(`log directory ${directory}`)) return error
   const reason = REASONS[(error.cause as { code?: string } | undefined)?.code ?? '']
   const message = `log directory ${directory}: ${reason ? `${reason} (${error.message})` : error.message}`

@@ -33,6 +33,7 @@ export interface LogOpenerOptions {
   readonly onReadFailure: (name: string, error: MoldauError) => void
   readonly onRecoveryPoint: () => void
   readonly onTornTail: (data: object) => void
+  readonly onSetAside: (data: object) => void
   readonly recordLogStart: () => Promise<void>
   readonly beforeTruncation: (name: string, to: Offset) => Promise<void>
 }
@@ -53,7 +54,8 @@ export class LogOpener {
   /** Opens a log whose directory exists. */
   async open(topicPartition: TopicPartition, topicId: Uuid | null, config: LogConfig, isNew: boolean): Promise<Log> {
     const log = await Log.open(this.optionsOf(topicPartition, topicId, config, isNew))
-    const { directory, logEndOffset, truncatedBytes } = log.state
+    const { directory, logEndOffset, truncatedBytes, setAside } = log.state
+    if (setAside.length > 0) this.#o.onSetAside({ directory, logEndOffset, files: setAside })
     if (truncatedBytes > 0) this.#o.onTornTail({ directory, logEndOffset, truncatedBytes })
     if (log.state.writer.isRecoveredUnsynced) void this.#syncs.run(() => log.state.writer.syncRecovered())
     return log

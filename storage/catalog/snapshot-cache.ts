@@ -153,7 +153,7 @@ async function openLevel(directory: string, lockFile: string): Promise<KeyStore>
     // may be waiting for the lock.
     removeEntries(directory, name => name !== 'LOCK')
     return attempt().catch(again => {
-      throw isFailure(again) ? again : storageFailure('open', directory, (again as Error).cause ?? again)
+      throw isFailure(again) ? again : storageFailure('open', directory, systemErrorOf(again as Error))
     })
   })
   return {
@@ -169,6 +169,13 @@ async function openLevel(directory: string, lockFile: string): Promise<KeyStore>
       held.delete(directory)
     }
   }
+}
+
+/** LevelDB has one code for all failures of the disk, and names the system's error only in its message. */
+function systemErrorOf(error: Error): unknown {
+  const cause = (error.cause ?? error) as Error
+  if (/quota/i.test(cause.message)) return Object.assign(cause, { code: 'EDQUOT' })
+  return /(no|not enough) space/i.test(cause.message) ? Object.assign(cause, { code: 'ENOSPC' }) : cause
 }
 
 function locked(lockFile: string): MoldauError {

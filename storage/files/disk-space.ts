@@ -4,6 +4,7 @@
 // idle broker makes no system calls. The next query is made earlier if appends have used a large part of the free
 // space, because a fast client can fill more than the reserve within a second.
 import type { DiskUsage, Files } from './files.ts'
+import type { ReserveFile } from './reserve-file.ts'
 import type { StorageClock } from './storage-clock.ts'
 
 const CHECK_INTERVAL_MS = 1000
@@ -19,11 +20,15 @@ const WARNING = 10
  *  BYTES_BEFORE_CHECK_MIN bytes if that is more. */
 const SHARE_BEFORE_CHECK = 0.25
 const BYTES_BEFORE_CHECK_MIN = 1024 * 1024
+/** Files that recovery can rebuild may use this share of the reserve. The rest is for metadata and group commits. */
+const REBUILDABLE_SHARE = 0.5
 
 export interface DiskSpaceOptions {
   readonly files: Files
   readonly directory: string
   readonly clock: StorageClock
+  /** While this file is spent, space counts as low. The query of free space knows nothing of quotas and inodes. */
+  readonly reserveFile?: ReserveFile | null
   /** Current moldau.disk.reserve.bytes. null: 1 % of the disk or 256 MiB, whichever is smaller. 0: no reserve. */
   readonly reserveBytes: () => number | null
   readonly onChange: (isLow: boolean, usage: DiskUsage & { reserveBytes: number }) => void
@@ -48,6 +53,7 @@ export class DiskSpace {
 
   constructor(o: DiskSpaceOptions) {
     this.#o = o
+    o.reserveFile?.whenSpent(() => void this.check())
   }
 
   /** True if client appends must be refused. The result can be an estimate, based on the bytes appended since the last
@@ -56,7 +62,7 @@ export class DiskSpace {
     const isBeyond = this.#bytesSinceCheck > this.#roomBytes
     if (isBeyond) this.#isFeared = true
     if (isBeyond || this.#isDue()) void this.check()
-    return this.#isLow || isBeyond
+    return this.#isLow || isBeyond || this.#o.reserveFile?.isSpent === true
   }
 
   /** Whether free space was below the reserve at the last check. If so, reading this property triggers new checks.
@@ -76,6 +82,22 @@ export class DiskSpace {
   /** Counts bytes that are about to be written. */
   note(bytes: number): void {
     this.#bytesSinceCheck += bytes
+  }
+
+  /** Counts bytes of files that recovery can rebuild. Returns false if they should not be written. */
+  takeRoom(bytes: number): boolean {
+    const { usage } = this
+    if (this.#o.reserveFile?.isSpent) return false
+    const keptBytes = (usage?.reserveBytes ?? 0) * (1 - REBUILDABLE_SHARE)
+    if (usage !== null && usage.freeBytes - this.#bytesSinceCheck - bytes < keptBytes) return false
+    this.note(bytes)
+    return true
+  }
+
+  /** Brings the reserve file to its size, unless there is to be no reserve. While space is low, that is done only for a
+   *  stop, because the running broker needs what is left. Never rejects. */
+  async keepReserveFile({ isStopping = false } = {}): Promise<void> {
+    if (this.#o.reserveBytes() !== 0 && (isStopping || !this.#isLow)) await this.#o.reserveFile?.fill()
   }
 
   #isDue(): boolean {
@@ -98,7 +120,7 @@ export class DiskSpace {
 
   /** Returns false if the query failed. */
   async #check(): Promise<boolean> {
-    const { files, directory, clock, reserveBytes, onChange } = this.#o
+    const { files, directory, clock, reserveBytes, reserveFile, onChange } = this.#o
     this.#checkedMs = clock.monotonicMs()
     const counted = this.#bytesSinceCheck
     const wasFeared = this.#isFeared
@@ -110,7 +132,9 @@ export class DiskSpace {
     this.#roomBytes = reserve === 0 ? Number.POSITIVE_INFINITY : Math.max(0, usage.freeBytes - reserve)
     this.#usage = { ...usage, reserveBytes: reserve }
     this.#warn(this.#usage)
-    const isLow = usage.freeBytes < (this.#isLow || wasFeared ? reserve * CLEARANCE : reserve)
+    if (reserveFile?.isSpent) await reserveFile.restore(usage.freeBytes - reserve * CLEARANCE)
+    const isShort = usage.freeBytes < (this.#isLow || wasFeared ? reserve * CLEARANCE : reserve)
+    const isLow = isShort || reserveFile?.isSpent === true
     if (isLow === this.#isLow) return true
     this.#isLow = isLow
     onChange(isLow, this.#usage)

@@ -3,7 +3,7 @@
 // wait for the disk return a promise. Every system error becomes a MoldauError (ERR_STORAGE, ERR_NO_SPACE or
 // ERR_TOO_MANY_FILES) with the original error as its cause. A missing file yields null where the return type allows it.
 import { dirname } from 'node:path'
-import { type FailureCode, MoldauError } from '../../protocol/failure.ts'
+import { type FailureCode, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Sendfile } from './sendfile.ts'
 
 /** read: read-only, the file must exist. write: read and write, the file must exist. create: read and write, a missing
@@ -96,4 +96,10 @@ const FAILURE_OF_CODE: Readonly<Record<string, FailureCode>> = {
 export function storageFailure(operation: string, path: string, cause: unknown): MoldauError {
   const code = (cause as { code?: string } | null)?.code ?? 'unknown error'
   return new MoldauError(FAILURE_OF_CODE[code] ?? 'ERR_STORAGE', `${operation} ${path}: ${code}`, { cause })
+}
+
+/** Whether an operation has failed for lack of space, and may be tried again. A failed sync may not, whatever its
+ *  reason (rule 5 in storage/README.md). */
+export function isOutOfSpace(error: unknown): boolean {
+  return isFailure(error, 'ERR_NO_SPACE') && !error.message.startsWith('sync ')
 }

@@ -14,7 +14,7 @@ export async function nameRulesOf(files: Files, directories: readonly string[]):
 
 /** Whether the file system of a directory ignores case, as those of macOS and Windows do by default. Writes nothing:
  *  it looks for an entry under another spelling. False for a directory without a suitable entry. */
-async function ignoresCase(files: Files, directory: string): Promise<boolean> {
+export async function ignoresCase(files: Files, directory: string): Promise<boolean> {
   const names = new Set(await files.readdir(directory))
   for (const name of names) {
     const other = name.toUpperCase()

@@ -3,8 +3,8 @@
 // file, bytes that are durable in that file or in the journal. So a replay never finds a gap before an entry.
 import { MoldauError } from '../../protocol/failure.ts'
 import { crc } from '../../protocol/records/batch.ts'
-import type { Offset } from '../../protocol/types.ts'
-import type { CommitEncoder, Place } from './format.ts'
+import type { Offset, Uuid } from '../../protocol/types.ts'
+import { type CommitEncoder, type LogName, type Place, TOPIC_ID_BYTES } from './format.ts'
 import type { Journal, Source } from './journal.ts'
 
 /** A log with more unsynced bytes than this syncs its segment itself. The journal writes each byte a second time, which
@@ -24,7 +24,7 @@ export interface FeedOwner {
 
 export class Feed implements Source {
   readonly #journal: Journal
-  readonly #name: Buffer
+  readonly #name: LogName
   readonly #owner: FeedOwner
   /** Where the last write has ended. Null if that is unknown. */
   #next: Place | null = null
@@ -41,9 +41,10 @@ export class Feed implements Source {
   #isSubmitted = false
   journaledBytes = 0
 
-  constructor(journal: Journal, name: string, owner: FeedOwner) {
+  constructor(journal: Journal, name: string, topicId: Uuid | null, owner: FeedOwner) {
     this.#journal = journal
-    this.#name = Buffer.from(name)
+    this.#name = { partition: Buffer.from(name), topicId: Buffer.alloc(TOPIC_ID_BYTES) }
+    if (topicId !== null) this.#name.topicId.write(topicId, 'base64url')
     this.#owner = owner
   }
 
@@ -104,7 +105,7 @@ export class Feed implements Source {
   release(end: Offset): Promise<void> {
     if (this.#entriesEnd === null) return this.#released
     if (this.#entriesEnd <= end) this.#entriesEnd = null
-    this.#released = this.#journal.release(this.#name, end).catch(error => {
+    this.#released = this.#journal.release(this.#name.partition, end).catch(error => {
       this.#owner.onFailed(error)
       throw new MoldauError('ERR_LOG_OFFLINE', 'the journal has failed', { cause: error })
     })

@@ -1,30 +1,33 @@
-// The bytes of a journal file: a header, followed by commits. A commit is what one write and one sync have stored.
+// The bytes of a journal file: a header, an owner, and commits. A commit is what one write and one sync have stored.
 //
 //   header    magic (4), version (4), generation (4), salt (8), checksum of the bytes before it (4)
+//   owner     id of the log directory (16), random id of the journal (8); stays when the header is erased
 //   commit    salt (8), size of the entries (4), checksum of the entries (4), entries
 //   entry     kind (1), size of the name (2), name of the partition, offset (8)
-//             for the kind `batches` also: base offset of the segment (8), position in its file (8), size (4) and
-//             checksum (4) of the batch before that position, size of the batches (4), batches
+//             for the kind `batches` also: topic id (16), base offset of the segment (8), position in its file (8),
+//             size (4) and checksum (4) of the batch before that position, size of the batches (4), batches
+//
+// Version 1, which moldau 0.2.0 writes, has no owner and no topic ids.
 //
 // A file is overwritten in place when it is used again. Each use has a new random salt, so neither an old commit nor
 // the bytes of a client's record can pass for a commit of the current use.
 import { MoldauError } from '../../protocol/failure.ts'
 import { int64, putInt64 } from '../../protocol/records/batch.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
-import type { Offset } from '../../protocol/types.ts'
+import type { Offset, Uuid } from '../../protocol/types.ts'
 
-/** The names must not end like the directory of a partition, with a hyphen and a number. */
-export const JOURNAL_FILES = ['moldau-journal-a', 'moldau-journal-b'] as const
 export const HEADER_BYTES = 24
+export const OWNER_BYTES = 24
+export const TOPIC_ID_BYTES = 16
 export const SALT_BYTES = 8
 
 const MAGIC = 0x4d4a4e4c // "MJNL"
-const VERSION = 1
+const VERSION = 2
 const COMMIT_HEADER_BYTES = SALT_BYTES + 8
 const BATCHES = 1
 const RELEASE = 2
 /** The size of an entry without its name and its batches, at most. */
-const ENTRY_BYTES = 39
+const ENTRY_BYTES = 39 + TOPIC_ID_BYTES
 
 /** A place in a segment file, directly after a batch. */
 export interface Place {
@@ -35,8 +38,17 @@ export interface Place {
   readonly previousCrc: number
 }
 
+/** A log as its entries name it. */
+export interface LogName {
+  readonly partition: Buffer
+  /** Zeros if the log has no topic id. */
+  readonly topicId: Buffer
+}
+
 /** Batches that were appended to a segment file. */
 export interface Entry extends Place {
+  /** Null if the log had none, or if the file has version 1. */
+  readonly topicId: Uuid | null
   /** The offset after the last record. */
   readonly end: Offset
   readonly batches: Buffer
@@ -65,9 +77,11 @@ export class CommitEncoder {
     return this.#end
   }
 
-  addBatches(name: Buffer, place: Place, end: Offset, batches: readonly Buffer[], sizeInBytes: number): void {
-    let at = this.#begin(BATCHES, name, end, sizeInBytes)
+  addBatches(name: LogName, place: Place, end: Offset, batches: readonly Buffer[], sizeInBytes: number): void {
+    let at = this.#begin(BATCHES, name.partition, end, sizeInBytes)
     const bytes = this.#bytes
+    bytes.set(name.topicId, at)
+    at += TOPIC_ID_BYTES
     putInt64(bytes, place.segmentBase, at)
     putInt64(bytes, place.position, at + 8)
     bytes.writeUInt32BE(place.previousSize, at + 16)
@@ -116,12 +130,28 @@ export class CommitEncoder {
 export function generationOf(file: Buffer): number | null {
   if (file.length < HEADER_BYTES || file.readUInt32BE(0) !== MAGIC) return null
   if (file.readUInt32BE(20) !== crc32c(file.subarray(0, 20))) return null
-  const version = file.readUInt32BE(4)
-  if (version === VERSION) return file.readUInt32BE(8)
+  const version = versionOf(file)
+  if (version === 1 || version === VERSION) return file.readUInt32BE(8)
   throw new MoldauError(
     'ERR_WRONG_DIRECTORY',
     `the journal has version ${version}; start the moldau release that wrote it, and stop it cleanly`
   )
+}
+
+function versionOf(file: Buffer): number {
+  return file.readUInt32BE(4)
+}
+
+/** Whether the file has lost bytes that were synced: its header, or a commit before the last one. A crash cannot do
+ *  that, because the header lies within one sector, and a commit is written only when the previous one is synced. */
+export function isDamaged(file: Buffer): boolean {
+  if (generationOf(file) === null) return file.subarray(0, HEADER_BYTES).some(byte => byte !== 0)
+  let expected = file.byteOffset + HEADER_BYTES + (versionOf(file) === 1 ? 0 : OWNER_BYTES)
+  for (const entries of commitsOf(file)) {
+    if (entries.byteOffset !== expected + COMMIT_HEADER_BYTES) return true
+    expected = entries.byteOffset + entries.length
+  }
+  return false
 }
 
 /** Returns the entries that were not released, by partition, oldest first. The files may be given in any order. */
@@ -129,7 +159,7 @@ export function liveEntries(files: readonly Buffer[]): Map<string, Entry[]> {
   const live = new Map<string, Entry[]>()
   const used = files.filter(file => generationOf(file) !== null)
   used.sort((one, other) => (generationOf(one) as number) - (generationOf(other) as number))
-  for (const file of used) for (const entries of commitsOf(file)) applyCommit(entries, live)
+  for (const file of used) for (const entries of commitsOf(file)) applyCommit(entries, versionOf(file), live)
   return live
 }
 
@@ -148,7 +178,7 @@ function* commitsOf(file: Buffer): Generator<Buffer, void, undefined> {
   }
 }
 
-function applyCommit(bytes: Buffer, live: Map<string, Entry[]>): void {
+function applyCommit(bytes: Buffer, version: number, live: Map<string, Entry[]>): void {
   for (let at = 0; at < bytes.length; ) {
     const kind = bytes[at]
     const nameEnd = at + 3 + bytes.readUInt16BE(at + 1)
@@ -162,8 +192,11 @@ function applyCommit(bytes: Buffer, live: Map<string, Entry[]>): void {
       else live.delete(name)
       continue
     }
+    const topicId = bytes.subarray(at, version === 1 ? at : at + TOPIC_ID_BYTES)
+    at += topicId.length
     const batches = bytes.subarray(at + 28, at + 28 + bytes.readUInt32BE(at + 24))
     earlier.push({
+      topicId: topicId.some(byte => byte !== 0) ? topicId.toString('base64url') : null,
       segmentBase: int64(bytes, at),
       position: int64(bytes, at + 8),
       previousSize: bytes.readUInt32BE(at + 16),

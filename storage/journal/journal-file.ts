@@ -1,4 +1,5 @@
 // One of the two files of a journal. The file is filled from the start, retired, and then overwritten.
+import path from 'node:path'
 import type { Files } from '../files/files.ts'
 import { type CommitEncoder, encodeHeader, HEADER_BYTES } from './format.ts'
 
@@ -14,7 +15,9 @@ function roundUp(position: number, unit: number, limit: number): number {
 }
 
 export class JournalFile {
-  readonly path: string
+  /** Relative to the log directory. */
+  readonly name: string
+  readonly #owner: Buffer
   readonly #files: Files
   readonly #fd: number
   #salt: Buffer = Buffer.alloc(0)
@@ -24,10 +27,12 @@ export class JournalFile {
   /** Where the next commit is written. 0 if the file is not in use. */
   position = 0
 
-  constructor(files: Files, path: string) {
-    this.path = path
+  /** The file must exist (journal-directory.ts). */
+  constructor(files: Files, directory: string, name: string, owner: Buffer) {
+    this.name = name
+    this.#owner = owner
     this.#files = files
-    this.#fd = files.open(path, 'create')
+    this.#fd = files.open(path.join(directory, name), 'write')
   }
 
   get isInUse(): boolean {
@@ -36,8 +41,8 @@ export class JournalFile {
 
   begin(generation: number, salt: Buffer): void {
     this.#salt = salt
-    this.#header = encodeHeader(generation, salt)
-    this.position = HEADER_BYTES
+    this.#header = Buffer.concat([encodeHeader(generation, salt), this.#owner])
+    this.position = this.#header.length
   }
 
   /** Writes the encoder's commit. Adds no zeros beyond `fullBytes`. Returns the number of bytes by which the file has
@@ -83,15 +88,6 @@ export class JournalFile {
   }
 
   close(): void {
-    this.#files.close(this.#fd)
-  }
-}
-
-/** Durably deletes journal files. `paths` must begin with the older file, because the newer one may release its
- *  entries. */
-export async function deleteJournalFiles(files: Files, directory: string, paths: readonly string[]): Promise<void> {
-  for (const each of paths) {
-    await files.unlink(each)
-    await files.syncDirectory(directory)
+    this.#files.close(this.#fd, true)
   }
 }

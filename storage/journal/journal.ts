@@ -2,15 +2,15 @@
 // each log would otherwise need a sync of its own. One commit runs at a time, and the next one takes what has arrived
 // in the meantime. When a file is full, the commits continue in the other file, and the logs with entries in the full
 // file sync their segments. The journal may decline any append; the log then syncs its segment itself.
-import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
-import type { Files } from '../files/files.ts'
+import { type Files, isOutOfSpace } from '../files/files.ts'
 import { Lane } from '../files/lane.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
-import { CommitEncoder, JOURNAL_FILES, SALT_BYTES } from './format.ts'
-import { deleteJournalFiles, JournalFile } from './journal-file.ts'
+import { CommitEncoder, SALT_BYTES } from './format.ts'
+import { createJournal, deleteJournal, JOURNAL_FILES, ownerOf } from './journal-directory.ts'
+import { JournalFile } from './journal-file.ts'
 
 /** A commit takes no further logs once it has this size. */
 const COMMIT_BYTES = 1024 * 1024
@@ -41,6 +41,7 @@ export interface Source {
 export interface JournalOptions {
   readonly files: Files
   readonly directory: string
+  readonly directoryId: Uuid
   readonly clock: StorageClock
   readonly random: { uuid(): Uuid }
   /** moldau.log.journal.bytes: the size of both files together. */
@@ -62,6 +63,8 @@ export class Journal {
   readonly #encoder = new CommitEncoder()
   /** The file that receives commits, and the other one. Null until both exist durably. */
   #files: [current: JournalFile, other: JournalFile] | null = null
+  /** Null until the first attempt to create the files. */
+  #owner: Buffer | null = null
   #fileBytes: number
   #generation = 0
   /** The logs with batches in the current file. */
@@ -115,26 +118,27 @@ export class Journal {
     this.#isClosed = true
     await this.#background
     while (this.#isBusy) await new Promise<void>(resolve => this.#onIdle.push(resolve))
-    if (this.#files === null) return
-    const [current, other] = this.#files
+    const olderFirst = this.#files?.toReversed() ?? []
     this.#files = null
-    current.close()
-    other.close()
-    if (!isDrained || this.#failure !== null) return
-    await deleteJournalFiles(this.#o.files, this.#o.directory, [other.path, current.path])
+    for (const file of olderFirst) file.close()
+    if (!isDrained || this.#failure !== null || this.#owner === null) return
+    const names = olderFirst.map(file => file.name)
+    await deleteJournal(this.#o.files, this.#o.directory, names)
   }
 
-  /** Creates the files at the first small append, so that a start does not wait for them. */
+  /** Creates the files at the first small append, so that a start does not wait for them. After a shortage of space or
+   *  descriptors, a later append tries again. */
   async #create(): Promise<void> {
-    const { files, directory, diskSpace } = this.#o
+    const { files, directory, directoryId, random, diskSpace } = this.#o
     if (diskSpace.isLow) return
+    this.#owner ??= ownerOf(directoryId, random.uuid())
     const opened: JournalFile[] = []
     try {
-      for (const name of JOURNAL_FILES) opened.push(new JournalFile(files, path.join(directory, name)))
-      await files.syncDirectory(directory)
+      await createJournal(files, directory, this.#owner)
+      for (const name of JOURNAL_FILES) opened.push(new JournalFile(files, directory, name, this.#owner))
     } catch (error) {
       for (const file of opened) file.close()
-      if (isFailure(error, 'ERR_TOO_MANY_FILES')) return
+      if (isFailure(error, 'ERR_TOO_MANY_FILES') || isOutOfSpace(error)) return
       throw error
     }
     const diskBytes = diskSpace.usage?.totalBytes ?? Number.POSITIVE_INFINITY

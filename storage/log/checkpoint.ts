@@ -4,6 +4,7 @@
 import path from 'node:path'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { isOutOfSpace } from '../files/files.ts'
 import { EPOCHS_FILE } from './file-names.ts'
 import { encodeProducers } from './producer-snapshots.ts'
 import type { Segment } from './segment.ts'
@@ -13,6 +14,8 @@ import type { LogState } from './state.ts'
 const CHECKPOINT_BYTES = 64 * 1024 * 1024
 /** Maximum number of segments whose index files a checkpoint opens and syncs concurrently. */
 const SEGMENTS_AT_ONCE = 4
+/** The space that a checkpoint may take: a block for each of the two indexes, the snapshot and the epochs. */
+const CHECKPOINT_SPACE_BYTES = 4 * 4096
 
 /** Starts a checkpoint when CHECKPOINT_BYTES have been appended since the last one. This limits what recovery has to
  *  read. With the flush policy page-cache, checkpoints start only when a segment is rolled, and periodically, as in
@@ -38,7 +41,7 @@ export async function checkpointsIdle(log: LogState): Promise<void> {
 }
 
 /** Makes the log, its indexes, epochs and producers durable. Returns the new recovery point, which the caller has to
- *  store. */
+ *  store. If the disk has no room for these files, only the log is synced, and the recovery point stays. */
 export function checkpoint(log: LogState): Promise<Offset> {
   if (log.truncation.isRunning) return Promise.resolve(log.recoveryPoint)
   const state = log.checkpoint
@@ -66,7 +69,7 @@ async function run(log: LogState): Promise<Offset> {
     }
     log.checkpoint.bytes = 0
     const { isUrgent = false, openFiles } = log.options
-    const end = isUrgent ? writeDown(log) : openFiles.checkpoints.run(() => writeDown(log))
+    const end = isUrgent ? writeDownIfRoom(log) : openFiles.checkpoints.run(() => writeDownIfRoom(log))
     // The log cannot have been truncated since the checkpoint began: a truncation waits for a running checkpoint, and
     // no checkpoint starts during a truncation.
     log.recoveryPoint = Math.max(log.recoveryPoint, await end)
@@ -75,6 +78,19 @@ async function run(log: LogState): Promise<Offset> {
     if (isFatal && !log.isOffline) log.writer.fail(error, 'checkpoint')
     throw error
   }
+  return log.recoveryPoint
+}
+
+/** Recovery can rebuild all that a checkpoint writes, so these files never get the last free space of a disk. The
+ *  metadata log may use it, because it is a single log. */
+async function writeDownIfRoom(log: LogState): Promise<Offset> {
+  const { isUrgent, diskSpace } = log.options
+  try {
+    if (isUrgent || diskSpace.takeRoom?.(CHECKPOINT_SPACE_BYTES) !== false) return await writeDown(log)
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error
+  }
+  await log.writer.flush()
   return log.recoveryPoint
 }
 

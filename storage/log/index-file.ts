@@ -116,6 +116,8 @@ export abstract class IndexFile {
       const from = this.#written * this.#entryBytes
       const upto = this.#count * this.#entryBytes
       if (this.#isCut) this.#files.ftruncate(fd, from)
+      // A write that fails for lack of space may leave some of the entries in the file.
+      this.#isCut = true
       if (upto > from) this.#files.writev(fd, [this.#bytes.subarray(from, upto)], from)
     } finally {
       this.#files.close(fd, true)

@@ -23,7 +23,7 @@ export interface SharedStorage {
   /** Makes small appends durable for all logs of the directory together. Without it, each log syncs its segments. */
   readonly journal?: Journal | undefined
   /** `isLow` is true while free space is below the reserve. Records from clients are then refused. */
-  readonly diskSpace: { readonly isLow: boolean; note?(bytes: number): void }
+  readonly diskSpace: { readonly isLow: boolean; note?(bytes: number): void; takeRoom?(bytes: number): boolean }
 }
 
 /** A failed write or sync that has taken the log offline. Each failure is reported once. */
@@ -61,6 +61,8 @@ export interface LogOptions extends SharedStorage {
   /** The active segment as recorded in the checkpoint file. If the segment on disk differs from these values after a
    *  clean shutdown, another program has modified the log. */
   readonly activeWas?: ActiveSegment
+  /** True if another program may have written the log last. Gaps between its segments are then no sign of a crash. */
+  readonly isForeign?: boolean
   /** True if a sync of this log failed in the previous process. The page cache may contain data that is not on the
    *  disk, so recovery copies everything beyond the recovery point to new files. */
   readonly isSuspect?: boolean

@@ -3,8 +3,8 @@
 // every batch beyond the recovery point and rebuilds indexes, epochs and producer state from there. The log ends before
 // the first invalid batch. If that batch is beyond the synced end in the checkpoint file, the batch is an incomplete
 // write (a torn tail) and is truncated. If the batch is below the synced end, the log is corrupt: the log is not
-// opened, and nothing is changed. The checked data counts as durable only after a sync, either here or later by the
-// log's writer.
+// opened, and nothing is changed. Valid batches that follow the log end are set aside, never deleted. The checked data
+// counts as durable only after a sync, either here or later by the log's writer.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { baseOffset, partitionLeaderEpoch, sizeInBytes } from '../../protocol/records/batch.ts'
@@ -18,13 +18,15 @@ import { ProducerSnapshots } from './producer-snapshots.ts'
 import { ProducerStates } from './producers.ts'
 import { RecoveredProducers } from './recovered-producers.ts'
 import { Segment } from './segment.ts'
-import { deleteSegmentFiles, rewriteSegment, syncSegment } from './segment-files.ts'
+import { rewriteSegment, syncSegment } from './segment-files.ts'
+import { setSegmentAside, setTailAside } from './set-aside.ts'
 import { walkSegment } from './walk.ts'
 import type { RecoveredUnsynced } from './writer.ts'
 
 /** Recovery is followed by a checkpoint if it has checked more bytes than this. Checking a few bytes again at the next
  *  startup is cheap, whereas a checkpoint for each of a thousand partitions would delay this startup. */
 export const CHEAP_TO_WALK_BYTES = 256 * 1024
+const NO_FILES: readonly string[] = []
 
 export interface Recovered {
   readonly segments: Segment[]
@@ -45,6 +47,10 @@ export interface Recovered {
   readonly needsCheckpoint: boolean
   /** Size of the torn tail that was removed. */
   readonly truncatedBytes: number
+  /** The names of the files with valid batches that were removed from the log. */
+  readonly setAside: readonly string[]
+  /** Where the last gap between checked segments ends; 0 if there is none. */
+  readonly gapsEnd: Offset
 }
 
 export async function recover(o: LogOptions): Promise<Recovered> {
@@ -80,7 +86,9 @@ export function nothingYet(o: LogOptions): Recovered {
     isDirectoryDirty: false,
     unsynced: null,
     needsCheckpoint: false,
-    truncatedBytes: 0
+    truncatedBytes: 0,
+    setAside: NO_FILES,
+    gapsEnd: 0
   }
 }
 
@@ -101,6 +109,8 @@ class Recovery {
   /** True if recovery did more than check a single valid segment. */
   #isChanged = false
   #truncatedBytes = 0
+  #setAside = NO_FILES
+  #gapsEnd: Offset = 0
 
   constructor(o: LogOptions, names: string[]) {
     this.#o = o
@@ -153,7 +163,9 @@ class Recovery {
       isDirectoryDirty: this.#isDirectoryDirty,
       unsynced: this.#unsynced,
       needsCheckpoint: this.#wasWalked && (this.#isChanged || this.#walkedBytes > CHEAP_TO_WALK_BYTES),
-      truncatedBytes: this.#truncatedBytes
+      truncatedBytes: this.#truncatedBytes,
+      setAside: this.#setAside,
+      gapsEnd: this.#gapsEnd
     }
   }
 
@@ -172,7 +184,7 @@ class Recovery {
   async #begin(offset: Offset): Promise<Recovered> {
     const { files, directory, clock } = this.#o
     this.#unsynced = null
-    for (const segment of this.#segments) await deleteSegmentFiles(this.#o, segment)
+    for (const segment of this.#segments) this.#keep(await setSegmentAside(this.#o, segment))
     await this.#snapshots.deleteAbove(-1)
     this.#epochs = new LeaderEpochs()
     this.#producers.clear()
@@ -238,6 +250,7 @@ class Recovery {
       const segment = this.#segments[count] as Segment
       if (count > start) {
         if (segment.baseOffset !== end && !this.#mayHaveHole(segment.baseOffset, end, cuts)) break
+        if (segment.baseOffset !== end) this.#gapsEnd = segment.baseOffset
         this.#producers.segmentBegins(segment.baseOffset)
       }
       const fileSize = segment.sizeInBytes
@@ -326,11 +339,14 @@ class Recovery {
 
   /** Whether a segment may begin at `base` although the previous segment's batches end at `end`. A gap is accepted
    *  below the recovery point. In a compacted log it is also accepted below the recorded synced end, because compaction
-   *  leaves gaps; a compacted log written by Kafka has no recorded synced end, so gaps are accepted at any offset. Any
-   *  other gap means a torn tail, and so does a gap after a segment that recovery has to truncate (`cuts`). */
+   *  leaves gaps; a compacted log written by Kafka has no recorded synced end, so gaps are accepted at any offset. So
+   *  they are in a foreign log, as Kafka accepts them, unless records that moldau has synced are missing from a log
+   *  that is not compacted. Any other gap means a torn tail, and so does a gap after a segment that recovery has to
+   *  truncate (`cuts`). */
   #mayHaveHole(base: Offset, end: Offset, cuts: Map<Segment, number>): boolean {
     if (base < end || cuts.size > 0) return false
     const { recoveryPoint, syncedEnd = Number.POSITIVE_INFINITY, config } = this.#o
+    if (this.#o.isForeign && (config.compacts || end >= (this.#o.syncedEnd ?? 0))) return true
     return base <= recoveryPoint || (config.compacts && base <= syncedEnd)
   }
 
@@ -359,17 +375,22 @@ class Recovery {
     )
   }
 
-  /** Truncates the torn segments after their last valid batch and deletes the segments after the log end. */
+  /** Truncates the torn segments after their last valid batch and removes the segments after the log end. */
   async #cut(count: number, cuts: Map<Segment, number>): Promise<void> {
     const { files, openFiles } = this.#o
     for (const segment of this.#segments.splice(count)) {
       this.#truncatedBytes += segment.sizeInBytes
-      await deleteSegmentFiles(this.#o, segment)
+      this.#keep(await setSegmentAside(this.#o, segment))
     }
     for (const [segment, fileSize] of cuts) {
       this.#truncatedBytes += fileSize - segment.sizeInBytes
+      this.#keep(await setTailAside(this.#o, segment))
       files.ftruncate(openFiles.use(segment.file), segment.sizeInBytes)
     }
+  }
+
+  #keep(file: string | null): void {
+    if (file !== null) this.#setAside = [...this.#setAside, path.basename(file)]
   }
 
   /** Syncs all checked files and the directory. Indexes, epochs and producers become durable with the next checkpoint.

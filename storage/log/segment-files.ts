@@ -38,19 +38,33 @@ export async function rewriteSegment(o: SegmentFiles, segment: Segment): Promise
 /** Replaces `file`, which is open as `source`, by a synced copy of its first bytes. The caller syncs the directory. */
 export async function replaceByCopy(files: Files, file: string, source: number, sizeInBytes: number): Promise<void> {
   const temporary = file + TEMPORARY_SUFFIX
-  const target = files.open(temporary, 'create')
+  await copyBytes(files, source, { from: 0, upto: sizeInBytes }, temporary)
+  files.rename(temporary, file)
+}
+
+/** Writes a range of the file `source` to the file `copy`, and syncs the copy. An incomplete copy is deleted, because
+ *  it may have taken the last free space. */
+export async function copyBytes(
+  files: Files,
+  source: number,
+  { from, upto }: { readonly from: number; readonly upto: number },
+  copy: string
+): Promise<void> {
+  const target = files.open(copy, 'create')
   try {
     files.ftruncate(target, 0)
-    for (let position = 0; position < sizeInBytes; position += COPY_BYTES) {
-      const buffer = Buffer.allocUnsafeSlow(Math.min(COPY_BYTES, sizeInBytes - position))
+    for (let position = from; position < upto; position += COPY_BYTES) {
+      const buffer = Buffer.allocUnsafeSlow(Math.min(COPY_BYTES, upto - position))
       const read = await files.read(source, buffer, position)
-      files.writev(target, [buffer.subarray(0, read)], position)
+      files.writev(target, [buffer.subarray(0, read)], position - from)
     }
     await files.fdatasync(target)
-  } finally {
-    files.close(target)
+  } catch (error) {
+    files.close(target, true)
+    await files.unlink(copy).catch(() => {})
+    throw error
   }
-  files.rename(temporary, file)
+  files.close(target, true)
 }
 
 /** Deletes the files immediately, without the delay for readers. Used by recovery and truncation. */

@@ -251,7 +251,7 @@ export class Segment {
   get areIndexesDurable(): boolean {
     const { offsetIndex, timeIndex, abortedIndex } = this
     if (abortedIndex?.isDurable === false) return false
-    return (!offsetIndex.isLoaded && !timeIndex.isLoaded) || (offsetIndex.isDurable && timeIndex.isDurable)
+    return offsetIndex.isDurable && timeIndex.isDurable
   }
 
   writeIndexes(): void {

@@ -46,6 +46,8 @@ export class LogState {
   readonly wasWalked: boolean
   /** Number of bytes that recovery removed from the end of the log. */
   readonly truncatedBytes: number
+  readonly setAside: Recovered['setAside']
+  readonly gapsEnd: Recovered['gapsEnd']
   config: LogConfig
   /** The current directory. After the log was removed, it differs from the directory in the options. */
   directory: string
@@ -74,6 +76,8 @@ export class LogState {
     this.options = o
     this.wasWalked = recovered.wasWalked
     this.truncatedBytes = recovered.truncatedBytes
+    this.setAside = recovered.setAside
+    this.gapsEnd = recovered.gapsEnd
     this.config = o.config
     this.directory = o.directory
     this.logStartOffset = recovered.logStartOffset

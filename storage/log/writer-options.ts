@@ -1,6 +1,6 @@
 // The options and callbacks of a log's writer (writer.ts).
 import type { MoldauError } from '../../protocol/failure.ts'
-import type { Offset } from '../../protocol/types.ts'
+import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
@@ -32,7 +32,7 @@ export interface WriterOptions {
   /** The parts of the log's state that can change: with a move to another directory, or with the topic's settings. */
   readonly log: {
     readonly directory: string
-    readonly options: { readonly journal?: Journal | undefined }
+    readonly options: { readonly journal?: Journal | undefined; readonly topicId: Uuid | null }
     readonly config: { readonly flushMessages: number; readonly flushMs: number }
   }
   /** The name of the log in the journal. */

@@ -208,9 +208,9 @@ export class LogWriter {
   }
 
   #newFeed(): Feed | null {
-    const journal = this.#o.log.options.journal
+    const { journal, topicId } = this.#o.log.options
     if (journal === undefined) return null
-    return new Feed(journal, this.#o.name(), {
+    return new Feed(journal, this.#o.name(), topicId, {
       onCommitted: end => this.#synced(end),
       onDeclined: () => this.#synced(this.#durableEnd),
       onFailed: error => this.fail(error, 'journal'),

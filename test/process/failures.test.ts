@@ -114,7 +114,7 @@ async function faultyBroker(directory: string, set: Record<string, string | numb
 for (const { operation, path, journalBytes, markCount } of [
   { operation: 'write', path: 'orders-0/', journalBytes: 1 << 20, markCount: 0 },
   { operation: 'fdatasync', path: 'orders-0/', journalBytes: 0, markCount: 1 },
-  { operation: 'fdatasync', path: 'moldau-journal', journalBytes: 1 << 20, markCount: 0 }
+  { operation: 'fdatasync', path: 'unreplayed-journal/journal-', journalBytes: 1 << 20, markCount: 0 }
 ] as const) {
   test(`after a failed ${operation} of ${path} the broker exits, and restarts with every acknowledged record`, async t => {
     const directory = t.testdir()

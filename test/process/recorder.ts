@@ -6,7 +6,7 @@ import fs from 'node:fs'
 import net from 'node:net'
 import { basename, dirname } from 'node:path'
 import { baseOffset, batchesOf, lastOffset } from '../../protocol/records/batch.ts'
-import { JOURNAL_FILES } from '../../storage/journal/format.ts'
+import { JOURNAL_FILES } from '../../storage/journal/journal-directory.ts'
 
 export type Recorded =
   | {
@@ -21,7 +21,7 @@ export type Recorded =
 
 /** Returns the name of a journal file, or that of a log file with the directory of its partition; otherwise null. */
 function nameOf(path: string): string | null {
-  if (JOURNAL_FILES.some(name => name === basename(path))) return basename(path)
+  if (JOURNAL_FILES.some(name => path.endsWith(name))) return basename(path)
   return path.endsWith('.log') ? `${basename(dirname(path))}/${basename(path)}` : null
 }
 

@@ -92,12 +92,12 @@ test('a failed sync is reported at the next registration, even after several res
   await lives.files.writeFileAtomically(mark, Buffer.from(JSON.stringify([suspect])))
   lives.crash()
   await lives.begin('group-commit')
-  t.ok(lives.catalog.hadSuspects)
+  t.ok(lives.catalog.mayLackRecords)
   // After a failed sync, a file marks the affected logs. The broker removes the mark after copying all of these logs to
   // new files.
   await lives.files.unlink(mark)
   await lives.files.syncDirectory('/data')
   lives.crash()
   t.equal(await lives.begin('group-commit', 20), -1)
-  t.notOk(lives.catalog.hadSuspects)
+  t.notOk(lives.catalog.mayLackRecords)
 })

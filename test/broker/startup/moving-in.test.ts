@@ -41,7 +41,7 @@ test('formatted directories start without problems or warnings, and get only fil
   t.match((await checkData(config, new NodeFiles())).summary, 'can start as node 1 of cluster cluster')
   await (await start()).stop()
   t.same(warnings, [])
-  t.same(readdirSync(`${home}/b`).sort(), ['.kafka_cleanshutdown', '.lock', 'meta.properties'])
+  t.same(readdirSync(`${home}/b`).sort(), ['.kafka_cleanshutdown', '.lock', 'meta.properties', 'moldau-reserve'])
 })
 
 for (const isUsed of [false, true]) {

@@ -215,7 +215,7 @@ test('a failed write takes the log directory offline once, and the next shutdown
 
 test('after a failed sync, the next start rewrites the unsynced data of the log to a new file', async t => {
   const elsewhere = join(t.testdirName, 'elsewhere')
-  const life = new Life(t, { markPlaces: [elsewhere] })
+  const life = new Life(t, { markPlaces: [elsewhere], journalBytes: 0 })
   mkdirSync(elsewhere)
   let catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)

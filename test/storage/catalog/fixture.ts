@@ -125,6 +125,7 @@ export class Life {
    *  remains. */
   async kill(catalog: Catalog): Promise<void> {
     for (const log of catalog.all()) await discard(log.state)
+    await catalog.parts.journal?.close(false)
     this.stores.crash(count => count)
   }
 

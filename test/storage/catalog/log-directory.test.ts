@@ -5,13 +5,14 @@ import { once } from 'node:events'
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'tap'
+import { beginUse } from '../../../storage/catalog/in-use.ts'
 import {
   BOOTSTRAP_SNAPSHOT,
   type LogDirectoryOptions,
   markCleanShutdown,
   openLogDirectory,
-  STATE_DIRECTORY,
-  takeCleanShutdown
+  readCleanShutdown,
+  STATE_DIRECTORY
 } from '../../../storage/catalog/log-directory.ts'
 import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
@@ -158,13 +159,13 @@ test('a log directory that the broker may not access is refused with a one-line 
   chmodSync(join(directory, 'closed'), 0o755)
 })
 
-test('the clean-shutdown file is removed when it is read', async t => {
+test('the clean-shutdown file is removed when the use of the directory begins', async t => {
   const directory = t.testdir()
-  t.equal(await takeCleanShutdown(files, directory), null)
+  t.equal(await readCleanShutdown(files, directory), null)
   await markCleanShutdown(files, directory, 42)
-  t.same(await takeCleanShutdown(files, directory), { brokerEpoch: 42 })
-  t.equal(await takeCleanShutdown(files, directory), null)
-  t.same(readdirSync(directory), [])
+  t.same(await readCleanShutdown(files, directory), { brokerEpoch: 42 })
+  await beginUse(files, directory)
+  t.strictSame(readdirSync(directory), ['in-use-by-moldau'])
 })
 
 /** Returns whether another program can lock the file with fcntl, as Kafka's FileLock does. Without Python this is

@@ -109,7 +109,7 @@ export class Machine {
   }
 
   get journalFiles(): string[] {
-    return this.files.filesUnder('/data').filter(file => file.includes('journal'))
+    return this.files.filesUnder('/data').filter(file => file.includes('unreplayed-journal'))
   }
 }
 

@@ -7,7 +7,7 @@ import type { Log } from '../../../storage/log/log.ts'
 import { settings } from '../catalog/fixture.ts'
 import { Machine, put, segmentOf } from './fixture.ts'
 
-const JOURNAL = '/data/moldau-journal-a'
+const JOURNAL = '/data/unreplayed-journal/journal-a'
 
 test('one sync makes the small appends of fifty logs durable', async t => {
   const [machine, ...logs] = await Machine.withLogs(50)
@@ -72,7 +72,7 @@ test('the header of a full file is durably erased before the file is used again'
     })
     seen.add(generations.join())
   }
-  t.same([...seen], ['1,erased', 'erased,2', '3,erased', 'erased,4'])
+  t.same([...seen], ['1,erased', 'erased,2', '3,erased', 'erased,4', '5,erased'])
 })
 
 test('the journal takes at most a hundredth of the disk', async t => {
@@ -134,7 +134,7 @@ for (const operation of ['write', 'sync'] as const) {
     machine.files.inject({ operation, path: 'journal', code: 'EIO', times: 1 })
     machine.synced.length = 0
     await machine.append(logs, 'fourth')
-    t.match(machine.offline, [{ message: /moldau-journal-a: EIO/ }])
+    t.match(machine.offline, [{ message: /journal-a: EIO/ }])
     for (const log of logs) t.same([log.isOffline, log.syncedEndOffset], [true, 3])
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
     t.notOk(machine.synced.includes(JOURNAL))

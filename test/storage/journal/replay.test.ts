@@ -5,7 +5,7 @@ import { encodeHeader } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { Machine, segmentOf } from './fixture.ts'
 
-const JOURNAL = '/data/moldau-journal-a'
+const JOURNAL = '/data/unreplayed-journal/journal-a'
 
 function overwrite({ files }: Machine, file: string, bytes: Buffer, position = 0): void {
   const fd = files.open(file, 'create')
@@ -24,6 +24,7 @@ async function usedByOther(keep: number, values: readonly string[], isStopped = 
   await machine.agenda.settled(log.truncateTo(keep))
   for (const value of values) await machine.append([log], value)
   if (isStopped) await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
+  await machine.agenda.settled(machine.files.mkdir('/data/unreplayed-journal'))
   overwrite(machine, JOURNAL, journal)
   return await machine.valuesAfter('kill')
 }
@@ -62,7 +63,7 @@ test('a damaged commit does not hide the release after it', async t => {
 
 test('no flipped bit of a journal puts wrong bytes into a log', async t => {
   const outcomes = new Set<string>()
-  for (let byte = 0; byte < 300; byte++) {
+  for (let byte = 0; byte < 400; byte++) {
     const [machine, ...logs] = await Machine.withLogs(1)
     for (const value of ['third', 'fourth']) await machine.append(logs, value)
     machine.files.flipBit(JOURNAL, 8 * byte + (byte % 8))
@@ -94,10 +95,10 @@ test('a journal of a later version stops the start and stays', async t => {
   const [machine, ...logs] = await Machine.withLogs(1)
   await machine.append(logs, 'third')
   const header = (machine.files.readFileSync(JOURNAL) as Buffer).subarray(0, 24)
-  header.writeUInt32BE(2, 4)
+  header.writeUInt32BE(3, 4)
   header.writeUInt32BE(crc32c(header.subarray(0, 20)), 20)
   overwrite(machine, JOURNAL, header)
   machine.end('kill')
-  await t.rejects(machine.start(), { code: 'ERR_WRONG_DIRECTORY', message: /journal has version 2/ })
+  await t.rejects(machine.start(), { code: 'ERR_WRONG_DIRECTORY', message: /journal has version 3/ })
   t.equal(machine.journalFiles.length, 2)
 })

@@ -156,7 +156,7 @@ test('a log that ends below its synced offset is corrupt: it is not opened, and 
   }
 })
 
-test('recovery truncates the log at an invalid batch, and deletes the later segments', async t => {
+test('recovery truncates the log at an invalid batch, and sets the later segments aside', async t => {
   const around = await written()
   const [, second] = [...around.log.state.segments]
   const fd = around.files.open(second?.file.path ?? '', 'write')
@@ -168,7 +168,11 @@ test('recovery truncates the log at an invalid batch, and deletes the later segm
   const left = (await around.files.readdir('/data/t-0')).filter(name => name.endsWith('.log'))
   t.equal(left.length, 2)
   const beyond = (await around.files.readdir('/data/t-0')).filter(name => Number.parseInt(name, 10) > log.logEndOffset)
-  t.same(beyond, [], 'no index and no snapshot beyond the end')
+  t.strictSame(
+    beyond.sort(),
+    [22, 33].map(base => `${String(base).padStart(20, '0')}.log.1.set-aside`),
+    'no index and no snapshot beyond the end'
+  )
 })
 
 test('recovery truncates the log at a missing segment', async t => {

@@ -1,0 +1,156 @@
+// The files of a broker. An operation that fails for lack of space is tried again after the reserve file of its log
+// directory has given up space (reserve-file.ts). A sync is never tried again.
+import path from 'node:path'
+import { type DiskUsage, type FileStat, type Files, isOutOfSpace, type OpenMode } from './files.ts'
+import { ReserveFile } from './reserve-file.ts'
+import type { Sendfile } from './sendfile.ts'
+
+/** Records of clients that were accepted before the disk was found full must leave this share of the reserve file. The
+ *  next start needs it if their write fails after all. */
+const KEPT_FROM_CLIENTS = 0.5
+/** Matches the message of a failed write to the journal, or to a segment of a topic that is not internal. */
+const OF_CLIENTS = /[\\/](journal-[ab]|(?!__)[^\\/]+[\\/]\d{20}\.log): \w+$/
+
+export class ReservingFiles implements Files {
+  readonly descriptorsMax: number
+  readonly reservesDeviceNames: boolean
+  readonly #files: Files
+  readonly #reserves = new Map<string, ReserveFile>()
+
+  constructor(files: Files) {
+    this.#files = files
+    this.descriptorsMax = files.descriptorsMax ?? Number.POSITIVE_INFINITY
+    this.reservesDeviceNames = files.reservesDeviceNames ?? false
+  }
+
+  /** From now on, the files in `directory` can use its reserve file. Creates no file. */
+  reserveIn(directory: string, spareDirectory: string | null): ReserveFile {
+    const reserve = new ReserveFile(this.#files, directory, spareDirectory)
+    this.#reserves.set(directory + path.sep, reserve)
+    return reserve
+  }
+
+  /** `text` is a path, or the message of a failure, which contains the path. */
+  #reserveOf(text: string): ReserveFile | undefined {
+    return [...this.#reserves].find(([prefix]) => text.includes(prefix))?.[1]
+  }
+
+  /** Throws the error unless it was for lack of space, and some space was given up. */
+  #spendFor(error: unknown): void {
+    if (!isOutOfSpace(error)) throw error
+    const { message } = error as Error
+    if (!this.#reserveOf(message)?.spend(OF_CLIENTS.test(message) ? KEPT_FROM_CLIENTS : 0)) throw error
+  }
+
+  #retrying<T>(work: () => T): T {
+    for (;;) {
+      try {
+        return work()
+      } catch (error) {
+        this.#spendFor(error)
+      }
+    }
+  }
+
+  #spendingOn(file: string, work: () => Promise<void>): Promise<void> {
+    return this.#reserveOf(file)?.spendOn(work) ?? work()
+  }
+
+  open(file: string, mode: OpenMode): number {
+    return this.#retrying(() => this.#files.open(file, mode))
+  }
+
+  /** Without `#retrying`, so that an append allocates no closure. */
+  writev(fd: number, buffers: readonly Uint8Array[], position: number): void {
+    for (;;) {
+      try {
+        this.#files.writev(fd, buffers, position)
+        return
+      } catch (error) {
+        this.#spendFor(error)
+      }
+    }
+  }
+
+  rename(from: string, to: string): void {
+    this.#retrying(() => this.#files.rename(from, to))
+  }
+
+  mkdir(directory: string): Promise<void> {
+    return this.#spendingOn(directory, () => this.#files.mkdir(directory))
+  }
+
+  async writeFileAtomically(file: string, bytes: Uint8Array, urgent?: boolean): Promise<void> {
+    try {
+      await this.#spendingOn(file, () => this.#files.writeFileAtomically(file, bytes, urgent))
+    } catch (error) {
+      // The incomplete file has taken the last free space.
+      if (isOutOfSpace(error)) await this.#files.unlink(`${file}.tmp`).catch(() => {})
+      throw error
+    }
+  }
+
+  onShortage(relieve: () => boolean): void {
+    this.#files.onShortage?.(relieve)
+  }
+
+  get sendfile(): Sendfile | null {
+    return this.#files.sendfile ?? null
+  }
+
+  close(fd: number, isNamed?: boolean): void {
+    this.#files.close(fd, isNamed)
+  }
+
+  readSync(fd: number, buffer: Uint8Array, position: number): number {
+    return this.#files.readSync(fd, buffer, position)
+  }
+
+  read(fd: number, buffer: Uint8Array, position: number): Promise<number> {
+    return this.#files.read(fd, buffer, position)
+  }
+
+  ftruncate(fd: number, sizeInBytes: number): void {
+    this.#files.ftruncate(fd, sizeInBytes)
+  }
+
+  fdatasync(fd: number, urgent?: boolean): Promise<void> {
+    return this.#files.fdatasync(fd, urgent)
+  }
+
+  sizeOf(file: string): number | null {
+    return this.#files.sizeOf(file)
+  }
+
+  readFileSync(file: string): Buffer | null {
+    return this.#files.readFileSync(file)
+  }
+
+  readFile(file: string): Promise<Buffer | null> {
+    return this.#files.readFile(file)
+  }
+
+  stat(file: string): Promise<FileStat | null> {
+    return this.#files.stat(file)
+  }
+
+  readdir(directory: string): Promise<string[]> {
+    return this.#files.readdir(directory)
+  }
+
+  unlink(file: string): Promise<void> {
+    return this.#files.unlink(file)
+  }
+
+  removeDirectory(directory: string): Promise<void> {
+    return this.#files.removeDirectory(directory)
+  }
+
+  syncDirectory(directory: string, urgent?: boolean): Promise<void> {
+    return this.#files.syncDirectory(directory, urgent)
+  }
+
+  diskUsage(directory: string): Promise<DiskUsage> {
+    return this.#files.diskUsage(directory)
+  }
+}
