@@ -1,0 +1,53 @@
+// Users of the packed package get the versions of the lock file, which are the tested ones. npm ignores the lock file,
+// `overrides` and even a shrinkwrap file of a package that is installed from a file. So every dependency has an exact
+// version, and those that name their own dependencies by ranges are bundled into the package.
+import { execSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { test } from 'tap'
+
+type Versions = Readonly<Record<string, string>>
+
+interface Package {
+  readonly version: string
+  readonly dependencies?: Versions
+  readonly optionalDependencies?: Versions
+  readonly bundleDependencies?: readonly string[]
+  readonly engines?: Versions
+  readonly os?: readonly string[]
+  readonly dev?: boolean
+  readonly inBundle?: boolean
+}
+
+const root: Package = JSON.parse(readFileSync('package.json', 'utf8'))
+const locked: Record<string, Package> = JSON.parse(readFileSync('package-lock.json', 'utf8')).packages
+const installed = Object.entries(locked).filter(([path, each]) => path !== '' && !each.dev)
+const needsOf = (each: Package): Versions => ({ ...each.dependencies, ...each.optionalDependencies })
+const nameOf = (path: string): string => path.replace(/.*node_modules\//, '')
+
+test('each dependency is bundled, or is named with the version of the lock file', async t => {
+  const fetched = installed.filter(([, each]) => !each.inBundle)
+  const askers = [root, ...fetched.map(([, each]) => each)]
+  const open = fetched.filter(([path, { version }]) => !askers.some(each => needsOf(each)[nameOf(path)] === version))
+  t.strictSame(
+    open.map(([path]) => path),
+    []
+  )
+  const forOneSystem = installed.filter(([, each]) => each.inBundle && each.os !== undefined)
+  t.strictSame(forOneSystem, [], 'a bundle would have only the native code for the system on which it was packed')
+})
+
+test('the package has all bundled dependencies, and all dependencies support the oldest supported Node.js', async t => {
+  const [{ files }] = JSON.parse(
+    execSync('npm pack --dry-run --ignore-scripts --json', { encoding: 'utf8', maxBuffer: 2 ** 26 })
+  )
+  const packed = new Set(files.map((each: { path: string }) => each.path))
+  const missing = installed.filter(([path, each]) => each.inBundle && !packed.has(`${path}/package.json`))
+  t.strictSame(missing, [])
+  const { minVersion, satisfies } = createRequire(import.meta.url)('semver')
+  const oldest = minVersion(root.engines?.node)
+  t.strictSame(
+    installed.filter(([, each]) => !satisfies(oldest, each.engines?.node ?? '*')),
+    []
+  )
+})
