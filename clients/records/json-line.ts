@@ -58,6 +58,8 @@ export function parseJsonLine(line: Buffer): TypedRecord {
 }
 
 function objectIn(line: Buffer): Record<string, unknown> {
+  // Decoding would replace the letters of a Windows code page, and so make different keys equal.
+  if (!isUtf8(line)) throw invalid('it is not UTF-8; save the file as UTF-8')
   let parsed: unknown
   try {
     parsed = JSON.parse(line.toString())

@@ -1,6 +1,8 @@
-// Divides a stream of bytes into lines. The bytes are not decoded, because a value may have any encoding.
+// Divides a stream of bytes into lines. Without a byte order mark the bytes are not decoded, because a value may have
+// any encoding.
 import type { Readable } from 'node:stream'
 import { MoldauError } from '../../protocol/failure.ts'
+import { withoutByteOrderMark } from './text-input.ts'
 
 const LF = 0x0a
 const CR = 0x0d
@@ -22,7 +24,7 @@ export async function* linesOf(
   let parts: Buffer[] = []
   let bytes = 0
   try {
-    for await (const chunk of stream as AsyncIterable<Buffer>) {
+    for await (const chunk of withoutByteOrderMark(stream)) {
       const lines: Buffer[] = []
       let from = 0
       for (let end = chunk.indexOf(LF); end >= 0; end = chunk.indexOf(LF, from)) {
