@@ -93,6 +93,7 @@ program
   )
   .addOption(new Option('--with-parent', 'stop when the parent process ends (needs an IPC channel)').hideHelp())
   .action(async (file: string | undefined, options: StartOptions) => {
+    if (options.withParent) (await import('./dev/process-control.ts')).acceptControlMessages()
     const { startMachine, startUnderParent } = await import('./machine/start.ts')
     const { serveConsole } = await import('./console/serve.ts')
     const topics = options.topic.length === 0 ? [] : [`moldau.topics=${options.topic.join(',')}`]

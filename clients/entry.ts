@@ -19,7 +19,7 @@ function loadCompiled(): Library | null {
   let loaded: Library | null = null
   try {
     const bin = fileURLToPath(new URL('../bin/', import.meta.url))
-    const cache = readFileSync(`${bin}whole-${process.version}-${process.arch}.cache`)
+    const cache = readFileSync(`${bin}whole-${process.version}-${process.platform}-${process.arch}.cache`)
     const sourceAt = 8 + cache.readUInt32LE(0)
     const script = new Script(cache.toString('utf8', sourceAt), {
       filename: 'whole.cjs',

@@ -6,7 +6,9 @@
 // it does not occupy the TCP port, and the system releases it when the process ends.
 import { createSocket, type Socket } from 'node:dgram'
 import { createServer } from 'node:net'
-import { systemCode } from '../broker/net/network.ts'
+import { nodeNetwork, systemCode } from '../broker/net/network.ts'
+import { probe } from '../broker/net/peers.ts'
+import { systemClock } from '../broker/runtime/clock.ts'
 
 const HOST = '127.0.0.1'
 const FIRST = 11_000
@@ -17,6 +19,7 @@ const BLOCK_PORTS = 400
 const RETURNED_PORTS = 100
 /** A process keeps at most this many blocks and releases older ones, so that it cannot use up all blocks. */
 const KEPT_BLOCKS = 3
+const PROBE_MS = 250
 
 const reservations: Socket[] = []
 let unused = Promise.resolve({ from: 0, end: 0 })
@@ -54,7 +57,14 @@ function tryToReserve(port: number): Promise<boolean> {
 
 /** Resolves with true if the port can be opened at the moment. Rejects if opening it fails for any reason other than
  *  that the port is in use. */
-export function isFree(port: number): Promise<boolean> {
+export async function isFree(port: number): Promise<boolean> {
+  if (!(await canListen(port))) return false
+  if (process.platform === 'linux') return true
+  // Windows and macOS let a program listen on one address while another program, such as Docker, listens on all.
+  return (await probe(nodeNetwork, systemClock, { host: HOST, port }, PROBE_MS)) !== 'accepted'
+}
+
+function canListen(port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer()
     server.once('error', error => {

@@ -1,6 +1,6 @@
 // Runs moldau in a JavaScript process: the real broker on a free port with its own directory, for tests, examples and
 // tools. stop() ends the broker and removes its temporary directory. Also exports the package's other functions.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Broker, startBroker as startBrokerWith } from '../broker/broker.ts'
@@ -11,6 +11,7 @@ import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
 import { durationOf, MovingClock } from './in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf } from './in-process/records.ts'
 import { RequestFaults } from './in-process/request-faults.ts'
+import { removeTemporaryDirectory } from './temporary-directory.ts'
 
 export { type RunningCluster, type StartClusterOptions, startCluster } from './in-process/cluster.ts'
 export type { Inspection } from './in-process/records.ts'
@@ -54,7 +55,7 @@ const DEFAULTS = { 'group.initial.rebalance.delay.ms': 0, listeners: 'PLAINTEXT:
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
   const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
   const leaveNothing = () => {
-    if (options.dataDirectory === undefined) rmSync(directory, { recursive: true, force: true })
+    if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
   }
   const clock = new MovingClock()
   const faults = new RequestFaults()

@@ -5,6 +5,8 @@ import { MoldauError } from '../protocol/failure.ts'
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: 'there is no such file',
   EACCES: 'it may not be read',
+  EPERM: 'it may not be read',
+  EBUSY: 'another program has locked it',
   EISDIR: 'it is a directory'
 }
 

@@ -21,16 +21,22 @@ const aside = join(root, `.build-${process.pid}`)
 const lock = join(root, '.build-lock')
 /** A file in build/ with the hash of the sources and packages from which build/ was made. */
 const RECORD = '.made-from'
-const COMPILED_CODE = `bin/whole-${process.version}-${process.arch}.cache`
+const COMPILED_CODE = `bin/whole-${process.version}-${process.platform}-${process.arch}.cache`
 const LONGEST_WAIT_MS = 300_000
+const LONGEST_RENAME_MS = 10_000
 /** Old chunks are kept for this long, because a running program may still load modules of the previous build. */
 const CHUNKS_KEPT_MS = 3_600_000
 
 /** True if npm is running `prepare` after an install in the clone. Nothing is built then, because the first start of
  *  the program triggers the build. */
 function isInstallInClone() {
-  const { npm_command: command, npm_config_local_prefix: prefix } = process.env
-  return (command === 'ci' || command === 'install') && prefix !== undefined && resolve(prefix) === root
+  return ['ci', 'install'].includes(process.env.npm_command) && isNpmInClone()
+}
+
+/** `relative` ignores case on Windows, where a drive letter may be written either way. */
+function isNpmInClone() {
+  const prefix = process.env.npm_config_local_prefix
+  return prefix !== undefined && relative(prefix, root) === ''
 }
 
 /** Paths of all files below a directory, relative to it. */
@@ -102,7 +108,7 @@ function isRunning(pid) {
  *  files. */
 function cleanUp() {
   if (readOrNull(lock) === String(process.pid)) fs.rmSync(lock, { force: true })
-  fs.rmSync(aside, { recursive: true, force: true })
+  fs.rmSync(aside, { recursive: true, force: true, maxRetries: 5 })
 }
 
 function removeLeftovers() {
@@ -175,15 +181,29 @@ function compileCode(directory) {
   }
 }
 
+/** Windows refuses a rename while a starting program, an editor or a virus scanner has one of the two files open. */
+async function rename(from, to) {
+  const last = Date.now() + LONGEST_RENAME_MS
+  for (;;) {
+    try {
+      return fs.renameSync(from, to)
+    } catch (error) {
+      const isOpen = process.platform === 'win32' && ['EPERM', 'EACCES', 'EBUSY'].includes(error.code)
+      if (!isOpen || Date.now() > last) throw error
+    }
+    await pause(20)
+  }
+}
+
 /** Moves the build into build/. New files are moved first, because the files that are replaced afterwards may import
  *  them. */
-function moveIntoPlace() {
+async function moveIntoPlace() {
   const made = filesUnder(aside).filter(path => path !== 'pid')
   const old = new Set(filesUnder(target))
   fs.rmSync(join(target, RECORD), { force: true })
   for (const path of [...made.filter(each => !old.has(each)), ...made.filter(each => old.has(each))]) {
     fs.mkdirSync(dirname(join(target, path)), { recursive: true })
-    fs.renameSync(join(aside, path), join(target, path))
+    await rename(join(aside, path), join(target, path))
     old.delete(path)
   }
   for (const path of old) {
@@ -197,8 +217,7 @@ function moveIntoPlace() {
  *  later, after npm has finished. If npm itself waited for the build and the user pressed Ctrl-C, all later calls of
  *  npx would fail. */
 function isFirstNpx() {
-  const { npm_command: command, npm_config_local_prefix: prefix } = process.env
-  return command === 'exec' && prefix !== undefined && resolve(prefix) === root
+  return process.env.npm_command === 'exec' && isNpmInClone()
 }
 
 async function main() {
@@ -227,9 +246,9 @@ async function main() {
   if (process.stderr.isTTY) process.stderr.write('build: compiling the sources, some 10 s\n')
   await compile()
   compileCode(aside)
-  moveIntoPlace()
+  await moveIntoPlace()
   fs.writeFileSync(join(aside, RECORD), inputs)
-  fs.renameSync(join(aside, RECORD), join(target, RECORD))
+  await rename(join(aside, RECORD), join(target, RECORD))
 }
 
 main().catch(error => {

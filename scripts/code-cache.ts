@@ -1,14 +1,15 @@
 // A step of the build. Writes the whole program as one script, together with the code that V8 has compiled during a
-// start up to the first accepted record. clients/moldau.cts loads this file. It works only with the version of Node
-// that has written it. Other versions load the modules instead.
+// start up to the first accepted record. clients/moldau.cts loads this file. It works only with the build of Node
+// that has written it: the same version, system and processor. Other builds load the modules instead.
 //   node code-cache.js FILE
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, renameSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
+import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
 import { Cluster } from './bench/cluster.ts'
 import { untilAccepted } from './bench/produce.ts'
 import { batchOf, produceFrame } from './bench/request.ts'
@@ -17,7 +18,7 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
 /** The script runs as if it had this path, so that it can resolve its packages. The file does not actually exist. */
 const whole = join(bin, 'whole.cjs')
-const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${process.arch}.cache`))
+const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`))
 /** Packages that are not part of the script. Some have native code or need files of their own, and others are not
  *  needed for a start. */
 const EXTERNAL = [
@@ -80,7 +81,7 @@ const { outputFiles } = await build({
 for (const name of Object.keys(process.env)) if (name.startsWith('KAFKA_')) delete process.env[name]
 setTimeout(() => process.exit(1), LIMIT_MS).unref()
 const directory = mkdtempSync(join(tmpdir(), 'moldau-code-'))
-process.on('exit', () => rmSync(directory, { recursive: true, force: true }))
+process.on('exit', () => removeTemporaryDirectory(directory))
 const settings = [
   'listeners=PLAINTEXT://127.0.0.1:0',
   `log.dirs=${directory}`,
@@ -111,4 +112,6 @@ const length = Buffer.alloc(8)
 length.writeUInt32LE(code.length)
 writeFileSync(`${file}.new`, Buffer.concat([length, code, Buffer.from(source)]))
 renameSync(`${file}.new`, file)
-process.exit(0)
+cluster.close()
+// The broker ends this process when it has stopped. Windows cannot remove the directory while the broker has its lock.
+process.emit('SIGTERM', 'SIGTERM')

@@ -1,12 +1,13 @@
 // `npm run failover`: kills brokers in a cluster of three processes, while kafkajs produces with acks=all and a group
 // consumes. First it kills one broker, then the controller, and then all three at once. The README shows the output.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { LocalCluster, until } from '../clients/dev/cluster.ts'
 import { layOutAnywhere } from '../clients/dev/layout.ts'
+import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
 
 const TOPIC = 'orders'
 const PARTITIONS = 6
@@ -146,7 +147,7 @@ say(
   `\n${acked} orders acknowledged, ${read} read: ${isInOrder && acked === read ? 'none lost, none duplicated, each partition in order' : 'WRONG'}`
 )
 await cluster.stop()
-rmSync(directory, { recursive: true, force: true })
+removeTemporaryDirectory(directory)
 process.exit(isInOrder && acked === read ? 0 : 1)
 
 function seconds(since: number): string {

@@ -2,13 +2,14 @@
 // again. Meanwhile producers write with acks=all and a group consumes. For each step, prints the longest time that a
 // partition went without an acknowledgement. Fails if that time exceeds a second, or if a record is lost, duplicated or
 // unread.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { until } from '../clients/dev/cluster.ts'
 import { Dice } from '../clients/simulate/dice.ts'
+import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
 import { GrowingCluster } from './grow-cluster.ts'
 import { readOptions } from './soak-options.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from './soak-real-check.ts'
@@ -147,5 +148,5 @@ try {
 const wrong = [...cluster.failures, ...notes.wrong]
 for (const line of wrong) console.log(`WRONG: ${line}`)
 if (wrong.length > 0) console.log(`logs and data are in ${directory}`)
-else rmSync(directory, { recursive: true, force: true })
+else removeTemporaryDirectory(directory)
 process.exit(wrong.length === 0 ? 0 : 1)

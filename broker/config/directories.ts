@@ -16,15 +16,25 @@ export function directoriesOf(settings: Settings): Directories {
   const logs = logDirectoriesOf(settings)
   const [first] = logs
   if (first === undefined) throw new MoldauError('ERR_CONFIG', 'log.dirs: a directory is needed')
-  const metadata = settings.get('metadata.log.dir') || first
+  const given = settings.get('metadata.log.dir') || first
+  // Storage compares the paths as texts, so it must get one spelling for one directory.
+  const metadata = logs.find(each => isSamePath(each, given)) ?? given
   const fault = repetitionFault(logs) ?? cordonFault(settings)
   if (fault !== null) throw new MoldauError('ERR_CONFIG', fault)
   return { metadata, logs: settings.get('process.roles').includes('broker') ? logs : [metadata] }
 }
 
+/** Whether two paths name the same directory, judged by their spelling. Windows and macOS ignore case. */
+export function isSamePath(one: string, other: string, platform: NodeJS.Platform = process.platform): boolean {
+  const { resolve } = platform === 'win32' ? path.win32 : path.posix
+  const ignoresCase = platform === 'win32' || platform === 'darwin'
+  const [first, second] = [one, other].map(each => (ignoresCase ? resolve(each).toLowerCase() : resolve(each)))
+  return first === second
+}
+
 /** Whether a directory is cordoned, which means that it takes no new replicas (KIP-1066). The path must be absolute. */
 export function isCordonedDirectory(settings: Settings, directory: string): boolean {
-  return settings.get('cordoned.log.dirs').some(each => each === ALL || path.resolve(each) === directory)
+  return settings.get('cordoned.log.dirs').some(each => each === ALL || isSamePath(each, directory))
 }
 
 /** Validates cordoned.log.dirs. Returns a one-line error message, or null if the value is valid. */
@@ -32,7 +42,7 @@ export function cordonFault(settings: Settings): string | null {
   const cordoned = settings.get('cordoned.log.dirs')
   if (cordoned.length === 1 && cordoned[0] === ALL) return null
   const logs = logDirectoriesOf(settings).map(each => path.resolve(each))
-  const unknown = cordoned.find(each => !logs.includes(path.resolve(each)))
+  const unknown = cordoned.find(each => !logs.some(log => isSamePath(log, each)))
   if (unknown === undefined) return null
   return `cordoned.log.dirs: ${unknown} is not in log.dirs; expected some of ${logs.join(',')}, or only ${ALL}`
 }
@@ -43,6 +53,6 @@ function logDirectoriesOf(settings: Settings): string[] {
 
 function repetitionFault(logs: readonly string[]): string | null {
   const absolute = logs.map(each => path.resolve(each))
-  const repeated = absolute.find((each, index) => absolute.indexOf(each) < index)
+  const repeated = absolute.find((each, index) => absolute.findIndex(other => isSamePath(other, each)) < index)
   return repeated === undefined ? null : `log.dirs=${logs.join(',')}: ${repeated} is named twice`
 }

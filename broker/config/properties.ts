@@ -62,7 +62,10 @@ function keyEnd(content: string): number {
 function unescaped(escaped: string, at: string): string {
   return escaped.replace(/\\(u[\da-fA-F]{4}|[\s\S])/g, (_, sequence: string) => {
     if (sequence.length === 5) return String.fromCharCode(Number.parseInt(sequence.slice(1), 16))
-    if (sequence === 'u') throw new MoldauError('ERR_CONFIG', `${at}: \\u must be followed by four hexadecimal digits`)
+    if (sequence === 'u') {
+      const advice = 'in a path, write / or \\\\ instead of a single backslash'
+      throw new MoldauError('ERR_CONFIG', `${at}: \\u must be followed by four hexadecimal digits; ${advice}`)
+    }
     return ESCAPES[sequence] ?? sequence
   })
 }

@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
+import { readSettingsFile } from './file-text.ts'
 import { readProperties } from './properties.ts'
 import { readList } from './setting.ts'
 
@@ -12,7 +13,10 @@ type Provider = (path: string, key: string, env: Environment) => string | undefi
 const PACKAGE = 'org.apache.kafka.common.config.provider.'
 const PLACEHOLDER = /\$\{([^}:]+):(?:([^}]*):)?([^}:]*)\}/g
 
-const textOf = (path: string): string | undefined => new NodeFiles().readFileSync(path)?.toString()
+function textOf(path: string): string | undefined {
+  const bytes = new NodeFiles().readFileSync(path)
+  return bytes === null ? undefined : readSettingsFile(path, bytes).text
+}
 
 const PROVIDERS = new Map<string, Provider>([
   [

@@ -141,7 +141,7 @@ function pitfallIn(key: string, value: string): string | null {
   // The warning does not contain the value, because the value may be secret.
   if (/[ \t]#/.test(value)) return 'the # and what follows are part of the value; a comment needs a line of its own'
   // In a properties file, a single backslash is an escape character, so C:\data becomes C:data.
-  const lostBackslash = /\.dirs?$/.test(key) && /(^|,)\s*[A-Za-z]:(?![\\/])/.test(value)
+  const lostBackslash = /\.(dirs?|location)$/.test(key) && /(^|,)\s*[A-Za-z]:(?![\\/])/.test(value)
   return lostBackslash ? `it is read as ${value}; write / or \\\\ instead of a single backslash` : null
 }
 

@@ -4,7 +4,7 @@ import path from 'node:path'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { fitsFutureName } from '../../storage/catalog/partition-names.ts'
-import { isCordonedDirectory } from '../config/directories.ts'
+import { isCordonedDirectory, isSamePath } from '../config/directories.ts'
 import { localReplica } from '../partitions/local-replica.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
@@ -15,7 +15,8 @@ type Needs = Pick<Services, 'metadata' | 'partitions' | 'catalog' | 'config'>
 export const onAlterReplicaLogDirs = handler(alterReplicaLogDirs, ({ dirs }, _context, services: Needs) => {
   const results = new Map<string, { partitionIndex: number; errorCode: number }[]>()
   for (const { path: given, topics } of dirs) {
-    const directory = path.isAbsolute(given) ? path.resolve(given) : given
+    const named = path.isAbsolute(given) && services.config.logDirectories.find(each => isSamePath(each, given))
+    const directory = named ? path.resolve(named) : given
     for (const { name, partitions } of topics) {
       const outcomes = results.get(name) ?? []
       results.set(name, outcomes)

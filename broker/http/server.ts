@@ -82,7 +82,8 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
     } catch (error) {
       await app.close()
       const { code, message } = error as NodeJS.ErrnoException
-      if (code === 'EADDRINUSE' && nextFree && port + 1 < first + PORTS_TO_TRY) continue
+      // Windows answers EACCES for ports that it has reserved, for example for Hyper-V.
+      if ((code === 'EADDRINUSE' || code === 'EACCES') && nextFree && port + 1 < first + PORTS_TO_TRY) continue
       logger.warn({ listener, reason: code === 'EADDRINUSE' ? 'the port is in use' : message }, 'no-http')
       return null
     }

@@ -1,6 +1,7 @@
 // Writes many records to standard output. Applies back-pressure while the reader of the pipe is slow, and detects when
 // the reader has closed the pipe.
 import type { Writable } from 'node:stream'
+import { isClosedPipe } from './print.ts'
 
 /** Output is buffered up to this size and then written at once. With a larger buffer, more records would be lost in the
  *  pipe when its reader exits. */
@@ -15,7 +16,7 @@ export class Output {
   constructor(stream: Writable = process.stdout) {
     this.#stream = stream
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EPIPE') throw error
+      if (!isClosedPipe(error)) throw error
       this.#closed.abort()
     })
   }

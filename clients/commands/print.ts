@@ -2,10 +2,16 @@
 // error.
 import { relative, resolve } from 'node:path'
 
+/** Whether a write has failed because the reader has closed the pipe. Windows may report that as EOF, and macOS as
+ *  ENOTCONN. */
+export function isClosedPipe({ code }: NodeJS.ErrnoException): boolean {
+  return code === 'EPIPE' || code === 'EOF' || code === 'ENOTCONN'
+}
+
 /** Ends the process quietly when the reader of the output, such as `head`, has closed the pipe. */
 export function endWithReader(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error
+    if (!isClosedPipe(error)) throw error
     process.exit(0)
   })
 }
@@ -51,7 +57,13 @@ export function note(text: string): void {
 export function pathText(path: string): string {
   const below = relative('.', path) || '.'
   const shown = below.startsWith('..') ? resolve(path) : below
-  return /^[\w./\\:@-]+$/.test(shown) ? shown : `'${shown.replaceAll("'", "'\\''")}'`
+  return shellWord(shown)
+}
+
+/** On Windows, double quotes are the only quotes that cmd.exe, PowerShell and Git Bash all understand. */
+export function shellWord(path: string, platform: NodeJS.Platform = process.platform): string {
+  if (/^[\w./:@-]+$/.test(path)) return path
+  return platform === 'win32' ? `"${path}"` : `'${path.replaceAll("'", "'\\''")}'`
 }
 
 /** Replaces control characters, which would break a table or be interpreted by the terminal. */

@@ -30,6 +30,9 @@ interface Flags extends ConnectionFlags {
 
 type LineParser = (line: Buffer) => OutgoingRecord
 
+/** In a Windows console, Node.js knows no key that ends the input. */
+const FINISH_KEY = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
+
 const HELP = `
 Each line of standard input is the value of a record. With --key-separator ':' a
 line is KEY:VALUE. With --json it is an object, as 'moldau consume -o json' writes
@@ -117,7 +120,7 @@ async function writeLines(
   signal: AbortSignal
 ): Promise<void> {
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
-  if (input.isTTY && process.stderr.isTTY) note('type one record per line; press Ctrl-D to finish')
+  if (input.isTTY && process.stderr.isTTY) note(`type one record per line; press ${FINISH_KEY} to finish`)
   const parse = parserFor(topic, flags)
   const size = sizeOfInput()
   const progress = new Progress(seconds => {
@@ -139,7 +142,7 @@ async function writeLines(
     // waits for the requests in flight.
     await writer.flush().catch(() => {})
     if (!isFailure(error)) throw error
-    const at = error instanceof RefusedRecord ? (error.origin ?? number) : number
+    const at = error instanceof RefusedRecord ? (error.origin ?? number) : Math.max(1, number)
     const message = `line ${at}: ${error.message}; ${recordsText(writer.acknowledged)} acknowledged`
     throw new MoldauError(error.code, message, { cause: error })
   } finally {

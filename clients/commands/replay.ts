@@ -144,7 +144,7 @@ async function isConfirmed({ yes }: Flags, signal: AbortSignal): Promise<boolean
   if (yes || !process.stdin.isTTY || !process.stderr.isTTY) return true
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   // While readline waits for the answer, Ctrl-C reaches readline and not the process.
-  terminal.on('SIGINT', () => process.kill(process.pid, 'SIGINT'))
+  terminal.on('SIGINT', () => process.emit('SIGINT', 'SIGINT'))
   try {
     return /^(y(es)?)?$/i.test((await terminal.question('Copy them? [Y/n] ', { signal })).trim())
   } catch (error) {

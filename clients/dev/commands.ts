@@ -27,11 +27,11 @@ const WORDS: Readonly<Record<string, 'status' | 'help' | 'quit'>> = {
   exit: 'quit'
 }
 
-export const HELP = `  kill 2    (k2)  end node 2 at once: SIGKILL
+export const HELP = `  kill 2    (k2)  end node 2 at once, as a crash would
   start 2   (s2)  start node 2 again
   stop 2          stop node 2 cleanly
-  pause 2   (p2)  pause node 2: SIGSTOP
-  resume 2  (r2)  let node 2 continue: SIGCONT
+  pause 2   (p2)  pause node 2: it keeps its connections and does not respond
+  resume 2  (r2)  let node 2 continue
   status          nodes, controller, leaders
   quit            stop all nodes, like Ctrl-C
 Instead of a number: controller, the node that leads the metadata quorum.`

@@ -1,8 +1,9 @@
-// One broker process of a local cluster. It runs in its own OS session, so that Ctrl-C reaches only the parent process.
-// The broker process ends when the parent has ended.
+// One broker process of a local cluster. It runs in its own OS session, or on Windows without a console, so that Ctrl-C
+// reaches only the parent process. The broker process stops cleanly when the parent has ended.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { MoldauError } from '../../protocol/failure.ts'
+import { processControl } from './process-control.ts'
 
 export type NodeState = 'starting' | 'running' | 'paused' | 'stopping' | 'stopped' | 'killed' | 'failed'
 
@@ -75,8 +76,9 @@ export class NodeProcess {
       ...set.flatMap(each => ['--set', each])
     ]
     const child = spawn(program as string, args, {
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      detached: process.platform !== 'win32',
+      stdio: [processControl.stdin, 'pipe', 'pipe', 'ipc'],
+      detached: true,
+      windowsHide: true,
       env: { ...process.env, ...env }
     })
     this.#child = child
@@ -101,35 +103,35 @@ export class NodeProcess {
   /** Stops the broker cleanly: it moves its leaderships and finishes accepted requests. */
   stop(): Promise<void> {
     if (this.isDown) return this.#ended
-    if (this.#state === 'paused') this.#signal('SIGCONT')
+    this.resume()
     this.#state = 'stopping'
-    this.#signal('SIGTERM')
+    this.#control('stop')
     return this.#ended
   }
 
-  /** Sends SIGKILL. */
+  /** Ends the process at once, as a crash would. */
   kill(): Promise<void> {
     if (this.isDown) return this.#ended
     this.#state = 'killed'
-    this.#signal('SIGKILL')
+    this.#child?.kill('SIGKILL')
     return this.#ended
   }
 
-  /** Sends SIGSTOP: the process exists and does not respond. */
+  /** Afterwards the process exists and does not respond. */
   pause(): void {
     if (!this.isUp) return
     this.#state = 'paused'
-    this.#signal('SIGSTOP')
+    this.#control('pause')
   }
 
   resume(): void {
     if (this.#state !== 'paused') return
     this.#state = this.#isReady ? 'running' : 'starting'
-    this.#signal('SIGCONT')
+    this.#control('resume')
   }
 
-  #signal(signal: NodeJS.Signals): void {
-    this.#child?.kill(signal)
+  #control(action: 'stop' | 'pause' | 'resume'): void {
+    if (this.#child !== null) processControl[action](this.#child)
   }
 
   #listen(child: ChildProcess): void {

@@ -1,11 +1,12 @@
 // Several real brokers in this JavaScript process, to test programs against broker failures. They use real sockets on
 // free ports and real files. stop() ends the brokers and removes their temporary directory.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createLogger, type LogLevel } from '../../broker/runtime/logger.ts'
 import { checkBrokers } from '../dev/layout.ts'
 import { freePorts } from '../free-ports.ts'
+import { removeTemporaryDirectory } from '../temporary-directory.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
 import { InProcessNode } from './node.ts'
@@ -90,14 +91,14 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
     links.heal()
     for (const each of nodes) each.resume()
     await Promise.all(nodes.map(each => each.stop()))
-    if (options.dataDirectory === undefined) rmSync(directory, { recursive: true, force: true })
+    if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
   }
   try {
     await Promise.all(nodes.map(each => each.start()))
     await createTopicsIn(accessOf(nodes), options.topics ?? [])
   } catch (error) {
     await Promise.all(nodes.map(each => each.kill()))
-    if (options.dataDirectory === undefined) rmSync(directory, { recursive: true, force: true })
+    if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
     throw error
   }
   return runningCluster({ nodes, links, faults, dataClock, stop })

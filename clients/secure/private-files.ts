@@ -1,15 +1,53 @@
 // Writes files that contain secrets. Other users can never read these files, not even for a moment, and a reader never
 // sees a partly written file.
+import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { chownSync, existsSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chownSync,
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from 'node:fs'
+import { join, resolve } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
 import { MoldauError } from '../../protocol/failure.ts'
 
 const OWNER_ONLY = 0o600
+/** The owner, the system and the administrators, by ids that are the same in every language of Windows. */
+const WINDOWS_READERS = ['S-1-3-4', 'S-1-5-18', 'S-1-5-32-544']
 
 /** Fails if the file exists. */
 export function createFile(path: string, content: string | Buffer, mode = OWNER_ONLY): void {
-  onDisk(path, () => writeFileSync(path, content, { flag: 'wx', mode, flush: true }))
+  onDisk(path, () => writeNew(path, content, mode))
+}
+
+function writeNew(path: string, content: string | Buffer, mode: number): void {
+  const file = openSync(path, 'wx', mode)
+  try {
+    if (process.platform === 'win32' && mode === OWNER_ONLY) restrictOnWindows(path)
+    writeFileSync(file, content)
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** Windows ignores the mode. A new file inherits the rights of its folder, which outside of the user's profile let
+ *  every user read. Some file systems have no rights at all, so a failure is only a warning. */
+function restrictOnWindows(path: string): void {
+  const icacls = join(process.env.SystemRoot ?? 'C:\\Windows', 'System32', 'icacls.exe')
+  const grants = WINDOWS_READERS.flatMap(id => ['/grant:r', `*${id}:F`])
+  const { status } = spawnSync(icacls, [resolve(path), '/inheritance:r', ...grants], {
+    stdio: 'ignore',
+    windowsHide: true
+  })
+  if (status !== 0) process.stderr.write(`moldau: ${path}: icacls has failed, so other users may be able to read it\n`)
 }
 
 /** Creates or replaces a file. If the path is a symbolic link, the link is kept and its target is replaced. */
@@ -19,7 +57,7 @@ export function replaceFile(path: string, content: string | Buffer): void {
     const before = statSync(target, { throwIfNoEntry: false })
     const temporary = `${target}.${randomUUID()}`
     try {
-      writeFileSync(temporary, content, { flag: 'wx', mode: OWNER_ONLY, flush: true })
+      writeNew(temporary, content, OWNER_ONLY)
       // Keeps the file's owner when running as root, so that the broker's account can still read the file after a run
       // with sudo.
       if (before !== undefined && process.getuid?.() === 0) chownSync(temporary, before.uid, before.gid)

@@ -6,7 +6,7 @@ import { dirname } from 'node:path'
 import { MemoryKeyStores, type OpenKeyStore } from '../../storage/catalog/snapshot-cache.ts'
 import type { FailingOperation, Fault } from '../../storage/files/disk-faults.ts'
 import type { Files } from '../../storage/files/files.ts'
-import { MemoryFiles, type System } from '../../storage/files/files-memory.ts'
+import { MemoryFiles, type System, unixPath } from '../../storage/files/files-memory.ts'
 import { WindowsFiles } from '../../storage/files/files-windows.ts'
 import type { CrashKind } from '../../storage/files/memory-disk.ts'
 import type { Agenda } from './agenda.ts'
@@ -208,7 +208,7 @@ export class SimDisk {
   /** Like `readAt`, but reads only data that would certainly survive a power failure, in the file or in the
    *  journal. */
   durableAt(file: string, buffer: Buffer, position: number): number {
-    if (this.#journals.read(file, buffer, position)) return buffer.length
+    if (this.#journals.read(unixPath(file), buffer, position)) return buffer.length
     return this.#files.readDurable(file, buffer, position)
   }
 

@@ -1,5 +1,6 @@
 // Causes faults in a simulated cluster.
 import type { Fault as DiskFault } from '../../storage/files/disk-faults.ts'
+import { unixPath } from '../../storage/files/files-memory.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 import { checkFailedAlone } from './checkers/directories.ts'
 import type { Dice } from './dice.ts'
@@ -193,7 +194,7 @@ export class WorldArena implements Arena {
         const to = synced.get(name)
         return from === undefined || to === undefined ? [] : (mirrors.get(id)?.placesWithin(from, to) ?? [])
       })
-      .filter(({ path }) => path.startsWith(directory))
+      .filter(({ path }) => unixPath(path).startsWith(directory))
     if (places.length === 0 || this.#dice.isOneIn(4)) {
       return disk.flipBit(this.#dice.pick(['.index', '.timeindex', '.snapshot'])) !== null
     }

@@ -5,7 +5,7 @@ import { Packr } from 'msgpackr'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { storageFailure } from '../files/files.ts'
-import { hardLink, removeEntries } from '../files/files-node.ts'
+import { hardLink, realPath, removeEntries, shortPathTo } from '../files/files-node.ts'
 
 /** A small ordered key-value store. A crash may lose the most recent write batches. */
 export interface KeyStore {
@@ -113,23 +113,35 @@ export class SnapshotCache {
 
 /** The directories whose store this process has open. This set must be checked before LevelDB is asked to open a store
  *  a second time. LevelDB would open and close the lock file again. That would release the lock, because POSIX drops
- *  all of a process's locks on a file when the process closes any descriptor of it. */
+ *  all of a process's locks on a file when the process closes any descriptor of it. The set has real paths,
+ *  because a link or another case names the same directory. */
 const held = new Set<string>()
+
+/** On Windows, LevelDB opens only paths of less than 260 characters, which include the names of its files. */
+const DIRECTORY_LENGTH_MAX = process.platform === 'win32' ? 235 : Number.POSITIVE_INFINITY
 
 /** The store on disk. Its LOCK file is a hard link to `lockFile`. Kafka locks `lockFile` too, so moldau and Kafka
  *  cannot use the directory at the same time. */
 export const openLevelStore: OpenKeyStore = async (directory, lockFile) => {
-  if (held.has(directory)) throw locked(lockFile)
-  held.add(directory)
+  const real = realPath(directory)
+  if (held.has(real)) throw locked(lockFile)
+  held.add(real)
+  const short = shortPathTo(directory, DIRECTORY_LENGTH_MAX)
+  const release = (): void => {
+    held.delete(real)
+    short.release()
+  }
   try {
-    return await openLevel(directory, lockFile)
+    return await openLevel(short.path, lockFile, release)
   } catch (error) {
-    held.delete(directory)
-    throw error
+    release()
+    // On Windows, a locked file cannot even be opened.
+    const isBusy = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'EBUSY'
+    throw isBusy ? locked(lockFile) : error
   }
 }
 
-async function openLevel(directory: string, lockFile: string): Promise<KeyStore> {
+async function openLevel(directory: string, lockFile: string, onClosed: () => void): Promise<KeyStore> {
   const { Level } = await import('level')
   const attempt = async () => {
     hardLink(lockFile, `${directory}/LOCK`)
@@ -166,7 +178,7 @@ async function openLevel(directory: string, lockFile: string): Promise<KeyStore>
     },
     async close() {
       await level.close()
-      held.delete(directory)
+      onClosed()
     }
   }
 }

@@ -414,7 +414,7 @@ export class MemoryFiles implements Files {
 }
 
 /** The path as Unix writes it, so that faults and traces are the same when the tests run on Windows. */
-function unixPath(file: string): string {
+export function unixPath(file: string): string {
   return path.sep === '/' ? file : file.replace(/^[a-z]:/i, '').replaceAll('\\', '/')
 }
 

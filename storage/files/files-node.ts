@@ -5,6 +5,7 @@
 // process has no file descriptor left, idle files are closed, then spare descriptors are released. Otherwise this
 // shortage would look like a broken disk.
 import fs from 'node:fs'
+import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { FEW_DESCRIPTORS } from './descriptors.ts'
@@ -356,8 +357,9 @@ function isMissing(error: unknown): boolean {
 export function hardLink(existing: string, name: string): boolean {
   try {
     fs.closeSync(fs.openSync(existing, 'a'))
-    const inode = fs.statSync(existing).ino
-    if (fs.statSync(name, { throwIfNoEntry: false })?.ino === inode) return true
+    // The file ids of Windows have 64 bits. As numbers, the ids of two files can be equal.
+    const inode = fs.statSync(existing, { bigint: true }).ino
+    if (fs.statSync(name, { bigint: true, throwIfNoEntry: false })?.ino === inode) return true
     const temporary = `${name}.tmp`
     fs.rmSync(temporary, { force: true })
     try {
@@ -370,6 +372,35 @@ export function hardLink(existing: string, name: string): boolean {
   } catch (error) {
     throw storageFailure('open', existing, error)
   }
+}
+
+/** The one spelling of an existing directory: without links, and in the case in which it is stored. */
+export function realPath(directory: string): string {
+  try {
+    return fs.realpathSync.native(directory)
+  } catch {
+    return directory // Some virtual drives of Windows cannot name their files.
+  }
+}
+
+export interface ShortPath {
+  readonly path: string
+  release(): void
+}
+
+/** For native libraries that cannot open long paths. If the path of the directory is longer than `lengthMax`, returns a
+ *  link to it in the temporary directory, if one can be made. */
+export function shortPathTo(directory: string, lengthMax: number): ShortPath {
+  if (directory.length > lengthMax) {
+    const link = path.join(tmpdir(), `moldau-link-${globalThis.crypto.randomUUID()}`)
+    try {
+      fs.symlinkSync(directory, link, 'junction') // The only kind of link that needs no privilege on Windows.
+      if (fs.existsSync(link)) return { path: link, release: () => fs.rmSync(link, { force: true }) }
+    } catch {
+      // Windows may be set to allow long paths.
+    }
+  }
+  return { path: directory, release() {} }
 }
 
 /** Removes the directory entries that match `doomed`. */

@@ -1,8 +1,9 @@
 // Processes that look for free ports at the same time get different ones.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { test } from 'tap'
-import { freePort } from '../../clients/free-ports.ts'
+import { freePort, isFree } from '../../clients/free-ports.ts'
 
 const MODULE = new URL('../../clients/free-ports.js', import.meta.url).href
 const PROGRAM = `Math.random = () => 0.5
@@ -22,4 +23,12 @@ test('two processes that draw the same random numbers still get different free p
 
 test('concurrent calls in one process get different ports', async t => {
   t.equal(new Set(await Promise.all(Array.from({ length: 150 }, freePort))).size, 150)
+})
+
+test('a port is not free while another program listens on it on all addresses', async t => {
+  const port = await freePort()
+  const server = createServer(socket => socket.destroy()).listen(port, '0.0.0.0')
+  t.teardown(() => server.close())
+  await once(server, 'listening')
+  t.notOk(await isFree(port))
 })

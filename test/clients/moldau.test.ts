@@ -22,7 +22,7 @@ test('the moldau command uses its V8 code cache, or loads the modules if Node re
   const bin = t.testdir({ 'cli.js': "process.stdout.write('modules')", 'package.json': '{"type":"module"}' })
   copyFileSync(command, join(bin, 'moldau.cjs'))
   const said = (...flags: string[]) => execFileSync(process.execPath, [...flags, join(bin, 'moldau.cjs')]).toString()
-  const cache = join(bin, `whole-${process.version}-${process.arch}.cache`)
+  const cache = join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`)
   t.equal(said(), 'modules', 'without a cache the modules are loaded')
   const code = new Script(source, { filename: 'whole.cjs' }).createCachedData()
   writeFileSync(cache, together(code, source))

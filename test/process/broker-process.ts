@@ -2,13 +2,24 @@
 // ends, a process that is still running is killed.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { type Connection, connect } from '../../clients/connection.ts'
+import { processControl } from '../../clients/dev/process-control.ts'
+import { isWindows } from '../systems.ts'
 
 /** Starts Node.js without NODE_OPTIONS. With this variable, the test runner loads a hook into every Node.js process of
  *  a test. The hook would use the thread pool before the broker has set the size of the pool. */
-export const UNHOOKED = ['env', '-u', 'NODE_OPTIONS', process.execPath] as const
-const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+export const UNHOOKED: readonly [string, ...string[]] = isWindows
+  ? [process.execPath]
+  : ['env', '-u', 'NODE_OPTIONS', process.execPath]
+// Windows has no `env`. There, the listener with which the runner sets the variable at each spawn is removed.
+if (isWindows && process.env.NODE_OPTIONS?.includes('tapjs')) {
+  createRequire(import.meta.url)('process-on-spawn').removeAllListeners()
+  delete process.env.NODE_OPTIONS
+}
+
+export const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 const START_LIMIT_MS = 30_000
 
 export interface ProcessOptions {
@@ -62,8 +73,10 @@ export class BrokerProcess {
     }
     const flags = Object.entries(set).flatMap(([key, value]) => ['--set', `${key}=${value}`])
     const command = [...(o.under ?? []), ...UNHOOKED, ...(o.nodeOptions ?? []), CLI, 'start', ...flags]
+    // On Windows, only a message can stop a process cleanly.
+    if (isWindows) command.push('--with-parent')
     const child = spawn(command[0] as string, command.slice(1), {
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: isWindows ? ['pipe', 'pipe', 'pipe', 'ipc'] : ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...o.env },
       ...(o.uid === undefined ? {} : { uid: o.uid, gid: o.uid })
     })
@@ -118,7 +131,7 @@ export class BrokerProcess {
   }
 
   async stop(): Promise<Ended> {
-    this.child.kill('SIGTERM')
+    processControl.stop(this.child)
     return await this.ended
   }
 

@@ -91,7 +91,7 @@ test('the build writes only what has changed, and deletes the output of deleted 
 test('the V8 code cache is built for the installed Node version; the program also runs without a cache', async t => {
   const root = clone(t)
   t.equal(await build(root), 0)
-  const code = join(root, 'build', 'bin', `whole-${process.version}-${process.arch}.cache`)
+  const code = join(root, 'build', 'bin', `whole-${process.version}-${process.platform}-${process.arch}.cache`)
   const first = madeAt(root)
   rmSync(code)
   t.equal(await build(root), 0)

@@ -1,5 +1,6 @@
 // Checks brokers with several log directories: a failed directory affects only its own logs, and a log that has moved
 // to another directory has lost nothing.
+import { unixPath } from '../../../storage/files/files-memory.ts'
 import type { Mirror } from '../mirror.ts'
 import { type Row, shown } from '../rows.ts'
 import { demand } from './violation.ts'
@@ -9,7 +10,7 @@ import { demand } from './violation.ts'
 export function checkFailedAlone(nodeId: number, offline: readonly string[], faulty: readonly string[]): void {
   for (const path of offline) {
     demand(
-      faulty.some(directory => path.startsWith(directory)),
+      faulty.some(directory => unixPath(path).startsWith(directory)),
       'directory-alone',
       () => `${path} is offline on node ${nodeId}, but only [${faulty}] had a fault`
     )

@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
+import { unixPath } from '../../../storage/files/files-memory.ts'
 import { checkOperation } from '../checkers/operations.ts'
 import { demandSoon } from '../checkers/settled.ts'
 import { type Courier, sleep } from './courier.ts'
@@ -55,7 +56,7 @@ export class DirectoryMover {
         const replicas = await this.#replicasOn(nodeId)
         if (replicas === null) return `node ${nodeId} does not describe its directories`
         const left = replicas.filter(
-          ({ isFutureKey, logDir }) => isFutureKey || (nodeId === lastId && logDir !== target)
+          ({ isFutureKey, logDir }) => isFutureKey || (nodeId === lastId && unixPath(logDir) !== target)
         )
         if (left.length === 0) return null
         if (!left.some(each => each.isFutureKey)) await this.#move(nodeId, left, target)

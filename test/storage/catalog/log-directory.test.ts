@@ -2,7 +2,16 @@
 // files, locks and processes.
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync
+} from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'tap'
 import { beginUse } from '../../../storage/catalog/in-use.ts'
@@ -15,7 +24,8 @@ import {
   STATE_DIRECTORY
 } from '../../../storage/catalog/log-directory.ts'
 import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
-import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { NodeFiles, shortPathTo } from '../../../storage/files/files-node.ts'
+import { isWindows, needsUnix } from '../../systems.ts'
 
 const files = new NodeFiles()
 let uuids = 0
@@ -140,23 +150,46 @@ test("only one process can lock a log directory; it uses Kafka's lock file, and 
   await again.store.close()
 })
 
-test('a log directory that the broker may not access is refused with a one-line error', async t => {
-  const directory = t.testdir({ closed: {} })
-  chmodSync(join(directory, 'closed'), 0o555)
-  // Root has all permissions, so the attempt runs as an unprivileged user.
-  const asRoot = process.getuid?.() === 0
-  for (let up = directory; asRoot && up !== '/'; up = join(up, '..'))
-    if (!world(up)) return t.pass('an unprivileged user cannot reach the directory at all')
-  const script = `${imports()}
+test(
+  'a log directory that the broker may not access is refused with a one-line error',
+  needsUnix('file modes'),
+  async t => {
+    const directory = t.testdir({ closed: {} })
+    chmodSync(join(directory, 'closed'), 0o555)
+    // Root has all permissions, so the attempt runs as an unprivileged user.
+    const asRoot = process.getuid?.() === 0
+    for (let up = directory; asRoot && up !== '/'; up = join(up, '..'))
+      if (!world(up)) return t.pass('an unprivileged user cannot reach the directory at all')
+    const script = `${imports()}
     const options = { files: new NodeFiles(), directory: ${JSON.stringify(join(directory, 'closed'))}, nodeId: 1, clusterId: null,
       random: { uuid: () => 'u' }, clock: { nowMs: () => 0 }, openKeyStore: openLevelStore, bootstrapCheckpoint: () => Buffer.alloc(0) }
     try { await openLogDirectory(options) } catch (error) { console.log(error.code, error.message) }`
-  const said = execFileSync(process.execPath, ['--input-type=module', '-e', script], {
-    encoding: 'utf8',
-    ...(asRoot ? { uid: 65534, gid: 65534 } : {})
-  })
-  t.match(said, /^ERR_STORAGE log directory \S+closed: permission denied \(.*EACCES\)\n$/)
-  chmodSync(join(directory, 'closed'), 0o755)
+    const said = execFileSync(process.execPath, ['--input-type=module', '-e', script], {
+      encoding: 'utf8',
+      ...(asRoot ? { uid: 65534, gid: 65534 } : {})
+    })
+    t.match(said, /^ERR_STORAGE log directory \S+closed: permission denied \(.*EACCES\)\n$/)
+    chmodSync(join(directory, 'closed'), 0o755)
+  }
+)
+
+test('a directory that this process has open is refused under another name too', async t => {
+  const folder = t.testdir({ data: {} })
+  symlinkSync(join(folder, 'data'), join(folder, 'alias'), 'junction')
+  const first = await openLogDirectory(options(join(folder, 'data')))
+  await t.rejects(openLogDirectory(options(join(folder, 'alias'))), { code: 'ERR_LOCKED' })
+  t.equal(fcntlLock(join(folder, 'data'), false), false, 'the attempt does not release the lock')
+  await first.store.close()
+})
+
+test('a directory with a long path is reached through a link, whose removal keeps the directory', async t => {
+  const directory = t.testdir({ file: 'kept' })
+  t.equal(shortPathTo(directory, directory.length).path, directory)
+  const short = shortPathTo(directory, directory.length - 1)
+  t.not(short.path, directory)
+  t.strictSame(readdirSync(short.path), ['file'])
+  short.release()
+  t.strictSame([existsSync(short.path), readdirSync(directory)], [false, ['file']])
 })
 
 test('the clean-shutdown file is removed when the use of the directory begins', async t => {
@@ -168,8 +201,8 @@ test('the clean-shutdown file is removed when the use of the directory begins', 
   t.strictSame(readdirSync(directory), ['in-use-by-moldau'])
 })
 
-/** Returns whether another program can lock the file with fcntl, as Kafka's FileLock does. Without Python this is
- *  unknown, and `expected` is returned. */
+/** Returns whether another program can lock the file with fcntl, as Kafka's FileLock does. Without Python or on
+ *  Windows this is unknown, and `expected` is returned. */
 function fcntlLock(directory: string, expected: boolean): boolean {
   const script = `import fcntl, sys
 f = open(sys.argv[1], 'r+')
@@ -178,6 +211,7 @@ try:
   print('free')
 except OSError:
   print('held')`
+  if (isWindows) return expected
   const file = join(directory, '.lock')
   const { error, stdout } = spawnSync('python3', ['-c', script, file], { encoding: 'utf8' })
   return error ? expected : stdout.trim() === 'free'

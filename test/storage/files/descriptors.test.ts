@@ -5,8 +5,10 @@ import { test } from 'tap'
 import { shareDescriptors } from '../../../storage/files/descriptors.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { type OpenFile, OpenFiles } from '../../../storage/files/open-files.ts'
+import { openFilesLimit } from '../../../storage/files/spare-descriptors.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
+import { needsLinux } from '../../systems.ts'
 import { batchOf, config, surroundings } from '../log/fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
@@ -141,4 +143,13 @@ test('NodeFiles closes idle files before it reports a shortage of file descripto
   t.equal(held.length, 0)
   refusals = Number.POSITIVE_INFINITY
   t.throws(() => files.open(path, 'read'), { code: 'ERR_TOO_MANY_FILES' })
+})
+
+test('log files get fewer descriptors than Windows and macOS allow', async t => {
+  t.ok(shareDescriptors(openFilesLimit('win32')).logFiles < 8192)
+  t.ok(openFilesLimit('darwin') <= 10_240)
+})
+
+test('the limit that other Unix systems take from a report is the true one', needsLinux('/proc'), async t => {
+  t.equal(openFilesLimit('freebsd'), openFilesLimit('linux'))
 })
