@@ -46,6 +46,7 @@ import { findTools, Tools } from './tools.ts'
 import { transactions } from './transactions.ts'
 import { upgrade } from './upgrade.ts'
 import { voters } from './voters.ts'
+import { wine } from './wine.ts'
 
 const usage = `npm run interop -- [options]
   --fast              one pass of each client and tool, and the quick part of the long suites
@@ -85,6 +86,7 @@ const suites: Suite[] = [
   upgrade,
   securing,
   container,
+  wine,
   librdkafka,
   librdkafkaNoAutoCreate,
   librdkafkaThree,
