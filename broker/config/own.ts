@@ -78,6 +78,11 @@ export const ownSettings = {
   'moldau.http.listener': text('off', 'The address of /livez, /readyz and /metrics: host:port, or off.', {
     pattern: { like: /^(off|\[[\da-fA-F:.]+\]:\d+|[^\s:]*:\d+)$/, says: 'host:port or off' }
   }),
+  'moldau.http.max.connections': int(
+    1024,
+    'The maximum number of connections to moldau.http.listener; fewer if the process has little memory or few file descriptors. A further connection replaces the longest idle one of the address that has the most.',
+    { min: 1 }
+  ),
   'moldau.http.tls.listener': text(
     null,
     'The name of an SSL or SASL_SSL listener. If set, moldau.http.listener serves HTTPS with the certificate and the TLS settings of that listener.'

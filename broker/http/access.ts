@@ -1,7 +1,7 @@
 // Identifies the caller of an HTTP request, and decides which topics and groups the caller may describe. The users and
 // the ACLs are those of the Kafka listeners.
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { CLUSTER_NAME } from '../../protocol/acls.ts'
+import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../protocol/acls.ts'
 import { SCRAM } from '../../protocol/scram.ts'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -18,6 +18,9 @@ import { SESSION_MS, Sessions } from './sessions.ts'
 
 export interface HttpCaller extends Caller {
   readonly knownBy: 'nothing' | 'header' | 'session' | 'certificate'
+  /** False once the password has changed, the user is deleted, or the token or the certificate has expired. A logout
+   *  does not change the result. */
+  readonly isValid: () => boolean
 }
 
 export interface AccessOptions {
@@ -28,17 +31,23 @@ export interface AccessOptions {
   readonly https: Https | null
 }
 
-const CODES = { 401: 'ERR_AUTHENTICATION', 403: 'ERR_FORBIDDEN', 429: 'ERR_BUSY', 503: 'ERR_STARTING' } as const
+const CODES = {
+  401: 'ERR_AUTHENTICATION',
+  403: 'ERR_FORBIDDEN',
+  413: 'ERR_USAGE',
+  429: 'ERR_BUSY',
+  503: 'ERR_STARTING'
+} as const
 
 /** Thrown to end a request. The error handler of the HTTP server sends the refusal as the response. */
 export class Refusal extends Error {
   readonly status: keyof typeof CODES
   readonly code: string
 
-  constructor(status: keyof typeof CODES, message: string) {
+  constructor(status: keyof typeof CODES, message: string, code: string = CODES[status]) {
     super(message)
     this.status = status
-    this.code = CODES[status]
+    this.code = code
   }
 }
 
@@ -86,20 +95,23 @@ export class Access {
     if (authorization !== undefined) {
       const credentials = parseAuthorization(authorization)
       if (credentials === null) throw new Refusal(401, 'the Authorization header must be valid Basic or Bearer')
-      const { principal } = await this.#check(credentials, clientHost)
-      return { principal, clientHost, knownBy: 'header' }
+      const { principal, isValid } = await this.#check(credentials, clientHost)
+      return { principal, clientHost, knownBy: 'header', isValid }
     }
     const id = cookieIn(cookie, cookieName(request))
     if (id !== null) {
-      const principal = this.#sessions.principalOf(id)
-      if (principal !== null) return { principal, clientHost, knownBy: 'session' }
+      const login = this.#sessions.loginOf(id)
+      if (login !== null) return { principal: login.principal, clientHost, knownBy: 'session', isValid: login.isValid }
       this.logOut(request, response)
       throw new Refusal(401, 'the session has ended; log in again')
     }
-    const principal = this.#o.https?.principalOf(request.raw) ?? null
-    if (principal !== null) return { principal, clientHost, knownBy: 'certificate' }
+    const user = this.#o.https?.userOf(request.raw)
+    if (user) {
+      const isValid = (): boolean => this.#o.clock.nowMs() < user.expiresMs
+      return { principal: user.principal, clientHost, knownBy: 'certificate', isValid }
+    }
     if (admitsAnonymous(clientHost, this.#o.broker.security.openListeners, this.#o.config))
-      return { principal: ANONYMOUS, clientHost, knownBy: 'nothing' }
+      return { principal: ANONYMOUS, clientHost, knownBy: 'nothing', isValid: () => true }
     throw new Refusal(401, 'this broker needs a login; send a user name and a password, or a bearer token')
   }
 
@@ -120,8 +132,13 @@ export class Access {
    * Whether the caller may describe a resource. It is used to filter lists, so a denial is neither logged nor counted.
    */
   mayDescribe(caller: Caller, type: 'TOPIC' | 'GROUP' | 'CLUSTER', name: string): boolean {
+    return this.may(caller, 'DESCRIBE', type, name)
+  }
+
+  /** Like `mayDescribe`, for any operation. */
+  may(caller: Caller, operation: Operation, type: ResourceKind, name: string): boolean {
     const { config, broker } = this.#o
-    return broker.assembled?.authorizer.wouldAllow(caller, 'DESCRIBE', type, name) ?? !hasAcls(config)
+    return broker.assembled?.authorizer.wouldAllow(caller, operation, type, name) ?? !hasAcls(config)
   }
 
   /** Throws a Refusal unless the caller may read /metrics. */

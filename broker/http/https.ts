@@ -1,7 +1,6 @@
 // TLS for the HTTP server, with the certificate and the TLS settings of the listener in moldau.http.tls.listener.
 import type { IncomingMessage, RequestListener } from 'node:http'
 import { createServer, type Server } from 'node:https'
-import type { Duplex } from 'node:stream'
 import type { TlsPeer } from '../net/tls.ts'
 import type { ListenerTls } from '../security/tls/listener-tls.ts'
 
@@ -11,7 +10,6 @@ const KEEP_ALIVE_MS = 72_000
 
 export class Https {
   readonly #tls: ListenerTls
-  readonly #connections = new Set<Duplex>()
 
   constructor(tls: ListenerTls) {
     this.#tls = tls
@@ -23,19 +21,7 @@ export class Https {
     const server = createServer({ ...this.#tls.options, ...limits }, handler)
     const unsubscribe = this.#tls.onChange(() => server.setSecureContext(this.#tls.options))
     server.once('close', unsubscribe)
-    server.on('connection', connection => {
-      this.#connections.add(connection)
-      connection.once('close', () => this.#connections.delete(connection))
-    })
     return server
-  }
-
-  /**
-   * Closes all connections. fastify does not close connections whose TLS handshake is unfinished, and these connections
-   * would delay the broker's shutdown.
-   */
-  closeConnections(): void {
-    for (const each of this.#connections) each.destroy()
   }
 
   /** True if ssl.client.auth of the listener is `required`, and the client has sent no trusted certificate. */
@@ -47,8 +33,15 @@ export class Https {
     return !peer.authorized || peer.getPeerX509Certificate() === undefined
   }
 
-  principalOf(request: IncomingMessage): string | null {
-    return this.#tls.principalOf(peerOf(request))
+  /** The user in the client's certificate, and when that certificate expires. */
+  userOf(request: IncomingMessage): { readonly principal: string; readonly expiresMs: number } | null {
+    const peer = peerOf(request)
+    const principal = this.#tls.principalOf(peer)
+    if (principal === null) return null
+    return {
+      principal,
+      expiresMs: Date.parse(peer.getPeerX509Certificate()?.validTo ?? '') || Number.POSITIVE_INFINITY
+    }
   }
 }
 

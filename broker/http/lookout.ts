@@ -115,11 +115,13 @@ export class Lookout {
       nextFree,
       broker: outside,
       measured,
+      limits: outside.limits,
       access,
       https,
       parent,
       logger,
-      addRoutes: (app, listenerHost) => addRoutes(app, { config, listenerHost, listeners, security, access, logger })
+      addRoutes: (app, listenerHost, bodies) =>
+        addRoutes(app, { config, listenerHost, listeners, security, access, bodies, logger })
     })
     const warning = server && passwordWarning(config, server.host)
     if (warning !== null) logger.warn({ warning }, 'settings')

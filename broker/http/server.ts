@@ -1,18 +1,22 @@
 // The HTTP server of a broker: /livez, /readyz and /metrics. The server is loaded after the Kafka port is open, and a
 // failure of the server never stops the broker.
 import type { RequestListener, Server } from 'node:http'
-import { Readable } from 'node:stream'
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import type { BoundListener } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import type { Limits } from '../limits/limits.ts'
+import { systemClock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Security } from '../security/security.ts'
 import type { Readiness } from '../startup/progress.ts'
 import { type Access, Refusal } from './access.ts'
+import { Bodies, SMALL_BODY_BYTES } from './bodies.ts'
+import { HttpConnections } from './connections.ts'
 import { METRICS_TYPE } from './exposition.ts'
 import type { Https } from './https.ts'
 import { type Measured, Metrics } from './metrics.ts'
 import { ANSWER_MS, type ParentLink } from './parent.ts'
+import { bodyOf, paced } from './transfers.ts'
 import { visiblePieces } from './visible-metrics.ts'
 
 export interface Health {
@@ -29,6 +33,7 @@ export interface HttpContext {
   readonly security: Security
   /** Null on a broker without security. */
   readonly access: Access | null
+  readonly bodies: Bodies
   readonly logger: Logger
 }
 
@@ -42,6 +47,7 @@ export interface HttpOptions {
   readonly nextFree: boolean
   readonly broker: Health
   readonly measured: Measured
+  readonly limits: Pick<Limits, 'http-bodies' | 'http-connections'>
   /** Null or missing on a broker without security. */
   readonly access?: Access | null
   readonly https?: Https | null
@@ -49,7 +55,7 @@ export interface HttpOptions {
   readonly parent?: ParentLink | undefined
   readonly logger: Logger
   /** Adds the routes of another module. `host` is the host in `listener`. */
-  readonly addRoutes?: (app: FastifyInstance, host: string) => boolean
+  readonly addRoutes?: (app: FastifyInstance, host: string, bodies: Bodies) => boolean
 }
 
 export interface HttpServer {
@@ -62,8 +68,6 @@ export interface HttpServer {
 }
 
 const PORTS_TO_TRY = 100
-/** Number of bytes of /metrics that are sent before the event loop continues with other work. */
-const SENT_BYTES = 512 * 1024
 
 /** Returns null if the server could not be opened; the reason has then been logged. */
 export async function openHttp(options: HttpOptions): Promise<HttpServer | null> {
@@ -71,10 +75,11 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
   const at = listener.lastIndexOf(':')
   const host = listener.slice(0, at).replace(/^\[|\]$/g, '') || '::'
   const first = Number(listener.slice(at + 1))
+  const bodies = new Bodies(options.limits['http-bodies'], systemClock)
   for (let port = first; ; port++) {
-    const app = routes(options)
+    const app = routes(options, bodies)
     try {
-      const hasMore = addRoutes(app, host)
+      const hasMore = addRoutes(app, host, bodies)
       await app.listen({ host, port })
       const bound = app.server.address()
       const opened = typeof bound === 'object' && bound !== null ? bound.port : port
@@ -90,20 +95,29 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
   }
 }
 
-function routes({ broker, measured, access = null, https, parent }: HttpOptions): FastifyInstance {
+function routes(
+  { broker, measured, limits, access = null, https, parent }: HttpOptions,
+  bodies: Bodies
+): FastifyInstance {
   const app = Fastify({
     logger: false,
     forceCloseConnections: true,
-    bodyLimit: 1024 * 1024,
+    // Only /api takes large bodies, and it reads them itself.
+    bodyLimit: SMALL_BODY_BYTES,
     ...(https && { serverFactory: (handler: RequestListener): Server => https.createServer(handler) })
   })
-  app.addHook('preClose', async () => https?.closeConnections())
+  const connections = new HttpConnections(limits['http-connections'])
+  connections.watch(app.server)
+  app.addHook('preClose', async () => connections.closeAll())
   app.setErrorHandler((error, request, response) => {
     if (!(error instanceof Refusal)) throw error
     // The console's page sends X-Requested-With, and gets a Bearer challenge. With a Basic challenge, the browser would
     // show its own login dialog on top of the console's login form.
     const scheme = request.headers['x-requested-with'] === undefined ? 'Basic charset="UTF-8",' : 'Bearer'
     if (error.status === 401) response.header('www-authenticate', `${scheme} realm="moldau"`)
+    if (error.status === 429) response.header('retry-after', '1')
+    // fastify would close the connection, and a client that is still sending would then lose the response.
+    response.removeHeader('connection')
     return response.code(error.status).send({ error: error.message, code: error.code })
   })
   app.get('/livez', async () => ({ status: 'live' }))
@@ -122,18 +136,9 @@ function routes({ broker, measured, access = null, https, parent }: HttpOptions)
   }
   app.get('/metrics', async (request, response) => {
     const pieces = await read(request, response)
-    return response.type(METRICS_TYPE).send(Readable.from(paced(pieces), { objectMode: false }))
+    const bytes = pieces.reduce((sum, each) => sum + each.length, 0)
+    bodies.force(bodyOf(request, response, bodies, null), bytes)
+    return response.type(METRICS_TYPE).send(paced(pieces))
   })
   return app
-}
-
-async function* paced(pieces: readonly (string | Buffer)[]): AsyncGenerator<string | Buffer> {
-  let bytes = 0
-  for (const piece of pieces) {
-    yield piece
-    bytes += piece.length
-    if (bytes < SENT_BYTES) continue
-    bytes = 0
-    await new Promise(resolve => setImmediate(resolve))
-  }
 }

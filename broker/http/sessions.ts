@@ -38,9 +38,9 @@ export class Sessions {
   }
 
   /** Null if the session has ended or never existed. */
-  principalOf(id: string): string | null {
+  loginOf(id: string): Login | null {
     const session = this.#sessions.get(keyOf(id))
-    if (session?.login.isValid() && this.#clock.monotonicMs() < session.untilMs) return session.login.principal
+    if (session?.login.isValid() && this.#clock.monotonicMs() < session.untilMs) return session.login
     this.end(id)
     return null
   }

@@ -14,6 +14,9 @@ export const ELEMENT_BYTES = 1024
 /** A request with this many elements takes several tenths of a second, in which no other client is served. */
 const QUICK_ELEMENTS = 150_000
 
+/** A connection with TLS and its buffers. */
+export const HTTP_CONNECTION_BYTES = 64 * 1024
+
 /** The limit of each kind. `heap` is the heap that is left for clients, and `total` all memory of the process. */
 function maxBytesOf(heap: number, total: number) {
   return {
@@ -30,21 +33,21 @@ function maxBytesOf(heap: number, total: number) {
     'share-partitions': heap / 24,
     'share-state': heap / 32,
     'quota-meters': heap / 32,
-    'acl-cache': Math.min(heap / 32, 16 * MIB),
-    'http-bodies': Math.min(heap / 2, total / 8, 192 * MIB)
+    'acl-cache': Math.min(heap / 32, 16 * MIB)
   }
 }
 
-export type LimitName = keyof ReturnType<typeof maxBytesOf> | 'transactions'
+export type LimitName = keyof ReturnType<typeof maxBytesOf> | 'transactions' | 'http-bodies' | 'http-connections'
 export type Limits = Readonly<Record<LimitName, MemoryLimit>>
 
 export interface LimitParts {
   readonly config: Pick<BrokerConfig, 'memory' | 'get'>
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly logger: Pick<Logger, 'warn'>
+  readonly files?: { readonly descriptorsMax?: number }
 }
 
-export function limitsOf({ config, clock, logger }: LimitParts): Limits {
+export function limitsOf({ config, clock, logger, files }: LimitParts): Limits {
   const { heapBytes, totalBytes } = config.memory
   const quiet = new QuietPeriods(clock)
   const limit = (name: string, maxBytes: () => number): MemoryLimit =>
@@ -52,7 +55,16 @@ export function limitsOf({ config, clock, logger }: LimitParts): Limits {
       if (quiet.mayLog(name)) logger.warn({ limit: name, maxBytes: maxBytes(), reason }, 'limit-reached')
     })
   const fixed = Object.entries(maxBytesOf(Math.max(heapBytes - OWN_BYTES, heapBytes / 2), totalBytes))
+  const httpConnections = Math.min(
+    config.get('moldau.http.max.connections'),
+    totalBytes / 16 / HTTP_CONNECTION_BYTES,
+    // Half of the descriptors that neither logs nor Kafka connections use (storage/files/descriptors.ts).
+    (files?.descriptorsMax ?? Number.POSITIVE_INFINITY) / 16
+  )
+  const httpBodyBytes = Math.min(Math.max(config.get('moldau.memory.bytes') / 2, 4 * MIB), heapBytes / 4)
   return {
+    'http-connections': limit('http-connections', () => Math.ceil(httpConnections) * HTTP_CONNECTION_BYTES),
+    'http-bodies': limit('http-bodies', () => Math.floor(httpBodyBytes)),
     ...Object.fromEntries(fixed.map(([name, bytes]) => [name, limit(name, () => Math.floor(bytes))])),
     // The transaction coordinator logs its own refusals, with the transactional id.
     transactions: new MemoryLimit(() => config.get('moldau.transactions.memory.bytes'))

@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads'
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster.ts'
+import type { RunningReplay } from './api/replays.ts'
 
 export interface ApiRequest {
   readonly method: string
@@ -21,44 +22,65 @@ export interface ApiResponse {
   readonly body: Uint8Array
 }
 
-export type ToThread = ApiRequest & { readonly id: number }
-export type FromThread = ApiResponse & { readonly id: number }
+export type ToThread =
+  | (ApiRequest & { readonly id: number })
+  | { readonly ends: RunningReplay; readonly reason: string }
+export type FromThread = ApiResponse & { readonly id: number; readonly replays: readonly RunningReplay[] }
+
+/** Returns why the sender of a request may not go on with a replay, or null. */
+export type ReplayCheck = (replay: RunningReplay) => string | null
 
 interface Waiting {
   readonly request: ApiRequest
+  readonly check: ReplayCheck
   readonly resolve: (response: ApiResponse) => void
   readonly reject: (error: Error) => void
 }
 
 /** The path of the thread's program. This relative URL also resolves correctly from the bundle in build/bin. */
 const PROGRAM = new URL('./console-worker.js', import.meta.url)
-const HEAP_MB = 512
+const HEAP_MB_MIN = 96
+const HEAP_MB_MAX = 512
 /** The limit on requests that wait for the thread. One page has only a few requests open at a time. */
 const WAITING_MAX = 256
 const WAITING_OF_USER_MAX = 64
+/** The thread needs several times the size of a body to parse it and to write its record. So further bodies wait until
+ *  less than this is in the thread. */
+const BODY_BYTES_IN_THREAD = 4 * 1024 * 1024
+/** Requests with smaller bodies never wait for those with large bodies. */
+const QUICK_BODY_BYTES = 16 * 1024
+/** How often the logins and the rights behind running replays are checked. */
+const REPLAY_CHECK_MS = 250
 
 export class ConsoleThread {
   readonly #options: () => ConsoleOptions
   readonly #logger: Logger
+  readonly #heapBytes: number
   readonly #waiting = new Map<number, Waiting>()
+  /** The ids of waiting requests that have not been sent to the thread yet. */
+  readonly #unsent = new Set<number>()
+  /** By the id of the request on whose login a replay depends. */
+  readonly #replays = new Map<number, { readonly replay: RunningReplay; readonly check: ReplayCheck }>()
+  #replayTimer: NodeJS.Timeout | undefined
   #worker: Worker | null = null
   #lastId = 0
   #isClosed = false
 
   /** `options` are read when the thread starts. */
-  constructor(options: () => ConsoleOptions, logger: Logger) {
+  constructor(options: () => ConsoleOptions, logger: Logger, heapBytes: number) {
+    this.#heapBytes = heapBytes
     this.#options = options
     this.#logger = logger
   }
 
-  request(request: ApiRequest): Promise<ApiResponse> {
+  request(request: ApiRequest, check: ReplayCheck): Promise<ApiResponse> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed || this.#isFullFor(request)) {
         const why = this.#isClosed ? 'the broker is stopping' : 'too many requests are open; try again'
         reject(new MoldauError(this.#isClosed ? 'ERR_CLOSED' : 'ERR_TOO_LARGE', why))
         return
       }
-      this.#send({ request, resolve, reject })
+      this.#send({ request, check, resolve, reject })
     })
   }
 
@@ -84,18 +106,56 @@ export class ConsoleThread {
   #send(waiting: Waiting): void {
     const id = ++this.#lastId
     this.#waiting.set(id, waiting)
-    this.start().postMessage({ ...waiting.request, id } satisfies ToThread)
+    this.#unsent.add(id)
+    this.#sendWhatFits()
+  }
+
+  #sendWhatFits(): void {
+    let sentBytes = 0
+    for (const [id, { request }] of this.#waiting) if (!this.#unsent.has(id)) sentBytes += request.body?.length ?? 0
+    for (const id of this.#unsent) {
+      const { request } = this.#waiting.get(id) as Waiting
+      const bytes = request.body?.length ?? 0
+      if (bytes > QUICK_BODY_BYTES && sentBytes >= BODY_BYTES_IN_THREAD) continue
+      sentBytes += bytes
+      this.#unsent.delete(id)
+      this.start().postMessage({ ...request, id } satisfies ToThread)
+    }
+  }
+
+  #answered({ id, replays, ...response }: FromThread): void {
+    const waiting = this.#waiting.get(id)
+    this.#waiting.delete(id)
+    waiting?.resolve(response)
+    this.#sendWhatFits()
+    const replay = replays.find(each => each.requestId === id)
+    if (replay && waiting) this.#replays.set(id, { replay, check: waiting.check })
+    for (const known of this.#replays.keys()) {
+      if (!replays.some(each => each.requestId === known)) this.#replays.delete(known)
+    }
+    if (this.#replays.size > 0) this.#replayTimer ??= setInterval(() => this.#checkReplays(), REPLAY_CHECK_MS).unref()
+  }
+
+  #checkReplays(): void {
+    for (const [id, { replay, check }] of this.#replays) {
+      const reason = check(replay)
+      if (reason === null) continue
+      this.#replays.delete(id)
+      this.#worker?.postMessage({ ends: replay, reason } satisfies ToThread)
+    }
+    if (this.#replays.size > 0) return
+    clearInterval(this.#replayTimer)
+    this.#replayTimer = undefined
   }
 
   #create(): Worker {
     const worker = new Worker(PROGRAM, {
       workerData: this.#options(),
-      resourceLimits: { maxOldGenerationSizeMb: HEAP_MB }
+      resourceLimits: {
+        maxOldGenerationSizeMb: Math.max(HEAP_MB_MIN, Math.min(HEAP_MB_MAX, this.#heapBytes / 2 / 2 ** 20))
+      }
     })
-    worker.on('message', ({ id, ...response }: FromThread) => {
-      this.#waiting.get(id)?.resolve(response)
-      this.#waiting.delete(id)
-    })
+    worker.on('message', (response: FromThread) => this.#answered(response))
     worker.on('error', error => this.#logger.warn({ err: error }, 'console-failed'))
     worker.on('exit', code => this.#ended(code))
     // Calls `unref` only after adding the listeners, because adding a listener makes the worker keep the process alive
@@ -108,6 +168,8 @@ export class ConsoleThread {
     this.#worker = null
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()
+    this.#unsent.clear()
+    this.#replays.clear()
     for (const each of waiting) {
       // An idle thread exits with code 0. Requests that arrived while it was exiting are sent to a new thread.
       if (code === 0 && !this.#isClosed) this.#send(each)

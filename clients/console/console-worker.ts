@@ -4,7 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { buildApi } from './api/app.ts'
 import { Callers } from './api/callers.ts'
 import { Cluster, type ConsoleOptions } from './api/cluster.ts'
-import type { FromThread, ToThread } from './console-thread.ts'
+import type { ApiRequest, FromThread, ToThread } from './console-thread.ts'
 
 const IDLE_MS = 120_000
 const CHECK_MS = 10_000
@@ -19,17 +19,30 @@ const api = await buildApi(callers, options.version)
 let open = 0
 let usedMs = performance.now()
 
-port.on('message', async ({ id, method, url, headers, body, security }: ToThread) => {
+port.on('message', (message: ToThread) => {
+  if ('ends' in message) for (const each of callers.states) each.replays.revoke(message.ends, message.reason)
+  else void answer(message)
+})
+
+async function answer({
+  id,
+  method,
+  url,
+  headers,
+  body,
+  security
+}: ApiRequest & { readonly id: number }): Promise<void> {
   open++
   try {
-    const response = await api.respond(security, {
+    const response = await api.respond(id, security, {
       method: method as 'GET',
       url,
       headers,
-      ...(body !== null && { payload: Buffer.from(body) })
+      ...(body !== null && { payload: Buffer.from(body.buffer, body.byteOffset, body.byteLength) })
     })
-    port.postMessage({
+    port?.postMessage({
       id,
+      replays: callers.states.flatMap(each => each.replays.allRunning()),
       status: response.statusCode,
       headers: Object.fromEntries(
         HEADERS.flatMap(name => (response.headers[name] === undefined ? [] : [[name, String(response.headers[name])]]))
@@ -40,7 +53,7 @@ port.on('message', async ({ id, method, url, headers, body, security }: ToThread
     open--
     usedMs = performance.now()
   }
-})
+}
 
 setInterval(() => {
   const sinceMs = performance.now() - IDLE_MS

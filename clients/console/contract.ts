@@ -223,6 +223,15 @@ export const Replay = Type.Object({
   })
 })
 
+export const RunningReplays = Type.Array(
+  Type.Object({
+    ...Replay.properties,
+    topic: Type.String(),
+    into: Type.String(),
+    user: nullable(Type.String({ description: 'Null on a broker without security' }))
+  })
+)
+
 export type Failure = Static<typeof Failure>
 export type Finding = Static<typeof Finding>
 export type Broker = Static<typeof Broker>

@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { advertised } from '../../broker/config/broker-settings.ts'
 import { PROTOCOLS } from '../../broker/config/endpoints.ts'
+import { type Access, type HttpCaller, Refusal } from '../../broker/http/access.ts'
 import type { HttpContext } from '../../broker/http/server.ts'
+import { bodyOf, busy, paced, receive } from '../../broker/http/transfers.ts'
 import { isLoopback } from '../../broker/net/network.ts'
 import { VERSION } from '../../broker/version.ts'
 import { CLUSTER_NAME } from '../../protocol/acls.ts'
@@ -11,10 +13,13 @@ import { isFailure } from '../../protocol/failure.ts'
 import { addressText } from '../remote/addresses.ts'
 import { MECHANISM } from '../secure/client-settings.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster.ts'
-import { BODY_BYTES, BodyBudget } from './body-budget.ts'
-import { ConsoleThread } from './console-thread.ts'
+import type { RunningReplay } from './api/replays.ts'
+import { type ApiResponse, ConsoleThread } from './console-thread.ts'
 import { type Allowed, hostProblem, originProblem, type RequestSource } from './guard.ts'
 import { addSessionRoutes } from './session-routes.ts'
+
+/** The maximum size of the body of a request. */
+const BODY_BYTES = 32 * 1024 * 1024
 
 /** The files of the page by path. scripts/build.mjs puts them beside this program. */
 const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
@@ -49,7 +54,7 @@ export function serveConsole(app: FastifyInstance, context: HttpContext): boolea
   if (!isConsoleOn(context)) return false
   const { config, listenerHost, access, logger } = context
   const allowed: Allowed = { listenerHost, hosts: config.get('moldau.console.hosts') }
-  const thread = new ConsoleThread(() => optionsFor(context), logger)
+  const thread = new ConsoleThread(() => optionsFor(context), logger, config.memory.heapBytes)
   app.addHook('onClose', () => thread.close())
   for (const [path, [file, type]] of Object.entries(FILES)) {
     // Each file is read once at startup, because a rebuild may replace it while this process is running.
@@ -67,7 +72,7 @@ export function serveConsole(app: FastifyInstance, context: HttpContext): boolea
 }
 
 function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThread, allowed: Allowed): void {
-  // Bodies are passed on unparsed, because the console's thread parses them.
+  // The routes of sessions parse their bodies themselves.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body))
   app.addHook('onRequest', async (request, response) => {
@@ -77,66 +82,79 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
     return problem === null ? undefined : refuse(response, problem)
   })
   addSessionRoutes(app, context)
-  const bodies = new BodyBudget()
-  // The login is checked before the body is read, so that an unauthenticated caller cannot fill the memory. The login
-  // is checked again afterwards, because the user may have been deleted while the body arrived.
-  const onRequest = async (request: FastifyRequest, response: FastifyReply): Promise<unknown> => {
-    const caller = await context.access?.callerOf(request, response)
-    if (caller === undefined || request.socket.destroyed) return
-    const { 'content-length': length = 0, 'transfer-encoding': chunked } = request.headers
-    const release = bodies.reserve(caller.principal, chunked ? BODY_BYTES : Math.min(Number(length), BODY_BYTES))
-    if (release === null)
-      return response.code(429).send({ error: 'too many uploads are open; try again', code: 'ERR_TOO_LARGE' })
-    // Releases the reserved memory once. The socket's 'close' event triggers this too, because a response that is
-    // queued behind another response emits no 'close' of its own when the socket closes.
-    const end = (): void => {
-      if (!request.socket.listeners('close').includes(end)) return
-      request.socket.off('close', end)
-      release()
-    }
-    request.socket.on('close', end)
-    response.raw.once('close', end)
-  }
-  app.all('/api/*', { bodyLimit: BODY_BYTES, onRequest }, async (request, response) => {
-    return await passOn(request, response, thread, context)
+  app.register(async scope => addThreadRoutes(scope, context, thread))
+}
+
+function addThreadRoutes(app: FastifyInstance, context: HttpContext, thread: ConsoleThread): void {
+  const { access, bodies } = context
+  // The handler reads the body itself.
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', (_request, _payload, done) => done(null))
+  app.all('/api/*', async (request, response) => {
+    // The login is checked before the body is read, so that an unauthenticated caller cannot fill the memory. The login
+    // is checked again afterwards, because the user may have been deleted while the body arrived.
+    const first = await access?.callerOf(request, response)
+    const memory = bodyOf(request, response, bodies, first?.principal ?? null)
+    const body = await receive(request, bodies, memory, Math.min(BODY_BYTES, bodies.largestBytes))
+    memory.waitsForClient = false
+    const caller = (await access?.callerOf(request, response)) ?? null
+    const result = await passOn(request, body, caller, thread, context)
+    memory.waitsForClient = true
+    // The result of an action is sent in any case, because the caller must not repeat the action.
+    if (request.method !== 'GET') bodies.force(memory, result.body.length)
+    else if (!bodies.resize(memory, result.body.length)) throw busy()
+    return response
+      .code(result.status)
+      .headers({ ...result.headers, 'content-length': result.body.length })
+      .send(paced([Buffer.from(result.body.buffer, result.body.byteOffset, result.body.byteLength)]))
   })
 }
 
-async function securityOf(
-  request: FastifyRequest,
-  response: FastifyReply,
-  { access, security }: HttpContext
-): Promise<RequestSecurity | null> {
-  if (access === null) return null
-  const { principal, clientHost } = await access.callerOf(request, response)
-  const caller = { principal, clientHost }
+function securityOf(httpCaller: HttpCaller | null, { access, security }: HttpContext): RequestSecurity | null {
+  if (access === null || httpCaller === null) return null
+  const caller = { principal: httpCaller.principal, clientHost: httpCaller.clientHost }
   return {
     caller,
     mayDescribeCluster: access.mayDescribe(caller, 'CLUSTER', CLUSTER_NAME),
+    mayAlterCluster: access.may(caller, 'ALTER', 'CLUSTER', CLUSTER_NAME),
     properties: [...security.interBrokerProperties()],
     certificates: security.certificates()
   }
 }
 
-async function passOn(request: FastifyRequest, response: FastifyReply, thread: ConsoleThread, context: HttpContext) {
-  const contentType = request.headers['content-type']
-  const { method, url, body } = request
+/** Returns why a replay of `caller` must end, or null. */
+function replayProblem(caller: HttpCaller, { topic, into }: RunningReplay, access: Access): string | null {
+  const { principal } = caller
+  if (!caller.isValid()) return `the login of ${principal} has ended: deleted, changed or expired`
+  if (!access.may(caller, 'READ', 'TOPIC', topic))
+    return `${principal} lacks a right: this needs Read on topic ${topic}`
+  return access.may(caller, 'WRITE', 'TOPIC', into)
+    ? null
+    : `${principal} lacks a right: this needs Write on topic ${into}`
+}
+
+async function passOn(
+  { method, url, headers }: FastifyRequest,
+  body: Buffer,
+  caller: HttpCaller | null,
+  thread: ConsoleThread,
+  context: HttpContext
+): Promise<ApiResponse> {
+  const { access } = context
+  const contentType = headers['content-type']
   try {
-    const result = await thread.request({
+    const request = {
       method,
       url,
-      security: await securityOf(request, response, context),
+      security: securityOf(caller, context),
       headers: contentType === undefined ? {} : { 'content-type': contentType },
-      body: Buffer.isBuffer(body) ? body : null
-    })
-    return response
-      .code(result.status)
-      .headers(result.headers)
-      .send(Buffer.from(result.body.buffer, result.body.byteOffset, result.body.byteLength))
+      body: body.length > 0 ? body : null
+    }
+    return await thread.request(request, replay => caller && access && replayProblem(caller, replay, access))
   } catch (error) {
     if (!isFailure(error)) throw error
     const prefix = error.code === 'ERR_CONFIG' ? 'the console cannot log in to the inter-broker listener: ' : ''
-    return response.code(503).send({ error: prefix + error.message, code: error.code })
+    throw new Refusal(503, prefix + error.message, error.code)
   }
 }
 

@@ -10,7 +10,9 @@ const BODY_BYTES = 16 * 1024
 
 export function addSessionRoutes(app: FastifyInstance, { access }: HttpContext): void {
   app.get(PATH, async (request, response): Promise<Session> => {
-    return { caller: access === null ? null : await access.callerOf(request, response) }
+    if (access === null) return { caller: null }
+    const { principal, clientHost, knownBy } = await access.callerOf(request, response)
+    return { caller: { principal, clientHost, knownBy } }
   })
   if (access === null) return
   app.post(PATH, { bodyLimit: BODY_BYTES }, async (request, response) => {

@@ -20,6 +20,7 @@ import type { Cluster, RequestSecurity } from './cluster.ts'
 import { clusterRoutes } from './cluster-routes.ts'
 import { Download } from './download.ts'
 import { groupRoutes } from './group-routes.ts'
+import { hasTooManyValues, JSON_VALUES_MAX } from './json-size.ts'
 import { recordRoutes } from './record-routes.ts'
 import { replayRoutes } from './replay-routes.ts'
 import type { Route } from './route.ts'
@@ -27,7 +28,7 @@ import { securityRoutes } from './security-routes.ts'
 import { topicRoutes } from './topic-routes.ts'
 
 export interface Api {
-  respond(security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
+  respond(id: number, security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
 }
 
 const ROUTES = [...clusterRoutes, ...topicRoutes, ...recordRoutes, ...groupRoutes, ...replayRoutes, ...securityRoutes]
@@ -37,10 +38,14 @@ const REQUEST_ID = 'request-id'
 
 export async function buildApi(callers: Callers<Cluster>, version: string): Promise<Api> {
   const open = new Map<unknown, RequestSecurity | null>()
-  let lastId = 0
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES, ajv: { customOptions: { coerceTypes: 'array' } } })
   // Responses are not checked against their schemas while the broker runs. Only the tests check them.
   app.setSerializerCompiler(() => data => JSON.stringify(data))
+  const parse = app.getDefaultJsonParser('error', 'error')
+  app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (request, body: Buffer, done) => {
+    if (hasTooManyValues(body)) done(new Refusal(413, `the body has more than ${JSON_VALUES_MAX} values`))
+    else void parse(request, body.toString(), done)
+  })
   app.setErrorHandler((error: FastifyError | MoldauError, _, response) => {
     const { status, body } = failureOf(error)
     return response.code(status).send(body)
@@ -75,8 +80,8 @@ export async function buildApi(callers: Callers<Cluster>, version: string): Prom
   })
   await app.ready()
   return {
-    async respond(security, request) {
-      const id = String(++lastId)
+    async respond(number, security, request) {
+      const id = String(number)
       open.set(id, security)
       try {
         return await app.inject({ ...request, headers: { ...request.headers, [REQUEST_ID]: id } })
@@ -96,7 +101,10 @@ async function run(
   try {
     const result = await callers.use(security?.caller ?? null, cluster => {
       cluster.beginRequest(security)
-      return route.handle(request, cluster)
+      return route.handle(request, cluster, {
+        requestId: Number(request.headers[REQUEST_ID]),
+        clusters: () => callers.states
+      })
     })
     if (route.method !== 'GET') for (const each of callers.states) each.changed()
     return result

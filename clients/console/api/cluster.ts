@@ -37,6 +37,7 @@ export interface ConsoleOptions {
 export interface RequestSecurity {
   readonly caller: Caller
   readonly mayDescribeCluster: boolean
+  readonly mayAlterCluster: boolean
   /** The client properties with which this broker logs in to brokers. They contain secrets. */
   readonly properties: readonly (readonly [string, string])[]
   readonly certificates: readonly Certificate[]
@@ -92,6 +93,10 @@ export class Cluster {
 
   get mayDescribeCluster(): boolean {
     return this.#security?.mayDescribeCluster ?? true
+  }
+
+  get mayAlterCluster(): boolean {
+    return this.#security?.mayAlterCluster ?? true
   }
 
   /** The certificates of this broker. Empty if the caller may not describe the cluster. */

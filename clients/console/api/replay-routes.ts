@@ -7,15 +7,17 @@ import { createLike, whenKnown } from '../../operations/topics.ts'
 import { parseRate } from '../../records/rate.ts'
 import { parsePlace } from '../../remote/places.ts'
 import { type TopicInfo, topicsOf } from '../../remote/topics.ts'
-import { Replay, ReplayRequest } from '../contract.ts'
+import { Replay, ReplayRequest, RunningReplays } from '../contract.ts'
 import type { Cluster } from './cluster.ts'
 import { filterOf } from './filters.ts'
 import { type Replays, rangeOf } from './replays.ts'
-import { type Route, route } from './route.ts'
+import { type Route, route, type Surroundings } from './route.ts'
 
 const Identified = Type.Object({ id: Type.String() })
 /** The maximum number of running replays for each caller, on a broker with security. */
 const RUNNING_MAX = 4
+const ALL_RUNNING_MAX = 32
+const OWNER_OR_ADMINISTRATOR = 'the user who started the replay, or Alter on the cluster'
 
 export const replayRoutes: readonly Route[] = [
   route({
@@ -26,41 +28,67 @@ export const replayRoutes: readonly Route[] = [
       'Read on topic {topic} and Write on topic {into}; to create {into}, also Create on it and DescribeConfigs on {topic}',
     body: ReplayRequest,
     response: Replay,
-    handle: ({ body }, cluster) => start(body, cluster)
+    handle: ({ body }, cluster, around) => start(body, cluster, around)
+  }),
+  route({
+    method: 'GET',
+    url: '/api/replays',
+    summary: 'The replays that are running on this broker',
+    needs: "nothing for one's own replays, and Alter on the cluster for those of other users",
+    response: RunningReplays,
+    handle: async (_, cluster, around) =>
+      visibleTo(cluster, around).flatMap(({ replays, caller }) =>
+        replays
+          .allRunning()
+          .map(({ id, topic, into }) => ({ ...viewOf(replays, id), topic, into, user: caller?.principal ?? null }))
+      )
   }),
   route({
     method: 'GET',
     url: '/api/replays/:id',
     summary: 'The progress of a replay',
-    needs: 'the user and the address that started the replay',
+    needs: OWNER_OR_ADMINISTRATOR,
     params: Identified,
     response: Replay,
-    handle: async ({ params }, { replays }) => viewOf(replays, params.id)
+    handle: async ({ params }, cluster, around) => {
+      cluster.replays.renew(params.id, around.requestId)
+      return viewOf(replaysWith(params.id, cluster, around), params.id)
+    }
   }),
   route({
     method: 'DELETE',
     url: '/api/replays/:id',
     summary: 'Stop a replay',
-    needs: 'the user and the address that started the replay',
+    needs: OWNER_OR_ADMINISTRATOR,
     params: Identified,
     response: Replay,
-    handle: async ({ params }, { replays }) => {
+    handle: async ({ params }, cluster, around) => {
+      const replays = replaysWith(params.id, cluster, around)
       replays.stop(params.id)
       return viewOf(replays, params.id)
     }
   })
 ]
 
+/** The callers whose replays `cluster` may see and stop. */
+function visibleTo(cluster: Cluster, { clusters }: Surroundings): readonly Cluster[] {
+  return clusters().filter(each => cluster.mayAlterCluster || each.caller?.principal === cluster.caller?.principal)
+}
+
+function replaysWith(id: string, cluster: Cluster, around: Surroundings): Replays {
+  return (visibleTo(cluster, around).find(each => each.replays.view(id) !== null) ?? cluster).replays
+}
+
 function viewOf(replays: Replays, id: string): Replay {
   const found = replays.view(id)
   if (found !== null) return found
   throw new MoldauError(
     'ERR_UNKNOWN_NAME',
-    'this replay is not known; the broker was restarted, or another caller started it'
+    'this replay is not known; the broker was restarted, or another user started it'
   )
 }
 
-async function start(request: ReplayRequest, cluster: Cluster): Promise<Replay> {
+async function start(request: ReplayRequest, cluster: Cluster, { requestId, clusters }: Surroundings): Promise<Replay> {
   const { replays } = cluster
   const { topic: name, into, filters = [], partitions, rate, to } = request
   const matches = filterOf(filters)
@@ -87,6 +115,9 @@ async function start(request: ReplayRequest, cluster: Cluster): Promise<Replay> 
     if (cluster.caller !== null && replays.running >= RUNNING_MAX) {
       throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; stop one or let one finish`)
     }
+    if (clusters().reduce((sum, each) => sum + each.replays.running, 0) >= ALL_RUNNING_MAX) {
+      throw new MoldauError('ERR_TOO_LARGE', `${ALL_RUNNING_MAX} replays are running on this broker; let one finish`)
+    }
     const stop = new AbortController()
     const copy = new Copy(remote, ranges, {
       into,
@@ -98,7 +129,9 @@ async function start(request: ReplayRequest, cluster: Cluster): Promise<Replay> 
       compression
     })
     isHandedOver = true
-    return replays.view(replays.start(copy, parts, stop, () => remote.close())) as Replay
+    return replays.view(
+      replays.start({ requestId, topic: name, into }, copy, parts, stop, () => remote.close())
+    ) as Replay
   } finally {
     if (!isHandedOver) remote.close()
   }

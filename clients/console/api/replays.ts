@@ -5,7 +5,15 @@ import type { Copy } from '../../operations/replay-copy.ts'
 import type { Part } from '../../operations/replay-plan.ts'
 import type { Replay } from '../contract.ts'
 
+export interface RunningReplay {
+  /** The replay ends when the login of this request is not valid any more (console-thread.ts). */
+  readonly requestId: number
+  readonly topic: string
+  readonly into: string
+}
+
 interface Job {
+  about: RunningReplay
   readonly copy: Copy
   readonly parts: readonly Part[]
   readonly stop: AbortController
@@ -20,23 +28,27 @@ export class Replays {
   readonly #jobs = new Map<string, Job>()
 
   get running(): number {
-    return [...this.#jobs.values()].filter(each => each.state === 'running').length
+    return this.allRunning().length
+  }
+
+  allRunning(): (RunningReplay & { readonly id: string })[] {
+    return [...this.#jobs].flatMap(([id, { state, about }]) => (state === 'running' ? [{ ...about, id }] : []))
   }
 
   /** `release` is called when the copy has ended. */
-  start(copy: Copy, parts: readonly Part[], stop: AbortController, release: () => void): string {
+  start(about: RunningReplay, copy: Copy, parts: readonly Part[], stop: AbortController, release: () => void): string {
     const id = randomUUID()
-    const job: Job = { copy, parts, stop, state: 'running', error: null }
+    const job: Job = { about, copy, parts, stop, state: 'running', error: null }
     this.#jobs.set(id, job)
     copy
       .run()
       .then(
         () => {
-          job.state = stop.signal.aborted ? 'stopped' : 'done'
+          job.state = job.error !== null ? 'failed' : stop.signal.aborted ? 'stopped' : 'done'
         },
         (error: Error) => {
           job.state = 'failed'
-          job.error = isFailure(error) ? error.message : (error.stack ?? error.message)
+          job.error ??= isFailure(error) ? error.message : (error.stack ?? error.message)
         }
       )
       .finally(release)
@@ -47,6 +59,21 @@ export class Replays {
 
   stop(id: string): void {
     this.#jobs.get(id)?.stop.abort()
+  }
+
+  /** From now on, the replay depends on the login of this request. So a program can replace its token in time. */
+  renew(id: string, requestId: number): void {
+    const job = this.#jobs.get(id)
+    if (job !== undefined) job.about = { ...job.about, requestId }
+  }
+
+  /** Ends a replay whose user may not go on with it. */
+  revoke({ requestId }: RunningReplay, reason: string): void {
+    for (const job of this.#jobs.values()) {
+      if (job.about.requestId !== requestId || job.state !== 'running') continue
+      job.error = reason
+      job.stop.abort()
+    }
   }
 
   /** Null if the replay is not known, for example because the broker was started again. */

@@ -3,6 +3,12 @@
 import { type Static, type TObject, type TSchema, Type } from 'typebox'
 import type { Cluster } from './cluster.ts'
 
+export interface Surroundings {
+  readonly requestId: number
+  /** The states of all callers. */
+  clusters(): readonly Cluster[]
+}
+
 export interface Definition<P extends TObject, Q extends TObject, B extends TSchema, R extends TSchema> {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE'
   readonly url: string
@@ -16,7 +22,11 @@ export interface Definition<P extends TObject, Q extends TObject, B extends TSch
   readonly body?: B
   /** Null if the response is not JSON. */
   readonly response: R | null
-  handle(input: Input<P, Q, B>, cluster: Cluster): Promise<R extends TSchema ? Static<R> : unknown>
+  handle(
+    input: Input<P, Q, B>,
+    cluster: Cluster,
+    around: Surroundings
+  ): Promise<R extends TSchema ? Static<R> : unknown>
 }
 
 export interface Input<P extends TObject, Q extends TObject, B extends TSchema> {
@@ -26,7 +36,11 @@ export interface Input<P extends TObject, Q extends TObject, B extends TSchema> 
 }
 
 export interface Route extends Omit<Definition<TObject, TObject, TSchema, TSchema>, 'handle'> {
-  handle(input: { params: unknown; query: unknown; body: unknown }, cluster: Cluster): Promise<unknown>
+  handle(
+    input: { params: unknown; query: unknown; body: unknown },
+    cluster: Cluster,
+    around: Surroundings
+  ): Promise<unknown>
 }
 
 export function route<

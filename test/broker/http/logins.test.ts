@@ -115,9 +115,9 @@ test('when a token expires, both the token and the HTTP session created from it 
   const { clock, logins, afterDelay } = fixture()
   const sessions = new Sessions(clock)
   const id = sessions.begin((await logins.check({ token: 't' }, 'a')) as Login)
-  t.equal(sessions.principalOf(id), 'User:service')
+  t.equal(sessions.loginOf(id)?.principal, 'User:service')
   await clock.advance(1000)
-  t.equal(sessions.principalOf(id), null)
+  t.equal(sessions.loginOf(id), null)
   t.equal(await afterDelay(logins.check({ token: 't' }, 'a')), 'wrong')
 })
 
@@ -125,7 +125,7 @@ test('HTTP sessions expire, and their number is limited per user and in total', 
   const clock = new SimulatedClock()
   const sessions = new Sessions(clock)
   const begin = (principal: string): string => sessions.begin({ principal, isValid: () => true })
-  const alive = (ids: readonly string[]): number => ids.filter(id => sessions.principalOf(id) !== null).length
+  const alive = (ids: readonly string[]): number => ids.filter(id => sessions.loginOf(id) !== null).length
   const first = begin('User:first')
   t.equal(alive(Array.from({ length: SESSIONS_MAX }, () => begin('User:greedy'))), SESSIONS_OF_USER_MAX)
   t.equal(alive([first]), 1)

@@ -1,5 +1,6 @@
 // Tests /livez, /readyz and /metrics, and which port is used if the default port is in use. A failure of the HTTP
 // server only causes a warning.
+
 import { test } from 'tap'
 import { type Measured, Metrics } from '../../../broker/http/metrics.ts'
 import { type HttpServer, openHttp } from '../../../broker/http/server.ts'
@@ -10,6 +11,7 @@ import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'
 import type { Readiness } from '../../../broker/startup/progress.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 function logged() {
@@ -25,12 +27,20 @@ const memory = new MemoryBudget({
   maxFrameBytes: 2 ** 20
 })
 const measured = { turns, memory, connections: 7, replicas: null }
+const limits = { 'http-bodies': new MemoryLimit(), 'http-connections': new MemoryLimit() }
 const metricsText = async (of: Measured) => (await new Metrics(of).read()).join('')
 
 test('/livez returns 200 while the process runs, and /readyz returns 200 only when the broker is ready', async t => {
   const broker: { readiness: Readiness } = { readiness: 'starting' }
   const { logger } = logged()
-  const server = (await openHttp({ listener: '127.0.0.1:0', nextFree: false, broker, measured, logger })) as HttpServer
+  const server = (await openHttp({
+    listener: '127.0.0.1:0',
+    nextFree: false,
+    broker,
+    measured,
+    limits,
+    logger
+  })) as HttpServer
   t.teardown(() => server.close())
   const ask = async (path: string) => {
     const response = await fetch(`http://127.0.0.1:${server.port}${path}`)
@@ -138,16 +148,23 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
 test('if the HTTP port is in use, the broker takes the next free port, unless a port is set explicitly', async t => {
   const broker = { readiness: 'ready' as const }
   const { logger, lines } = logged()
-  const first = (await openHttp({ listener: '127.0.0.1:0', nextFree: false, broker, measured, logger })) as HttpServer
+  const first = (await openHttp({
+    listener: '127.0.0.1:0',
+    nextFree: false,
+    broker,
+    measured,
+    limits,
+    logger
+  })) as HttpServer
   t.teardown(() => first.close())
   const listener = `127.0.0.1:${first.port}`
-  const second = (await openHttp({ listener, nextFree: true, broker, measured, logger })) as HttpServer
+  const second = (await openHttp({ listener, nextFree: true, broker, measured, limits, logger })) as HttpServer
   t.teardown(() => second.close())
   t.ok(second.port > first.port)
-  t.equal(await openHttp({ listener, nextFree: false, broker, measured, logger }), null)
+  t.equal(await openHttp({ listener, nextFree: false, broker, measured, limits, logger }), null)
   t.match(lines, [{ level: 'warn', msg: 'no-http', reason: 'the port is in use' }])
   t.equal(
-    await openHttp({ listener: '256.0.0.1:0', nextFree: true, broker, measured, logger }),
+    await openHttp({ listener: '256.0.0.1:0', nextFree: true, broker, measured, limits, logger }),
     null,
     'an invalid address is a warning, not an error'
   )

@@ -38,6 +38,7 @@ const STATUSES: Readonly<Record<string, number>> = {
   'GET /api/overview': 200,
   'GET /api/topics': 200,
   'GET /api/groups': 200,
+  'GET /api/replays': 200,
   'GET /api/replays/{id}': 404,
   'DELETE /api/replays/{id}': 404
 }
