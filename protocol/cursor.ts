@@ -61,7 +61,7 @@ export class Cursor {
   readonly end: number
   position: number
   /** How many more elements may be decoded. Each element of an array, each tagged field and each 256 bytes of a text
-   *  count as one. A few bytes can stand for a large object, so the size of a message does not limit its memory. */
+   *  count as one, and so do 16 elements of one byte. A few bytes can stand for a large object, so the size of a message does not limit its memory. */
   elementsLeft: number
 
   constructor(bytes: Buffer, position = 0, elementsMax = ANY_ELEMENTS) {

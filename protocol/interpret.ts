@@ -93,7 +93,7 @@ function readValue(cursor: Cursor, field: Field, mode: Mode): unknown {
   const least = Math.max(1, leastBytes(element as Field, mode.version, mode.flexible))
   if (n > ARRAY_ELEMENTS_MAX) throw malformed(`more than ${ARRAY_ELEMENTS_MAX} elements`, cursor.position)
   if (n * least > cursor.remaining) throw malformed('more elements than fit into the bytes left', cursor.position)
-  cursor.count(n)
+  cursor.count(element?.shape.kind === 'i8' ? n >> 4 : n)
   return Array.from({ length: n }, () => readValue(cursor, element as Field, mode))
 }
 

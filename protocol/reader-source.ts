@@ -197,7 +197,7 @@ class ReaderWriter {
     this.lines.push(
       `if (n * ${least} > end - p) throw malformed('${name} has more elements than fit into the bytes left', p)`
     )
-    this.lines.push('c.count(n)')
+    this.lines.push(element.shape.kind === 'i8' ? 'c.count(n >> 4)' : 'c.count(n)')
     const count = this.#name()
     // A short array is allocated with its exact size, because V8 reserves 17 elements when an empty array grows. A long
     // array grows as its elements are read, so that a large declared length alone does not allocate memory.

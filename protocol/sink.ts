@@ -7,6 +7,8 @@ import { MoldauError } from './failure.ts'
 import { INT64_MAX } from './limits.ts'
 
 const SLAB_BYTES = 64 * 1024
+/** Above this size, a slab grows in larger steps, because each step encodes the message again. */
+const LARGE_BYTES = 1024 * 1024
 const TWO_32 = 2 ** 32
 /** A message of up to this size becomes one buffer, because copying its parts costs less than writing or joining
  *  several buffers. */
@@ -133,7 +135,7 @@ export class Sink {
   enlarge(maxBytes = Number.POSITIVE_INFINITY): boolean {
     const had = this.limit - this.#message
     const mayGrow = had < maxBytes
-    this.#slab(mayGrow ? Math.max(SLAB_BYTES, Math.min(2 * had, maxBytes)) : SLAB_BYTES)
+    this.#slab(mayGrow ? Math.max(SLAB_BYTES, Math.min((had < LARGE_BYTES ? 2 : 4) * had, maxBytes)) : SLAB_BYTES)
     return mayGrow
   }
 

@@ -63,15 +63,26 @@ export interface DescribedConfig {
 }
 
 export function describeTopic(config: BrokerConfig, own: ReadonlyMap<string, string>): DescribedConfig[] {
+  return topicDescriber(config)(own)
+}
+
+/** For a request about many topics. Each setting that topics inherit from the broker is described only once. */
+export function topicDescriber(config: BrokerConfig): (own: ReadonlyMap<string, string>) => DescribedConfig[] {
   const broker = (key: string) => config.textOf(key)
-  return shownKeys('topic', own).map(name => {
-    const value = own.get(name) ?? inheritedText(name as TopicKey, broker)
-    const inherited = synonymsIn(
-      config,
-      synonymsOf(name).map(([key]) => key)
-    )
-    return described('topic', name, value, [...ownSynonym(name, own, ConfigSource.TOPIC), ...inherited])
-  })
+  const known = new Map<string, DescribedConfig>()
+  return own =>
+    shownKeys('topic', own).map(name => {
+      const same = own.has(name) ? undefined : known.get(name)
+      if (same !== undefined) return same
+      const value = own.get(name) ?? inheritedText(name as TopicKey, broker)
+      const inherited = synonymsIn(
+        config,
+        synonymsOf(name).map(([key]) => key)
+      )
+      const result = described('topic', name, value, [...ownSynonym(name, own, ConfigSource.TOPIC), ...inherited])
+      if (!own.has(name)) known.set(name, result)
+      return result
+    })
 }
 
 /** All settings of this broker. */

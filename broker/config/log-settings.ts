@@ -49,6 +49,7 @@ export function logConfigOf(overrides: ReadonlyMap<string, string>, broker: Brok
     preallocate: value('preallocate'),
     maxMessageBytes: value('max.message.bytes'),
     maxDecompressedMessageBytes: value('max.decompressed.message.bytes'),
+    maxDecompressedBatchBytes: Number(broker('moldau.decompressed.batch.max.bytes')),
     checksCompressedBatches: broker('moldau.check.compressed.batches') !== 'false',
     deletes: policies.includes('delete'),
     compacts: policies.includes('compact'),

@@ -23,6 +23,11 @@ export const ownSettings = {
     'Whether compressed batches of clients are decompressed and checked. Without this check, the broker needs less processor time, but it accepts damaged batches that consumers cannot read.',
     { update: 'cluster-wide' }
   ),
+  'moldau.decompressed.batch.max.bytes': int(
+    104857600,
+    'The maximum size of a batch of a client after decompression. The default is at most 1/16 of the memory of the process.',
+    { min: 1048576, max: 104857600 }
+  ),
   'moldau.disk.reserve.bytes': long(
     -1,
     'Clients may not append records while the disk has fewer free bytes than this; -1: one hundredth of the disk, at most 256 MiB.',

@@ -54,6 +54,7 @@ export function withDefaultsFor(memory: ProcessMemory, given: ReadonlyMap<string
     ['moldau.memory.bytes', totalBytes / 4],
     ['moldau.tail.cache.bytes', totalBytes / 16],
     ['log.cleaner.dedupe.buffer.size', totalBytes / 16],
+    ['moldau.decompressed.batch.max.bytes', Math.max(MIB, totalBytes / 16)],
     ['moldau.transactions.memory.bytes', heapBytes / 16]
   ]
   const values = new Map(given)

@@ -150,7 +150,8 @@ export class Channel implements ControllerChannel {
       return new Map(response.topics.map(({ name, errorCode }) => [name, orExisting(errorCode)]))
     } catch (error) {
       if (!isFailure(error)) throw error
-      return new Map(names.map(name => [name, ErrorCode.LEADER_NOT_AVAILABLE]))
+      const errorCode = error.code === 'ERR_LIMIT' ? ErrorCode.POLICY_VIOLATION : ErrorCode.LEADER_NOT_AVAILABLE
+      return new Map(names.map(name => [name, errorCode]))
     }
   }
 

@@ -242,6 +242,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     return typeof shard === 'number' ? [] : (shard.group(groupId)?.history ?? [])
   }
 
+  offsetCountOf(groupId: string): number {
+    const shard = this.#shardOf(groupId, true)
+    return typeof shard === 'number' ? 0 : shard.offsetCountOf(groupId)
+  }
+
   /** The number of members of a group of any type. */
   sizeOf(groupId: string): number {
     const shard = this.#shardOf(groupId, true)

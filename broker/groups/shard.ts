@@ -183,6 +183,12 @@ export class GroupShard extends Shard<GroupChange> {
     return Promise.resolve({ errorCode: ErrorCode.NONE, response: fetchOffsets(this.#state, committed, request) })
   }
 
+  offsetCountOf(groupId: string): number {
+    let count = 0
+    for (const { size } of this.#state.offsets.get(groupId)?.values() ?? []) count += size
+    return count
+  }
+
   deleteOffsets(request: DeleteRequest): Promise<Outcome<{ errorCode: number; topics: DeletedTopic[] }>> {
     return this.write(() => decideDelete(this.#state, this.#committing(request.groupId), request))
   }

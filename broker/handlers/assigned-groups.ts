@@ -6,9 +6,12 @@ import type { AssignedGroup, GroupClass } from '../groups/assigned/group.ts'
 import type { Operation } from '../groups/assigned/groups.ts'
 import { historyResponse } from '../groups/history.ts'
 import type { GroupType } from '../groups/records.ts'
+import { ResponseEntries } from '../limits/response-entries.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Services } from './services.ts'
 
+/** A described member, with its subscription and its assignments. */
+const MEMBER_ENTRIES = 8
 const FEATURES = { consumer: 'group.version', share: 'share.version', streams: 'streams.version' } as const
 
 /** Returns a refusal if groups of this type are switched off. */
@@ -36,7 +39,7 @@ export async function describeEach<G extends AssignedGroup, T extends object>(
   kind: { readonly type: G['type']; readonly of: GroupClass<G>; readonly describe: Operation<G, T> },
   request: DescribeRequest,
   context: RequestContext,
-  services: Pick<Services, 'metadata' | 'config' | 'groups' | 'authorizer'>
+  services: Pick<Services, 'metadata' | 'config' | 'groups' | 'authorizer' | 'limits'>
 ) {
   const disabled = disabledFault(kind.type, services)
   const describe: Operation<G, T> = (group, ofGroup) => ({
@@ -50,9 +53,12 @@ export async function describeEach<G extends AssignedGroup, T extends object>(
     ...kind.describe(group, ofGroup)
   })
   // A group id that the request repeats is described only once, so that a small request cannot cause a huge response.
+  const entries = new ResponseEntries(services.limits, 'may wait')
   const groups = [...new Set(request.groupIds)].map(async groupId => ({
-    ...(disabled ?? (await services.groups.ask(kind.of, groupId, false, describe))),
+    ...(disabled ??
+      entries.take(MEMBER_ENTRIES * services.groups.sizeOf(groupId)) ??
+      (await services.groups.ask(kind.of, groupId, false, describe))),
     groupId
   }))
-  return { groups: await Promise.all(groups) }
+  return { groups: await entries.during(Promise.all(groups)) }
 }

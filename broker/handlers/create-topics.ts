@@ -2,7 +2,7 @@
 // each topic (KIP-525), version 7 its id.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
-import { describeTopic } from '../config/describe.ts'
+import { topicDescriber } from '../config/describe.ts'
 import { mutationsFor } from '../quotas/mutations.ts'
 import { forwarded } from './handler.ts'
 
@@ -12,12 +12,13 @@ export const onCreateTopics = forwarded(
     const { controller, config } = services
     const mutations = mutationsFor(createTopics, request, context, services)
     const topics = await controller.createTopics(request, mutations.admits)
+    const describeTopic = topicDescriber(config)
     return {
       throttleTimeMs: mutations.finish(),
       topics: topics.map(({ name, topicId, errorCode, errorMessage, partitionCount, replicationFactor, configs }) => {
         if (errorCode !== ErrorCode.NONE) return { name, errorCode, errorMessage }
         const made = { name, topicId, errorCode, errorMessage, numPartitions: partitionCount, replicationFactor }
-        return { ...made, configs: describeTopic(config, configs) }
+        return { ...made, configs: describeTopic(configs) }
       })
     }
   },

@@ -13,13 +13,14 @@ import {
   describeClientMetrics,
   describeClusterDefaults,
   describeGroup,
-  describeTopic
+  topicDescriber
 } from '../config/describe.ts'
+import { ResponseEntries } from '../limits/response-entries.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'config' | 'logger' | 'metadata'>
+type Needs = Pick<Services, 'nodeId' | 'config' | 'logger' | 'metadata' | 'limits'>
 
 type Resource = RequestOf<typeof describeConfigs>['resources'][number]
 
@@ -28,24 +29,46 @@ interface Refusal {
   readonly errorMessage: string
 }
 
-export const onDescribeConfigs = handler(describeConfigs, (request, _context, services: Needs) => ({
-  results: request.resources.map(resource => {
-    const { resourceType, resourceName, configurationKeys } = resource
-    const found = configsOf(resource, services)
-    if (!Array.isArray(found)) return { ...found, resourceType, resourceName, configs: [] }
-    const wanted = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)
-    const configs = found
-      .filter(each => wanted === null || wanted.has(each.name))
-      .map(each => ({
-        ...each,
-        synonyms: request.includeSynonyms ? each.synonyms : [],
-        documentation: request.includeDocumentation ? each.documentation : null
-      }))
-    return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
-  })
-}))
+const NO_SYNONYMS: DescribedConfig['synonyms'] = []
+/** A setting of a broker or a group takes longer to describe than one of a topic, and shares nothing. */
+const OTHER_ENTRIES = 4
 
-function configsOf({ resourceType, resourceName }: Resource, services: Needs): DescribedConfig[] | Refusal {
+export const onDescribeConfigs = handler(describeConfigs, (request, _context, services: Needs) => {
+  const entries = new ResponseEntries(services.limits, 'at once')
+  const describeTopic = topicDescriber(services.config)
+  const find = (resource: Resource): DescribedConfig[] | Refusal => {
+    const found = configsOf(resource, describeTopic, services)
+    if (!Array.isArray(found)) return found
+    return entries.take(found.length * (resource.resourceType === ResourceType.TOPIC ? 1 : OTHER_ENTRIES)) ?? found
+  }
+  return {
+    results: request.resources.map(resource => {
+      const { resourceType, resourceName, configurationKeys } = resource
+      const found = entries.take(0) ?? find(resource)
+      if (!Array.isArray(found)) return { ...found, resourceType, resourceName, configs: [] }
+      const wanted = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)
+      const configs = found
+        .filter(each => wanted === null || wanted.has(each.name))
+        .map(({ name, value, readOnly, configSource, isSensitive, synonyms, configType, documentation }) => ({
+          name,
+          value,
+          readOnly,
+          configSource,
+          isSensitive,
+          configType,
+          synonyms: request.includeSynonyms ? synonyms : NO_SYNONYMS,
+          documentation: request.includeDocumentation ? documentation : null
+        }))
+      return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
+    })
+  }
+})
+
+function configsOf(
+  { resourceType, resourceName }: Resource,
+  describeTopic: ReturnType<typeof topicDescriber>,
+  services: Needs
+): DescribedConfig[] | Refusal {
   const { config, metadata, nodeId } = services
   const own = metadata.image.configs(resourceType, resourceName)
   switch (resourceType) {
@@ -53,7 +76,7 @@ function configsOf({ resourceType, resourceName }: Resource, services: Needs): D
       const fault = topicNameFault(resourceName)
       if (fault !== null) return refusal(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
       return metadata.image.topicsByName.has(resourceName)
-        ? describeTopic(config, own)
+        ? describeTopic(own)
         : refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     }
     case ResourceType.BROKER:

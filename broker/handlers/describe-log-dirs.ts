@@ -14,7 +14,9 @@ type Needs = Pick<Services, 'partitions' | 'catalog' | 'metadata' | 'config'>
 export const onDescribeLogDirs = handler(describeLogDirs, async (request, _context, services: Needs) => {
   const wanted = request.topics && new Map<string, Set<number>>()
   for (const { topic, partitions } of request.topics ?? []) {
-    wanted?.set(topic, new Set([...(wanted.get(topic) ?? []), ...partitions]))
+    const indexes = wanted?.get(topic) ?? new Set()
+    for (const index of partitions) indexes.add(index)
+    wanted?.set(topic, indexes)
   }
   const { catalog, config } = services
   const volumes = await Promise.all(catalog.members.map(each => (each.isOffline ? null : each.volume())))

@@ -3,24 +3,28 @@
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { describeProducers } from '../../protocol/messages/describe-producers.ts'
 import { topicNameFault } from '../../replication/controller/topic-names.ts'
+import { ResponseEntries } from '../limits/response-entries.ts'
 import { localReplica } from '../partitions/local-replica.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'metadata' | 'partitions'>
+type Needs = Pick<Services, 'metadata' | 'partitions' | 'limits'>
 
-export const onDescribeProducers = handler(describeProducers, (request, _context, services: Needs) => ({
-  topics: request.topics.map(({ name, partitionIndexes }) => ({
-    name,
-    partitions: partitionIndexes.map(partitionIndex => ({
-      partitionIndex,
-      ...describe(name, partitionIndex, services)
+export const onDescribeProducers = handler(describeProducers, (request, _context, services: Needs) => {
+  const entries = new ResponseEntries(services.limits, 'at once')
+  return {
+    topics: request.topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map(partitionIndex => ({
+        partitionIndex,
+        ...describe(name, partitionIndex, entries, services)
+      }))
     }))
-  }))
-}))
+  }
+})
 
-function describe(topic: string, index: number, services: Needs) {
+function describe(topic: string, index: number, entries: ResponseEntries, services: Needs) {
   if (topicNameFault(topic) !== null) {
     return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage: topicNameFault(topic) }
   }
@@ -28,7 +32,10 @@ function describe(topic: string, index: number, services: Needs) {
   if (located.partition === null) {
     return { errorCode: located.errorCode, errorMessage: errorMessage(located.errorCode) }
   }
-  const activeProducers = [...located.partition.log.state.producers.all()].map(each => ({
+  const { producers } = located.partition.log.state
+  const noRoom = entries.take(producers.size)
+  if (noRoom !== null) return noRoom
+  const activeProducers = Array.from(producers.all(), each => ({
     producerId: each.producerId,
     producerEpoch: each.producerEpoch,
     lastSequence: each.batches.at(-1)?.lastSequence ?? -1,

@@ -59,7 +59,7 @@ export class Dispatch {
     }
     const [lowest, highest] = found.api.versions
     if (header.apiVersion < lowest || header.apiVersion > highest) return this.#refuseVersion(found.api, header)
-    const body = bodyOf(frame, header, limits)
+    const body = bodyOf(found.api, frame, header, limits)
     const elementsMax = body.elementsLeft
     let request: RequestOf<Api>
     try {
@@ -69,7 +69,7 @@ export class Dispatch {
     }
     const elements = elementsMax - body.elementsLeft
     const answer = this.#answer(found, header, request, frame, connection, listener, meteredSinceMs)
-    if (elements <= UNCOUNTED_ELEMENTS) return answer
+    if (elements <= UNCOUNTED_ELEMENTS || listener === 'controller') return answer
     return whileWaiting(answer, () => waitingRequests.add(connection, elements))
   }
 

@@ -81,7 +81,7 @@ function headerOf(frame: Buffer): RequestHeader | null {
 
 function requestIn(api: Api, header: RequestHeader, frame: Buffer, { limits }: Services): RequestOf<Api> | null {
   try {
-    return readRequest(api, header.apiVersion, bodyOf(frame, header, limits))
+    return readRequest(api, header.apiVersion, bodyOf(api, frame, header, limits))
   } catch (error) {
     if (isFailure(error)) return null
     throw error

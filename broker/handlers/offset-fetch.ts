@@ -6,11 +6,12 @@ import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
 import { type FetchedTopic, noOffset } from '../groups/offsets.ts'
+import { ResponseEntries } from '../limits/response-entries.ts'
 import { handler } from './handler.ts'
 import type { Services } from './services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'metadata' | 'groups'>
+type Needs = Pick<Services, 'metadata' | 'groups' | 'limits'>
 
 type AskedGroup = Pick<RequestOf<typeof offsetFetch>['groups'][number], 'groupId' | 'topics'>
 type AskedTopic = NonNullable<AskedGroup['topics']>[number]
@@ -27,13 +28,18 @@ export const TOPIC_IDS_SINCE = 10
 
 export const onOffsetFetch = handler(offsetFetch, async (request, { apiVersion }, services: Needs) => {
   const { requireStable } = request
-  if (apiVersion >= SEVERAL_GROUPS_SINCE) {
-    const groups = request.groups.map(asked => fetchGroup(asked, requireStable, apiVersion, services))
-    return { groups: await Promise.all(groups) }
+  const entries = new ResponseEntries(services.limits, 'may wait')
+  const fetch = (asked: AskedGroup): Promise<FetchedGroup> => {
+    const { groupId, topics } = asked
+    const noRoom = topics === null ? (entries.take(0) ?? entries.take(services.groups.offsetCountOf(groupId))) : null
+    if (noRoom !== null) return Promise.resolve({ groupId, errorCode: noRoom.errorCode, topics: [] })
+    return fetchGroup(asked, requireStable, apiVersion, services)
   }
+  if (apiVersion >= SEVERAL_GROUPS_SINCE)
+    return { groups: await entries.during(Promise.all(request.groups.map(fetch))) }
   const topics = request.topics?.map(topic => ({ ...topic, topicId: ZERO_UUID })) ?? null
   const asked = { groupId: request.groupId, topics }
-  const fetched = await fetchGroup(asked, requireStable, apiVersion, services)
+  const fetched = await entries.during(fetch(asked))
   if (apiVersion >= CODE_OF_THE_WHOLE_SINCE || fetched.errorCode === ErrorCode.NONE) return fetched
   return { topics: (topics ?? []).map(topic => withCode(topic, fetched.errorCode)) }
 })

@@ -2,6 +2,7 @@
 import { Cursor } from '../../protocol/cursor.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { encodeResponse, type RequestHeader } from '../../protocol/frame.ts'
+import { ARRAY_ELEMENTS_MAX } from '../../protocol/limits.ts'
 import { NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import { type Api, isPresent } from '../../protocol/schema.ts'
 import { ELEMENT_BYTES, type Limits } from '../limits/limits.ts'
@@ -9,13 +10,28 @@ import { errorCodeOf } from '../net/error-code.ts'
 import { type Answer, DeferredRequest } from '../net/slot.ts'
 import { isLater, Later } from '../runtime/later.ts'
 
-export function elementsMaxOf(limits: Limits): number {
-  return Math.floor(limits.request.maxBytes / ELEMENT_BYTES)
+/** These requests may name all partitions of a broker or of a group, and take little time for each. */
+const OF_ALL_PARTITIONS = new Set([
+  ...['Fetch', 'Metadata', 'ListOffsets', 'OffsetForLeaderEpoch', 'OffsetCommit', 'OffsetFetch', 'DescribeLogDirs'],
+  ...['ElectLeaders', 'ListPartitionReassignments', 'DescribeProducers', 'WriteTxnMarkers', 'ConsumerGroupHeartbeat']
+])
+/** The limit for all other requests, however much memory there is. It keeps the time short in which one request stops
+ *  all others. */
+const SLOW_ELEMENTS_MAX = 40_000
+/** The filters of ListGroups are applied to each partition of a coordinator. */
+const FILTERS_MAX = 1000
+
+function elementsMaxOf(api: Api, limits: Limits): number {
+  // Only nodes send these, and the controller must hear about every partition.
+  if (!api.listeners.includes('broker')) return ARRAY_ELEMENTS_MAX * 16
+  const fitting = Math.floor(limits.request.maxBytes / ELEMENT_BYTES)
+  if (OF_ALL_PARTITIONS.has(api.name)) return fitting
+  return Math.min(fitting, api.name === 'ListGroups' ? FILTERS_MAX : SLOW_ELEMENTS_MAX)
 }
 
 /** A cursor at the body of a request, with the limit on elements. */
-export function bodyOf(frame: Buffer, header: RequestHeader, limits: Limits): Cursor {
-  return new Cursor(frame, header.position, elementsMaxOf(limits))
+export function bodyOf(api: Api, frame: Buffer, header: RequestHeader, limits: Limits): Cursor {
+  return new Cursor(frame, header.position, elementsMaxOf(api, limits))
 }
 
 /** Called if a request cannot be decoded. If it has too many elements, and its response has an error code for the whole
@@ -23,7 +39,7 @@ export function bodyOf(frame: Buffer, header: RequestHeader, limits: Limits): Cu
 export function refuseUndecoded(api: Api, header: RequestHeader, error: unknown, limits: Limits): Buffer[] {
   if (!isFailure(error, 'ERR_LIMIT')) throw error
   const errorMessage = limits.request.reached(
-    `a ${api.name} request has more than ${elementsMaxOf(limits)} elements: send smaller requests, ${NEEDS_MORE_MEMORY}`
+    `a ${api.name} request has more than ${elementsMaxOf(api, limits)} elements: send smaller requests (docs/limits.md)`
   )
   const { errorCode } = api.response.fields
   if (errorCode === undefined || !isPresent(errorCode, header.apiVersion)) {
@@ -36,24 +52,9 @@ export function encodeWithinLimit(api: Api, header: RequestHeader, body: object,
   try {
     return encodeResponse(api, header.apiVersion, header.correlationId, body, limits.response.maxBytes)
   } catch (error) {
-    throw isFailure(error, 'ERR_LIMIT') ? responseTooLarge(api, limits) : error
-  }
-}
-
-function responseTooLarge(api: Api, limits: Limits): MoldauError {
-  const reason = `a ${api.name} response would be too large: ask for less in one request, ${NEEDS_MORE_MEMORY}`
-  return new MoldauError('ERR_LIMIT', limits.response.reached(reason))
-}
-
-/** For a handler whose response can be much larger than its request. The handler calls the returned function with the
- *  number of entries that it has added to the response. The function throws ERR_LIMIT if there are too many. */
-export function entryCounter(api: Api, limits: Limits): (entries: number) => void {
-  // An entry of a response has no part in the request, and is quicker to build than an element is to handle.
-  let left = 4 * elementsMaxOf(limits)
-  return entries => {
-    const wasWithin = left >= 0
-    left -= entries
-    if (left < 0) throw wasWithin ? responseTooLarge(api, limits) : new MoldauError('ERR_LIMIT', 'too many entries')
+    if (!isFailure(error, 'ERR_LIMIT')) throw error
+    const reason = `a ${api.name} response would be too large: ask for less in one request, ${NEEDS_MORE_MEMORY}`
+    throw new MoldauError('ERR_LIMIT', limits.response.reached(reason))
   }
 }
 

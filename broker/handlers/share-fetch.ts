@@ -42,6 +42,8 @@ async function answer(
     sessions.close(session)
     return refused(ErrorCode.INVALID_REQUEST, `a session can have at most ${UNKNOWN_PARTITIONS_MAX} unknown partitions`)
   }
+  const tooLarge = sessions.resize(session)
+  if (tooLarge !== null) return await pause(request.maxWaitMs, context, services).then(() => tooLarge)
   const locate = locator(member, services, topicRefusal)
   const pending = acknowledgeAll(request, session, locate, services)
   const wantsRecords = request.maxRecords > 0 && request.maxBytes > 0 && session.targets.size > 0

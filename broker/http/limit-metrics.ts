@@ -1,9 +1,15 @@
 // Metrics of the limits on what clients can make the broker remember or build.
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
-import type { Limits } from '../limits/limits.ts'
+import { usageOf } from '../../replication/controller/metadata-memory.ts'
+import type { Services } from '../handlers/services.ts'
 import { headOf, type MetricType } from './exposition.ts'
 
-export function limitLines(limits: Limits): string[] {
+export type LimitSources = Pick<Services, 'limits' | 'nodeId' | 'metadata' | 'transactions'>
+
+export function limitLines({ limits, nodeId, metadata, transactions }: LimitSources): string[] {
+  // The owners of these two count for themselves.
+  limits.metadata.usedBytes = usageOf(metadata.image).bytesOn(nodeId)
+  limits.transactions.usedBytes = transactions.counts.bytes
   const lines = (name: string, type: MetricType, help: string, value: (limit: MemoryLimit) => number): string[] => [
     ...headOf(name, type, help),
     ...Object.entries(limits).map(([label, limit]) => `${name}{limit="${label}"} ${value(limit)}`)

@@ -2,7 +2,6 @@
 // since ten thousand partitions have more than a hundred thousand lines.
 
 import { performance } from 'node:perf_hooks'
-import type { Limits } from '../limits/limits.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { type LoopTurns, TURN_BUCKETS_MS } from '../runtime/loop-turns.ts'
@@ -10,7 +9,7 @@ import type { Measures } from '../runtime/measures.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { counter, gauge, headOf, histogramLines, metricOf } from './exposition.ts'
 import { GroupMetrics, type GroupSources, groupPieces } from './group-metrics.ts'
-import { limitLines } from './limit-metrics.ts'
+import { type LimitSources, limitLines } from './limit-metrics.ts'
 import type { Logins } from './logins.ts'
 import { PartitionMetrics } from './partition-metrics.ts'
 import { type QuorumSources, quorumLines } from './quorum-metrics.ts'
@@ -31,10 +30,11 @@ export interface Measured {
   readonly replicas:
     | (Figured &
         QuorumSources &
+        LimitSources &
         GroupSources &
         ShareSources &
         TransactionSources &
-        SecuritySources & { readonly measures: Measures; readonly limits: Limits })
+        SecuritySources & { readonly measures: Measures })
     | null
 }
 
@@ -83,7 +83,7 @@ export class Metrics {
       const found = new Replicas(replicas)
       for (const _ of found.read()) yield ''
       yield textOf([...diskLines(replicas), ...replicaLines(replicas, found), ...clusterLines(replicas, found)])
-      yield textOf([...quorumLines(replicas), ...limitLines(replicas.limits)])
+      yield textOf([...quorumLines(replicas), ...limitLines(replicas)])
       yield* this.#requests.pieces(measures, systemClock.monotonicMs())
       yield* topicPieces(measures)
       yield* this.#partitions.pieces(found)

@@ -24,6 +24,7 @@ function maxBytesOf(heap: number, total: number) {
     request: Math.max(Math.min(heap / 6, QUICK_ELEMENTS * ELEMENT_BYTES), heap / 24),
     'waiting-requests': heap / 6,
     response: Math.min(heap / 4, 128 * MIB),
+    'response-entries': Math.min(heap / 6, 384 * MIB),
     metadata: heap / 4,
     groups: heap / 6,
     producers: heap / 12,

@@ -62,6 +62,8 @@ export interface RegistrationOptions {
   readonly nameRules: () => Promise<number>
   /** The recent client load on this broker. The controller uses the load to place new leaders. */
   readonly load: () => number
+  /** The controller gives this broker no more metadata and replicas than fit into this memory. Absent: no limit. */
+  readonly metadataBytesMax?: number
   /** The ids of this broker's log directories. They are read again for each request. */
   readonly directories: Readonly<Record<'registered' | 'offline' | 'cordoned', Uuid[]>>
   /** Full disks and unreadable replicas of this broker. The controller moves the leaderships of the affected partitions
@@ -275,6 +277,7 @@ export class Registration {
     const { fullLogDirs, unreadableReplicas } = sickness()
     const state = {
       load: this.#o.load(),
+      metadataBytesMax: this.#o.metadataBytesMax ?? 0,
       wantFence: false,
       wantShutDown,
       offlineLogDirs: directories.offline,

@@ -2,6 +2,7 @@
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { ControllerChannel } from '../controller/controller-channel.ts'
+import type { Limits } from '../limits/limits.ts'
 import type { Network } from '../net/network.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -17,6 +18,7 @@ export interface ShareParts {
   /** The monotonic time of `dataClock`, without the pauses of this process. */
   readonly awakeMs: () => number
   readonly logger: Logger
+  readonly limits: Limits
   readonly network: Network
   readonly metadata: MetadataCache
   readonly partitions: Partitions

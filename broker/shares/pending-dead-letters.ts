@@ -106,6 +106,7 @@ export class PendingDeadLetters {
     const { errorCode, startOffset } = await this.#parts.persister.summary(key)
     if (errorCode !== ErrorCode.NONE || !partition.isLeader) return false
     if (startOffset < 0 || startOffset >= partition.logEndOffset) return true
-    return (await this.#shares.open(groupId, partition).stored.verify()) === DONE
+    const share = this.#shares.open(groupId, partition)
+    return !('errorCode' in share) && (await share.stored.verify()) === DONE
   }
 }

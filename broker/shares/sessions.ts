@@ -1,6 +1,7 @@
 // Share sessions (KIP-932): the partitions that a member fetches from this broker, and the order of the member's
 // requests. A session ends when the connection that opened it is closed.
 import { ErrorCode } from '../../protocol/errors.ts'
+import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { type Outcome, refused } from '../../replication/controller/decision.ts'
 import type { Waiting } from '../runtime/waiters.ts'
@@ -9,6 +10,8 @@ import type { SharePartition } from './share-partition.ts'
 export const OPENING_EPOCH = 0
 export const CLOSING_EPOCH = -1
 const EPOCH_MAX = 2 ** 31 - 1
+const SESSION_BYTES = 800
+const TARGET_BYTES = 250
 
 export interface Member {
   readonly groupId: string
@@ -37,6 +40,8 @@ export interface Session extends Member {
   readonly signal: AbortSignal
   nextEpoch: number
   isOpen: boolean
+  /** The memory that is counted for this session. */
+  bytes: number
   /** The monotonic time at which the latest fetch has ended. */
   fetchedMs: number
   /** The fetch that is in progress. */
@@ -57,9 +62,11 @@ export class ShareSessions {
   readonly #sessions = new Map<string, Session>()
   readonly #byConnection = new WeakMap<AbortSignal, Set<Session>>()
   readonly #limit: () => number
+  readonly #memory: MemoryLimit
   readonly #onClose: (member: Member) => void
 
-  constructor(limit: () => number, onClose: (member: Member) => void) {
+  constructor(limit: () => number, memory: MemoryLimit, onClose: (member: Member) => void) {
+    this.#memory = memory
     this.#limit = limit
     this.#onClose = onClose
   }
@@ -83,6 +90,7 @@ export class ShareSessions {
       signal,
       nextEpoch: 1,
       isOpen: true,
+      bytes: 0,
       fetchedMs: 0,
       fetch: null
     }
@@ -105,6 +113,22 @@ export class ShareSessions {
     return session
   }
 
+  /** Called after the partitions of a session may have changed. If there is no memory for them, closes the session and
+   *  returns the error. */
+  resize(session: Session): Outcome | null {
+    const { groupId, memberId, targets } = session
+    const growth = SESSION_BYTES + 4 * (groupId.length + memberId.length) + TARGET_BYTES * targets.size - session.bytes
+    if (!this.#memory.fits(growth)) {
+      this.refused++
+      this.close(session)
+      const reason = `share sessions have too many partitions: use fewer consumers, ${NEEDS_MORE_MEMORY}`
+      return refused(ErrorCode.SHARE_SESSION_LIMIT_REACHED, this.#memory.reached(reason))
+    }
+    session.bytes += growth
+    this.#memory.usedBytes += growth
+    return null
+  }
+
   close(session: Session): void {
     this.#remove(session)
     this.#onClose(session)
@@ -116,6 +140,8 @@ export class ShareSessions {
 
   #remove(session: Session): void {
     session.isOpen = false
+    this.#memory.usedBytes -= session.bytes
+    session.bytes = 0
     session.fetch?.endWait()
     this.#sessions.delete(memberKey(session))
     this.#sessionsOf(session.signal).delete(session)

@@ -18,6 +18,7 @@ export function setUpShares(parts: ShareParts): Shares {
   const pendingDeadLetters = new PendingDeadLetters(parts, partitions)
   const sessions = new ShareSessions(
     () => parts.config.get('group.share.max.share.sessions'),
+    parts.limits['share-sessions'],
     ({ groupId, memberId }) => partitions.release(groupId, memberId)
   )
   parts.metadata.onChange(() => {

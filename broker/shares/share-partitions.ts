@@ -2,7 +2,8 @@
 // pending-dead-letters.ts. It is removed when its leader epoch ends, when its stored state is reset or deleted, or when
 // it is idle.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { DONE } from '../../replication/controller/decision.ts'
+import { NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
+import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
@@ -15,6 +16,12 @@ import { describeWindow } from './window/view.ts'
 
 const CHECK_INTERVAL_MS = 60_000
 const IDLE_CHECKS_MAX = 10
+const SHARE_PARTITION_BYTES = 4000
+const RANGE_BYTES = 150
+/** New share partitions may use this fraction of the memory limit. The rest is kept for the states of records. */
+const SHARE_OF_NEW = 0.75
+/** If the limit is exceeded, a share partition above this size is loaded again, without its locks and delays. */
+const LARGE_BYTES = 8 * SHARE_PARTITION_BYTES
 
 export type Description = Partial<ReturnType<typeof describeWindow> & { errorCode: number; countedSinceMs: number }>
 
@@ -23,6 +30,8 @@ export class SharePartitions {
   readonly archived: Archived = { exhausted: 0, deleted: 0 }
   readonly #parts: ShareParts
   readonly #groups = new Map<string, Map<Partition, SharePartition>>()
+  /** The memory of each share partition when it was last used. */
+  readonly #bytesOf = new Map<SharePartition, number>()
   readonly #deadLetterTopics: DeadLetterTopics
   readonly #quiet: QuietPeriods
   #timer: Timer | null = null
@@ -46,14 +55,26 @@ export class SharePartitions {
    * Returns the share partition, and creates it if necessary. This broker must lead the partition. The state of a new
    * share partition is loaded by the first call of `stored.verify`.
    */
-  open(groupId: string, partition: Partition): SharePartition {
+  open(groupId: string, partition: Partition): SharePartition | Outcome {
+    const limit = this.#parts.limits['share-partitions']
     const known = this.#groups.get(groupId)?.get(partition)
-    if (known?.isCurrent) {
+    if (known?.isCurrent && this.#measure(groupId, known) > LARGE_BYTES && !limit.fits(1)) {
+      limit.reached('a share partition with many locked or delayed records is loaded again, and its locks end')
+    } else if (known?.isCurrent) {
       known.idleChecks = 0
       return known
     }
     known?.stored.close(NOT_LEADER)
-    return this.#create(groupId, partition)
+    if (known || limit.fits(SHARE_PARTITION_BYTES, SHARE_OF_NEW)) return this.#create(groupId, partition)
+    const reason = `share groups read too many partitions on this broker: use fewer groups, ${NEEDS_MORE_MEMORY}`
+    return refused(ErrorCode.POLICY_VIOLATION, limit.reached(reason))
+  }
+
+  #measure(groupId: string, share: SharePartition): number {
+    const bytes = SHARE_PARTITION_BYTES + 2 * groupId.length + RANGE_BYTES * (share.stored.window?.ranges.length ?? 0)
+    this.#parts.limits['share-partitions'].usedBytes += bytes - (this.#bytesOf.get(share) ?? 0)
+    this.#bytesOf.set(share, bytes)
+    return bytes
   }
 
   /** Releases a member's locks in all partitions, including partitions that were removed from the member's session. */
@@ -69,6 +90,7 @@ export class SharePartitions {
     if (errorCode !== ErrorCode.NONE || startOffset < 0) return { errorCode }
     if (!partition.isLeader) return NOT_LEADER
     const share = this.open(groupId, partition)
+    if ('errorCode' in share) return share
     const outcome = await share.stored.verify()
     if (outcome === OUTDATED) return await this.describe(groupId, partition)
     const { window } = share.stored
@@ -89,7 +111,7 @@ export class SharePartitions {
       if (!this.#quiet.mayLog(`${event} ${groupId}`)) return
       this.#parts.logger.warn({ groupId, ...partition.topicPartition, ...details }, event)
     }
-    const share = new SharePartition({
+    const share: SharePartition = new SharePartition({
       parts: this.#parts,
       groupId,
       partition,
@@ -98,11 +120,14 @@ export class SharePartitions {
       logger: { warn },
       archived: this.archived,
       onClose: () => {
+        this.#parts.limits['share-partitions'].usedBytes -= this.#bytesOf.get(share) ?? 0
+        this.#bytesOf.delete(share)
         group.delete(partition)
         if (group.size === 0) this.#groups.delete(groupId)
       }
     })
     this.#groups.set(groupId, group.set(partition, share))
+    this.#measure(groupId, share)
     if (this.#isClosed) share.stored.close(NOT_LEADER)
     else this.#scheduleCheck()
     return share
@@ -122,7 +147,8 @@ export class SharePartitions {
   #scheduleCheck(): void {
     this.#timer ??= this.#parts.dataClock.after(CHECK_INTERVAL_MS, () => {
       this.#timer = null
-      for (const each of this.all()) check(each)
+      const hasRoom = this.#parts.limits['share-partitions'].fits(SHARE_PARTITION_BYTES, SHARE_OF_NEW)
+      for (const each of this.all()) check(each, hasRoom ? IDLE_CHECKS_MAX : 1)
       if (this.#groups.size > 0) this.#scheduleCheck()
     })
   }
@@ -133,9 +159,9 @@ export class SharePartitions {
  * stored state. The comparison is needed because the group coordinator does not tell partition leaders when offsets are
  * reset or deleted.
  */
-function check(share: SharePartition): void {
+function check(share: SharePartition, idleChecksMax: number): void {
   const { acquired = 0, changing = 0, archiving = 0 } = share.stored.window?.summary ?? {}
   const isInUse = share.fetches.size + acquired + changing + archiving > 0
-  if (++share.idleChecks > IDLE_CHECKS_MAX && !isInUse) share.stored.close(NOT_LEADER)
+  if (++share.idleChecks > idleChecksMax && !isInUse) share.stored.close(NOT_LEADER)
   else void share.stored.verify()
 }

@@ -156,7 +156,7 @@ function coordinatorsOf(
 }
 
 function registrationOf(
-  { config, clock, logger, files, network }: AssemblyOptions,
+  { config, clock, logger, files, network, limits }: AssemblyOptions,
   {
     catalog,
     partitions,
@@ -184,6 +184,7 @@ function registrationOf(
         files,
         catalog.online.map(each => each.directory)
       ),
+    metadataBytesMax: limits.metadata.maxBytes,
     load: recentLoad(measures, clock),
     directories: partitions.directories,
     sickness: () => sicknessOf(catalog, metadata),

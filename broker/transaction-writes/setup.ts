@@ -5,6 +5,7 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { linkTo } from '../controller/links.ts'
 import type { ProducerIds } from '../controller/producer-ids.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
+import type { Limits } from '../limits/limits.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -31,6 +32,7 @@ export interface TransactionOptions
   /** The clock for the timestamps of records and the timeouts of transactions. */
   readonly dataClock: Clock
   readonly logger: Logger
+  readonly limits: Limits
   readonly network: Network
   readonly groups: GroupCoordinator
   readonly producerIds: ProducerIds
@@ -81,7 +83,7 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
     snapshots: o.snapshots,
     nextProducerId: () => o.producerIds.next(),
     writeMarkers: (marker, targets) => sender.send(marker, targets),
-    onRefused: (id, reason) => transactionRefusals.tell(id, reason)
+    onRefused: (id, reason) => transactionRefusals.tell(id, o.limits.transactions.reached(reason))
   })
   const requests = new CoordinatorRequests({
     config,

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Broker, startBroker } from '../../broker/broker.ts'
 import { loadConfig } from '../../broker/config/config.ts'
+import type { MemoryFacts } from '../../broker/config/process-memory.ts'
 import type { Services } from '../../broker/handlers/services.ts'
 import { createLogger } from '../../broker/runtime/logger.ts'
 import type { Agenda } from './agenda.ts'
@@ -14,6 +15,15 @@ import { DATA_DIRECTORY, hostOf, type Layout, type NodePlan, placeOf } from './l
 import type { SimNetwork } from './sim-network.ts'
 import { SimProcess } from './sim-process.ts'
 import type { Trace } from './trace.ts'
+
+/** A run must not depend on the memory of the machine on which it is simulated. */
+const MEMORY: MemoryFacts = {
+  machineBytes: 2 ** 34,
+  controlGroupBytes: 0,
+  heapSizeLimit: 2 ** 33,
+  nodeOptions: '',
+  cores: 1
+}
 
 /** `failed` means that the broker has ended by itself. The reason is in `failure`. */
 export type NodeStatus = 'down' | 'starting' | 'up' | 'paused' | 'stopping' | 'failed'
@@ -127,7 +137,7 @@ export class SimNode {
       const set = Object.entries({ ...placeOf(layout, this.plan), ...settings }).map(
         ([key, value]) => `${key}=${value}`
       )
-      const { config } = loadConfig({ set })
+      const { config } = loadConfig({ set }, MEMORY)
       const logger = createLogger({ level: 'debug', to: { write: line => this.#tell(this.id, line) } })
       const disk = await this.disk.attach(process)
       const parts = { clock: process.clock, random: process.random, network: network.attach(this.host, process) }

@@ -25,7 +25,9 @@ export const brokerHeartbeat = api({
     /** Replicas whose log cannot be read from the disk. */
     unreadableReplicas: array({ topicId: uuid, partitions: array(i32) }).tag(1001, 0),
     /** The broker's recent client traffic, in bytes per second (broker/runtime/load.ts). */
-    load: i64.tag(1002, 0)
+    load: i64.tag(1002, 0),
+    /** The memory that the broker has for the metadata and its replicas (broker/limits/limits.ts). */
+    metadataBytesMax: i64.tag(1003, 0)
   },
   response: {
     throttleTimeMs: i32,

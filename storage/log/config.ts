@@ -16,6 +16,8 @@ export interface LogConfig {
   readonly maxDecompressedMessageBytes: number
   /** moldau.check.compressed.batches: whether compressed batches of clients are decompressed and checked. */
   readonly checksCompressedBatches: boolean
+  /** moldau.decompressed.batch.max.bytes. Absent: MAX_DECOMPRESSED_BYTES. */
+  readonly maxDecompressedBatchBytes?: number
   /** cleanup.policy can contain `delete`, `compact`, or both. If it is empty, records are kept forever (KIP-1161). */
   readonly deletes: boolean
   readonly compacts: boolean

@@ -72,12 +72,13 @@ export function checkRecords(
   nowMs: TimestampMs,
   quickBytes: number
 ): Checked | Refusal | 'long-work' {
+  const limitBytes = config.maxDecompressedBatchBytes ?? MAX_DECOMPRESSED_BYTES
   try {
     const count = recordCount(batch, 0)
     const codec = compressionOf(batch, 0)
     const target = targetCodec(batch, config)
     if (target !== codec && target !== 'none' && batch.length * COMPRESSION_COST > quickBytes) return 'long-work'
-    const maxBytes = Math.min(quickBytes, MAX_DECOMPRESSED_BYTES)
+    const maxBytes = Math.min(quickBytes, limitBytes)
     const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes })
     const summary = cursor
       ? summarizeRecords(cursor.payload, 0, count)
@@ -90,7 +91,7 @@ export function checkRecords(
   } catch (error) {
     if (!isBadBatch(error)) throw error
     const isTooLarge = isFailure(error, 'ERR_TOO_LARGE')
-    if (isTooLarge && quickBytes < MAX_DECOMPRESSED_BYTES) return 'long-work'
+    if (isTooLarge && quickBytes < limitBytes) return 'long-work'
     const code = isTooLarge ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD
     return refuse(code, (error as MoldauError).message)
   }

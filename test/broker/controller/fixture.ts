@@ -221,6 +221,7 @@ export function signOfLife(
     offlineLogDirs: [],
     cordonedLogDirs: null,
     load: 0,
+    metadataBytesMax: 0,
     fullLogDirs: [],
     unreadableReplicas: []
   }

@@ -12,6 +12,7 @@ import { Measures } from '../../../broker/runtime/measures.ts'
 import type { Readiness } from '../../../broker/startup/progress.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
+import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 function logged() {
@@ -112,7 +113,10 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
   const replicas = {
     nodeId: 1,
     metadata: {
-      image: { topicsById: new Map([['x', topic]]), topicsByName: new Map([['orders', topic]]), brokers: new Map() }
+      image: Object.assign(new MetadataImage(), {
+        topicsById: new Map([['x', topic]]),
+        topicsByName: new Map([['orders', topic]])
+      })
     },
     partitions: {
       isOffline: (_topic: unknown, index: number): boolean => index >= 3,

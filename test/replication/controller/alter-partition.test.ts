@@ -118,6 +118,7 @@ test('a replica in a failed log directory never leads, and a replica on a new di
           offlineLogDirs,
           cordonedLogDirs: null,
           load: 0,
+          metadataBytesMax: 0,
           fullLogDirs: [],
           unreadableReplicas: []
         },
@@ -191,6 +192,7 @@ test("a new controller allows a broker to shut down only after determining the b
     offlineLogDirs: [],
     cordonedLogDirs: null,
     load: 0,
+    metadataBytesMax: 0,
     fullLogDirs: [],
     unreadableReplicas: []
   }

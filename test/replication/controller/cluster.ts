@@ -147,6 +147,7 @@ export function heartbeat(
     offlineLogDirs: [],
     cordonedLogDirs: o.cordoned ?? null,
     load: 0,
+    metadataBytesMax: 0,
     fullLogDirs: o.isFull ? [directoryOf(brokerId)] : [],
     unreadableReplicas: (o.unreadable ?? []).map(topicId => ({ topicId, partitions: [0] }))
   }
