@@ -1,5 +1,5 @@
 // The programs that the interop tests build once and keep outside of the repository: test suites of clients in C, and
-// the released version of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
+// the releases of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
 // interop -- --build` builds what is missing, which takes some minutes.
 import { existsSync, mkdirSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -13,10 +13,11 @@ export const librdkafkaTests = join(cache, 'rdk/node_modules/@confluentinc/kafka
 
 export const nodeRdkafkaFolder = join(cache, 'nrd/node_modules/node-rdkafka')
 
-/** The commit of the released version. The upgrade suite starts with it. */
-export const RELEASED = '3411a9e'
-const releasedFolder = join(cache, `moldau-${RELEASED}`)
-export const releasedProgram = join(releasedFolder, 'build/bin/moldau.cjs')
+/** The commit of each release. The upgrade suites start with them. */
+export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c' } as const
+export type Release = keyof typeof RELEASES
+const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
+export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 const repository = resolve(import.meta.dirname, '../../..')
 
 /** The libraries that Kafka Streams needs in addition to those of Kafka's tools. */
@@ -35,14 +36,14 @@ interface Step {
 
 /** The steps need g++, make, python3 and the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
 const steps: Step[] = [
-  {
-    done: releasedProgram,
-    folder: releasedFolder,
+  ...Object.values(RELEASES).map(commit => ({
+    done: programOf(commit),
+    folder: folderOf(commit),
     command:
-      `git -C '${repository}' archive ${RELEASED} | tar -x` +
+      `git -C '${repository}' archive ${commit} | tar -x` +
       ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build',
     isLong: false
-  },
+  })),
   {
     done: join(librdkafkaTests, 'test-runner'),
     folder: join(cache, 'rdk'),

@@ -44,7 +44,7 @@ import { Checks, type Suite } from './suite.ts'
 import { type BrokerKind, startBroker } from './target.ts'
 import { findTools, Tools } from './tools.ts'
 import { transactions } from './transactions.ts'
-import { upgrade } from './upgrade.ts'
+import { upgrade, upgradeFromFirst } from './upgrade.ts'
 import { voters } from './voters.ts'
 import { wine } from './wine.ts'
 
@@ -55,7 +55,6 @@ const usage = `npm run interop -- [options]
   --check TEXT        those checks only whose name contains TEXT
   --bootstrap ADDR    a broker that runs already (MOLDAU_INTEROP_DATA names its data directory)
   --kafka             Apache Kafka by MOLDAU_KAFKA_TOOLS, to prove the suites themselves
-  --within SECONDS    suites that cannot begin within this time are reported as skipped
   --keep              keep the temporary folder
   --build             first build the native suites of librdkafka and node-rdkafka where they are missing`
 
@@ -84,6 +83,7 @@ const suites: Suite[] = [
   move,
   moveIn,
   upgrade,
+  upgradeFromFirst,
   securing,
   container,
   wine,
@@ -120,7 +120,6 @@ interface Options {
   only?: string[]
   nodes?: number
   check?: string
-  within?: string
   bootstrap?: string
   kafka?: boolean
   keep?: boolean
@@ -135,7 +134,6 @@ function parseOptions(): Options {
       fast: { type: 'boolean' },
       only: { type: 'string', multiple: true },
       check: { type: 'string' },
-      within: { type: 'string' },
       bootstrap: { type: 'string' },
       kafka: { type: 'boolean' },
       keep: { type: 'boolean' },
@@ -162,10 +160,6 @@ async function runSuite(
 ): Promise<Checks> {
   const checks = new Checks(suite.name, options.check)
   const begin = performance.now()
-  if (options.within !== undefined && begin > Number(options.within) * 1000) {
-    checks.skip('all', 'the time of --within is over')
-    return checks
-  }
   try {
     const broker = await startBroker(kind, join(folder, suite.name), suite.settings, options.nodes ?? suite.nodes)
     const { bootstrap, controllers, dataDirectory, nodes } = broker

@@ -1,4 +1,4 @@
-// Transactions in the suite `upgrade`. The released version does not accept transaction markers, so transactions are
+// Transactions in the upgrade suites. Release 0.1.0 does not accept transaction markers, so transactions are
 // refused until the last broker is upgraded.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -18,6 +18,15 @@ export async function expectNoTransactions(upgraded: string): Promise<void> {
     ...(await sendToEach(upgraded, initProducerId, 5, { transactionalId: 'early', transactionTimeoutMs: 60_000 }))
   ]
   for (const { errorCode } of responses) assert.equal(errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+}
+
+export async function expectTransactions(bootstrap: string, tag: string): Promise<void> {
+  const client = kafkajsClient(bootstrap)
+  try {
+    await commitAndAbort({ bootstrap, client, level: 2, tag })
+  } finally {
+    await client.close()
+  }
 }
 
 export async function checkTransactionsAfterUpgrade(

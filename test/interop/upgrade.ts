@@ -1,7 +1,7 @@
-// Upgrades a cluster from the released version to this one, node by node, while clients produce and consume. For a
+// Upgrades a cluster from a release to this one, node by node, while clients produce and consume. For a
 // while, both versions run together. No acknowledged record is lost or stored twice, and no partition is without a
-// leader for long. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then
-// the transaction.version.
+// leader for long. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then the
+// transaction.version. Release 0.1.0 has no transactions; with later ones they work while the versions are mixed.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -13,11 +13,11 @@ import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../scripts/soak-real-check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../scripts/soak-real-load.ts'
-import { RELEASED, releasedProgram } from './cache.ts'
+import { programOf, RELEASES, type Release } from './cache.ts'
 import { setLevel } from './cluster-requests.ts'
 import { Silences } from './silences.ts'
 import type { Checks, Suite, Target } from './suite.ts'
-import { checkTransactionsAfterUpgrade, expectNoTransactions } from './upgrade-transactions.ts'
+import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions } from './upgrade-transactions.ts'
 
 const PARTITIONS = 6
 const NODE_IDS = [1, 2, 3]
@@ -30,25 +30,31 @@ const HEAL_LIMIT_MS = 60_000
 const TOGETHER_MS = 2000
 const METADATA_VERSION = 'metadata.version'
 
-export const upgrade: Suite = {
-  name: 'upgrade',
-  settings: {},
-  async run(target, checks) {
-    const { kind, scratch } = target
-    if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
-    if (!existsSync(releasedProgram)) {
-      return checks.skip('all', `release ${RELEASED} is not built; run with --build in a clone with its history`)
-    }
-    const stage = await setUp(scratch)
-    try {
-      await upgradeUnderLoad(stage, checks, target)
-    } finally {
-      await Promise.all([stage.released.kill(), stage.current.kill()])
+export const upgrade = upgradeFrom('0.2.0', 'upgrade')
+export const upgradeFromFirst = upgradeFrom('0.1.0', 'upgrade-0.1.0')
+
+function upgradeFrom(release: Release, name: string): Suite {
+  return {
+    name,
+    settings: {},
+    async run(target, checks) {
+      const { kind, scratch } = target
+      if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
+      if (!existsSync(programOf(RELEASES[release]))) {
+        return checks.skip('all', `release ${release} is not built; run with --build in a clone with its history`)
+      }
+      const stage = await setUp(scratch, release)
+      try {
+        await upgradeUnderLoad(stage, checks, target)
+      } finally {
+        await Promise.all([stage.released.kill(), stage.current.kill()])
+      }
     }
   }
 }
 
 interface Stage {
+  readonly release: Release
   readonly layout: readonly NodeLayout[]
   /** There are two clusters with the same nodes, ports and directories. `released` runs the released program, and
    *  `current` runs this one. */
@@ -58,7 +64,7 @@ interface Stage {
   readonly silences: Silences
 }
 
-async function setUp(directory: string): Promise<Stage> {
+async function setUp(directory: string, release: Release): Promise<Stage> {
   const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length })
   const notes = new Notes(PARTITIONS)
   const onFailed = (nodeId: number, reason: string): void => {
@@ -66,8 +72,9 @@ async function setUp(directory: string): Promise<Stage> {
   }
   const program = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
   return {
+    release,
     layout,
-    released: new LocalCluster({ nodes: layout, command: [process.execPath, releasedProgram], onFailed }),
+    released: new LocalCluster({ nodes: layout, command: [process.execPath, programOf(RELEASES[release])], onFailed }),
     current: new LocalCluster({ nodes: layout, command: [process.execPath, program], onFailed }),
     notes,
     silences: new Silences(notes, PARTITIONS)
@@ -76,6 +83,7 @@ async function setUp(directory: string): Promise<Stage> {
 
 async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: Target): Promise<void> {
   const { layout, released, current, notes, silences } = stage
+  const hasTransactions = stage.release !== '0.1.0'
   await released.start()
   await createTopic(layout[0] as NodeLayout)
   const random = new Dice('upgrade')
@@ -106,7 +114,8 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
         )
         const { finalized } = await levelsOf(layout[nodeId - 1] as NodeLayout)
         assert.deepEqual(finalized, before, 'the new program does not raise feature levels')
-        if (nodeId < NODE_IDS.length) await expectNoTransactions(addressesOf(layout.slice(0, nodeId)))
+        if (hasTransactions) await expectTransactions(addressesOf(layout), `mixed-${nodeId}`)
+        else if (nodeId < NODE_IDS.length) await expectNoTransactions(addressesOf(layout.slice(0, nodeId)))
       },
       { limitMs: HEAL_LIMIT_MS }
     )
@@ -115,7 +124,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
 
   // A Java program starts slowly while the cluster is under load, so the fast run uses only kafkajs.
   const java = fast ? undefined : tools
-  await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
+  if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
   await checks.check('metadata.version is raised under load, and kept after a restart of each node', async () => {
     const highest = (await levelsOf(layout[0] as NodeLayout)).supported.get(METADATA_VERSION) ?? 0
     await setLevel(addressesOf(layout), METADATA_VERSION, highest)
