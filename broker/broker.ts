@@ -31,6 +31,7 @@ import { assemble, type Running } from './startup/assemble.ts'
 import { reportFailedDirectories } from './startup/failed-directories.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
+import { keepReserveFiles } from './startup/reserve-files.ts'
 import { Gate, listenOn, memoryBudget, openListeners } from './startup/sockets.ts'
 import { openCatalog } from './startup/storage-setup.ts'
 
@@ -190,6 +191,7 @@ async function startBehind(
     const dispatch = new Dispatch(running.services, HANDLERS)
     controllers.open((frame, connection) => dispatch.handle(frame, connection))
     await enter(parts, running, progress)
+    await keepReserveFiles(running.services)
     return running
   } catch (error) {
     await running?.partitions.moves.stop()
@@ -210,8 +212,6 @@ async function enter(
   progress: Progress<Running>
 ): Promise<void> {
   const { catalog, controller, partitions, registration } = running
-  const topics = () => [...controller.metadata.image.topicsById.values()]
-  catalog.reserveFor(() => topics().reduce((count, topic) => count + topic.partitions.length, 0))
   progress.stage = 'quorum'
   await controller.start()
   await controller.metadataLog.whenCaughtUp()

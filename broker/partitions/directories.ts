@@ -139,6 +139,20 @@ export class ReplicaDirectories {
     return plan?.kind === 'use' ? this.#o.catalog.members[this.#known.indexOf(plan.directory)] : undefined
   }
 
+  /** Whether the replica's files may be opened as those of this topic. Until the metadata has caught up, it may be
+   *  older than the files, which may then belong to a later topic of the same name and must not be set aside. */
+  async mayOpen(topic: Topic, partition: number): Promise<boolean> {
+    const member = this.homeOf(topic, partition)
+    const name = partitionName({ topic: topic.name, partition })
+    if ((await member?.topicIdOf(name).catch(() => null)) === topic.topicId) return true
+    this.#postponed.add(topic.topicId)
+    return false
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#isCaughtUp
+  }
+
   isOffline(topic: Topic, index: number): boolean {
     return this.#plan(topic, index)?.kind === 'offline'
   }

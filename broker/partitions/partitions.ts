@@ -56,6 +56,8 @@ export class Partitions {
   readonly #roles: RoleChanges
   #work: Promise<void> = Promise.resolve()
   #removals: Promise<unknown> = Promise.resolve()
+  /** Open partitions that the metadata took from this broker before it had caught up. */
+  readonly #removedEarly: [topicId: Uuid, index: number][] = []
   #stopped = false
   readonly #fetchers: ReplicaFetchers | null = null
   readonly #isrUpdates: IsrUpdates | null = null
@@ -123,6 +125,10 @@ export class Partitions {
   async openLogs(): Promise<void> {
     await this.#applied()
     const undecided = await this.directories.caughtUp()
+    for (const [topicId, index] of this.#removedEarly.splice(0)) {
+      const topic = this.#options.metadata.image.topicsById.get(topicId)
+      if (topic) undecided.push([topic, index])
+    }
     this.#enqueue(() => this.#placeAll(undecided))
     await this.#applied()
     await this.directories.setAsideStrays()
@@ -310,6 +316,7 @@ export class Partitions {
     const registered = topic.partitions[index]
     if (registered === undefined) return
     if (!registered.replicas.includes(nodeId)) return await this.#remove(topic, index)
+    if (!this.directories.isCaughtUp && !(await this.directories.mayOpen(topic, index))) return
     const open = this.get(topic.topicId, index) ?? (await this.#open.open(topic, index))
     const isToBegin = this.#hasEntered && this.#damaged.isReplaceable(topic, index)
     const partition = isToBegin ? await this.#openAnew(topic, index) : open
@@ -334,6 +341,8 @@ export class Partitions {
     const registered = topic.partitions[index]
     if (this.#damaged.isBlocked(topic.name, index)) this.#discard([{ topic: topic.name, partition: index }])
     if (partition === undefined || registered === undefined) return
+    // Later metadata may have given the replica back, and the files may be from that time.
+    if (!this.directories.isCaughtUp) return void this.#removedEarly.push([topic.topicId, index])
     this.#roles.resign(partition, registered.leaderEpoch, registered.leader)
     this.#open.drop(topic.topicId, index)
     this.#roles.dropped(topic.name, index)

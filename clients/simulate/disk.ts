@@ -54,9 +54,9 @@ export class SimDisk {
     this.#files = this.#empty()
   }
 
-  #empty(): MemoryFiles {
+  #empty(system = this.#o.system): MemoryFiles {
     const files = new MemoryFiles({
-      system: this.#o.system ?? 'linux',
+      system: system ?? 'linux',
       later: (complete, operation) => this.#later(complete, operation),
       nowMs: () => Math.floor(this.#o.agenda.nowUs / 1000)
     })
@@ -118,9 +118,9 @@ export class SimDisk {
     this.#stuckUntilUs = 0
   }
 
-  /** Replaces the disk by an empty one. */
-  wipe(): void {
-    this.#files = this.#empty()
+  /** Replaces the disk by an empty one, which may follow the rules of another system. */
+  wipe(system?: System): void {
+    this.#files = this.#empty(system)
     this.#stores = new MemoryKeyStores()
   }
 

@@ -46,7 +46,6 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   const { files, clock, random, policy, settings } = o
   const { directory, directoryId, checkpoints, suspects, reserveFile } = loaded
   const logs = new Map<string, Log>()
-  if (reserveFile) reserveFile.partitionCount = () => logs.size
   const reports = new LogReports(o)
   const unreadable = new UnreadableLogs()
   const failure = new DirectoryFailure({ ...o, directory, suspects })
@@ -62,7 +61,6 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
     settings,
     files: checkpoints,
     logs: () => logs,
-    diskSpace,
     fail: error => void failure.ofWork(error),
     onEvent: (level, event, data) => o.onEvent(level, event, data)
   })

@@ -292,7 +292,6 @@ export class Catalog {
     } catch (error) {
       await this.parts.failure.ofWork(error)
     }
-    await this.diskSpace.keepReserveFile()
   }
 
   #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {

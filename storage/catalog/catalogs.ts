@@ -24,6 +24,7 @@ export class Catalogs {
   readonly #all: Catalog[]
   readonly #failureListeners: ((failed: Catalog) => void)[] = []
   #hasReportedOffline = false
+  #isClosing = false
 
   static async open(given: CatalogsOptions): Promise<Catalogs> {
     const others = otherDirectories(given)
@@ -114,11 +115,13 @@ export class Catalogs {
     if (clusterId !== null) for (const each of this.online) await each.adoptClusterId(clusterId)
   }
 
-  /** Sizes the reserve file of the metadata directory by all partitions of the cluster, because the metadata log grows
-   *  with them, also with those that have no log here. */
-  reserveFor(partitionCount: () => number): void {
-    const { reserveFile } = this.ofMetadata.parts
-    if (reserveFile) reserveFile.partitionCount = partitionCount
+  /** Brings the reserve files to the size for this number of partitions. Never rejects. */
+  async reserveFor(partitionCount: number): Promise<void> {
+    for (const { parts, isOffline } of this.#all) {
+      if (parts.reserveFile === null || isOffline || this.#isClosing) continue
+      parts.reserveFile.partitionCount = partitionCount
+      await parts.diskSpace.keepReserveFile()
+    }
   }
 
   /** True if the node cannot continue. */
@@ -188,6 +191,7 @@ export class Catalogs {
 
   /** Closes all directories, even if closing one of them fails. */
   async close(o: { brokerEpoch: number }): Promise<void> {
+    this.#isClosing = true
     const results = await Promise.allSettled(this.#all.map(each => each.close(o)))
     for (const each of results) if (each.status === 'rejected') throw each.reason
   }

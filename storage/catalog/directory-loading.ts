@@ -57,7 +57,7 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
   )
   const shortLogs = new ShortLogs(files, directory)
   const names = await files.readdir(directory)
-  const cleanShutdown = await readCleanShutdown(files, directory)
+  const cleanShutdown = wasLeftInUse(names) ? null : await readCleanShutdown(files, directory)
   const past = { wasStopped: cleanShutdown !== null, wasLeftInUse: wasLeftInUse(names) }
   const wasUnused = home.isNew || (!past.wasStopped && (await holdsNoLog(files, directory, names)))
   if (!past.wasLeftInUse && !wasUnused) {

@@ -3,7 +3,6 @@
 
 import { Cleaner, type CleanerOptions } from '../cleaner/cleaner.ts'
 import { checkAges } from '../cleaner/trusted-timestamp.ts'
-import type { DiskSpace } from '../files/disk-space.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import { Periodic } from '../files/periodic.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
@@ -30,7 +29,6 @@ export interface HousekeepingOptions {
   readonly files: CatalogFiles
   readonly logs: () => ReadonlyMap<string, Log>
   readonly openFiles: OpenFiles
-  readonly diskSpace: Pick<DiskSpace, 'keepReserveFile'>
   /** Called when periodic work has failed. */
   readonly fail: (error: unknown) => void
   readonly onEvent: CleanerOptions['onEvent']
@@ -140,7 +138,6 @@ export class Housekeeping {
     })
     await files.writeRecoveryPoints(logs())
     openFiles.closeUnused(clock.monotonicMs())
-    await this.#o.diskSpace.keepReserveFile()
   }
 
   /** Returns the logs that this checkpoint leaves out. */

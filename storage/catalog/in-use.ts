@@ -7,9 +7,10 @@ import { IN_USE_DIRECTORY, JOURNAL_DIRECTORY } from '../journal/journal-director
 import { CLEAN_SHUTDOWN } from './checkpoints.ts'
 
 /** Whether the last program that used the log directory was moldau, and did not stop cleanly. `names` are the entries
- *  of the log directory. */
+ *  of the log directory. moldau never writes a clean-shutdown file while it has a journal, so such a file is from a
+ *  program that has not replayed the journal, and proves nothing. */
 export function wasLeftInUse(names: readonly string[]): boolean {
-  return !names.includes(CLEAN_SHUTDOWN) && (names.includes(IN_USE_DIRECTORY) || names.includes(JOURNAL_DIRECTORY))
+  return names.includes(JOURNAL_DIRECTORY) || (names.includes(IN_USE_DIRECTORY) && !names.includes(CLEAN_SHUTDOWN))
 }
 
 /** Also deletes the clean-shutdown file, so that the next start does not find it if this process crashes

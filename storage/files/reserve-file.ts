@@ -12,23 +12,25 @@ const STEP_BYTES = 32 * 1024
 const BASE_BYTES = 8 * STEP_BYTES
 /** A start changes the leader of each partition twice, and rewrites checkpoint files with a line for each. */
 const BYTES_PER_PARTITION = 512
-const SPARE_FILE_COUNT = 16
+/** The file is written without a pause, which must not hold up the event loop for long. */
+const BYTES_MAX = 16 * 1024 * 1024
+const SPARES_PER_STEP = 4
+const SPARE_FILE_COUNT = SPARES_PER_STEP * (BASE_BYTES / STEP_BYTES)
 /** The file stays spent until this much more can be written. That is more than a batch of the default size. */
 const PROBE_BYTES = 2 * 1024 * 1024
 
 export class ReserveFile {
-  readonly directory: string
+  readonly #directory: string
   /** The number of partitions for which the file has to provide. */
-  partitionCount: () => number = () => 0
+  partitionCount = 0
   readonly #files: Files
   readonly #spareDirectory: string | null
   #isSpent: boolean
   #onSpent: () => void = () => {}
-  /** The deletion of the spare files. Null while they may exist. */
-  #freeingSpares: Promise<void> | null = null
+  #freeingSpares: Promise<void> = Promise.resolve()
 
   constructor(files: Files, directory: string, spareDirectory: string | null) {
-    this.directory = directory
+    this.#directory = directory
     this.#files = files
     this.#spareDirectory = spareDirectory
     this.#isSpent = this.#sizeOf(this.#pathIf(true)) !== null
@@ -47,7 +49,7 @@ export class ReserveFile {
     const file = this.#pathIf(this.#isSpent)
     const size = this.#sizeOf(file) ?? 0
     if (size <= BASE_BYTES * keptShare || !this.#resize(Math.max(0, size - STEP_BYTES))) return false
-    if (this.#spareDirectory) this.#freeingSpares ??= this.#files.removeDirectory(this.#spareDirectory).catch(() => {})
+    this.#freeingSpares = this.#freeingSpares.then(() => this.#deleteSpares()).catch(() => {})
     if (!this.#isSpent && this.#rename(true)) this.#onSpent()
     return true
   }
@@ -66,7 +68,8 @@ export class ReserveFile {
 
   /** Takes as much of the reserve as is free. */
   async fill(): Promise<void> {
-    this.#resize(Math.max(this.#wantedBytes, this.#sizeOf(this.#pathIf(this.#isSpent)) ?? 0))
+    const size = this.#sizeOf(this.#pathIf(this.#isSpent)) ?? 0
+    if (size < this.#wantedBytes) this.#resize(this.#wantedBytes)
     await this.#createSpares()
   }
 
@@ -79,15 +82,15 @@ export class ReserveFile {
     const hasRoom = hasSpares && this.#resize(this.#wantedBytes + PROBE_BYTES)
     this.#resize(hasRoom ? this.#wantedBytes : before)
     if (hasRoom) this.#rename(false)
-    else if (this.#spareDirectory) await this.#files.removeDirectory(this.#spareDirectory).catch(() => {})
   }
 
   get #wantedBytes(): number {
-    return BASE_BYTES + Math.floor((this.partitionCount() * BYTES_PER_PARTITION) / STEP_BYTES) * STEP_BYTES
+    const steps = Math.floor((this.partitionCount * BYTES_PER_PARTITION) / STEP_BYTES)
+    return Math.min(BYTES_MAX, BASE_BYTES + steps * STEP_BYTES)
   }
 
   #pathIf(isSpent: boolean): string {
-    return path.join(this.directory, isSpent ? RESERVE_FILE + SPENT_SUFFIX : RESERVE_FILE)
+    return path.join(this.#directory, isSpent ? RESERVE_FILE + SPENT_SUFFIX : RESERVE_FILE)
   }
 
   #sizeOf(file: string): number | null {
@@ -118,15 +121,21 @@ export class ReserveFile {
     return attempt(resize) !== null
   }
 
+  async #deleteSpares(): Promise<void> {
+    const directory = this.#spareDirectory
+    if (directory === null) return
+    const names = (await this.#files.readdir(directory)).sort().slice(0, SPARES_PER_STEP)
+    for (const name of names) await this.#files.unlink(path.join(directory, name))
+  }
+
   async #createSpares(): Promise<boolean> {
     const files = this.#files
     const directory = this.#spareDirectory
     if (directory === null) return true
     await this.#freeingSpares
-    this.#freeingSpares = null
     try {
-      if (files.sizeOf(path.join(directory, String(SPARE_FILE_COUNT))) !== null) return true
       await files.mkdir(directory)
+      if ((await files.readdir(directory)).length >= SPARE_FILE_COUNT) return true
       for (let number = 1; number <= SPARE_FILE_COUNT; number++) {
         files.close(files.open(path.join(directory, String(number)), 'create'), true)
       }

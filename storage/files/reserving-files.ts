@@ -5,11 +5,13 @@ import { type DiskUsage, type FileStat, type Files, isOutOfSpace, type OpenMode 
 import { ReserveFile } from './reserve-file.ts'
 import type { Sendfile } from './sendfile.ts'
 
-/** Records of clients that were accepted before the disk was found full must leave this share of the reserve file. The
- *  next start needs it if their write fails after all. */
-const KEPT_FROM_CLIENTS = 0.5
-/** Matches the message of a failed write to the journal, or to a segment of a topic that is not internal. */
-const OF_CLIENTS = /[\\/](journal-[ab]|(?!__)[^\\/]+[\\/]\d{20}\.log): \w+$/
+/** Records that were accepted before the disk was found full, indexes, snapshots and compaction must leave this share
+ *  of the reserve file. The next start needs it if their write fails after all. */
+const KEPT_FROM_LOGS = 0.5
+/** These match the message of a failure: in the journal or a log's numbered file, and in a segment of an internal
+ *  topic, which may use the whole reserve file. */
+const IN_LOG = /[\\/](journal-[ab]|\d{20}[.\w]+): \w+$/
+const IN_INTERNAL_SEGMENT = /[\\/]__[^\\/]+[\\/]\d{20}\.log: \w+$/
 
 export class ReservingFiles implements Files {
   readonly descriptorsMax: number
@@ -39,7 +41,8 @@ export class ReservingFiles implements Files {
   #spendFor(error: unknown): void {
     if (!isOutOfSpace(error)) throw error
     const { message } = error as Error
-    if (!this.#reserveOf(message)?.spend(OF_CLIENTS.test(message) ? KEPT_FROM_CLIENTS : 0)) throw error
+    const keptShare = IN_LOG.test(message) && !IN_INTERNAL_SEGMENT.test(message) ? KEPT_FROM_LOGS : 0
+    if (!this.#reserveOf(message)?.spend(keptShare)) throw error
   }
 
   #retrying<T>(work: () => T): T {

@@ -9,6 +9,7 @@ import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { baseOffset, partitionLeaderEpoch, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { isOutOfSpace } from '../files/files.ts'
 import { LeaderEpochs } from './epochs.ts'
 import { EPOCHS_FILE, fileName, parseFileName } from './file-names.ts'
 import { findSegments } from './found-segments.ts'
@@ -277,7 +278,10 @@ class Recovery {
     await this.#cut(count, cuts)
     await this.#snapshots.deleteAbove(from)
     await this.#syncRebuiltAborts()
-    await this.#producers.writeSnapshots()
+    await this.#producers.writeSnapshots().catch(error => {
+      // Without them, the next recovery reads more.
+      if (!isOutOfSpace(error)) throw error
+    })
     if (this.#o.syncsLater && !this.#isChanged && end > this.#o.recoveryPoint) return this.#handOver(end)
     await this.#settle(this.#segments.slice(start))
     return end

@@ -1,20 +1,10 @@
 // Plays the scenes of stories.ts with the program as it is, and again with the bug that each is meant to find.
-import { cpSync } from 'node:fs'
-import path from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
 import { one, type Plant } from './planted.ts'
-import { BUILD, plant } from './plants.ts'
 import * as stories from './stories.ts'
+import { storiesWithBug } from './stories-with-bug.ts'
 
-/** The scenes in a copy of the program that has the changes. */
-async function withBug(t: Test, changes: Plant['changes']): Promise<typeof stories> {
-  const tree = t.testdir()
-  const file = 'test/simulate/stories.js'
-  plant({ name: t.name, expected: [], changes }, tree)
-  cpSync(path.join(BUILD, file), path.join(tree, file))
-  return await import(pathToFileURL(path.join(tree, file)).href)
-}
+const withBug = (t: Test, changes: Plant['changes']) => storiesWithBug<typeof stories>(t, 'stories', changes)
 
 const SAME_DIRECTORIES = '(the file system of broker 1 ignores case, so both would have the same directories)'
 const ON_MACOS = [

@@ -18,11 +18,11 @@ import { buildBatch } from '../../protocol/records/builder.ts'
 import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { System } from '../../storage/files/files-memory.ts'
 
-const LIMIT_MS = 120_000
+export const LIMIT_MS = 120_000
 const REJECT = 3
 const RECORD = { key: Buffer.from('key'), value: Buffer.alloc(100) }
 
-async function play<T>(
+export async function play<T>(
   options: Omit<WorldOptions, 'seed'>,
   scene: (world: World, courier: Courier) => Promise<T>
 ): Promise<T> {
@@ -38,7 +38,7 @@ async function play<T>(
 }
 
 /** Returns the name of the error, and its message if it has one. */
-async function create(
+export async function create(
   courier: Courier,
   name: string,
   brokerIds = [1],
@@ -63,7 +63,7 @@ async function create(
   return errorName(errorCode) + (errorCode === ErrorCode.NONE ? '' : `: ${errorMessage}`)
 }
 
-function write(courier: Courier, topic: string, isStopping = () => false): Promise<number | null> {
+export function write(courier: Courier, topic: string, isStopping = () => false): Promise<number | null> {
   return deliver(
     courier,
     topic,
@@ -72,7 +72,7 @@ function write(courier: Courier, topic: string, isStopping = () => false): Promi
   )
 }
 
-function partitionOf(node: SimNode, topic: string) {
+export function partitionOf(node: SimNode, topic: string) {
   return node.services?.partitions.locate(topic, null, 0).partition
 }
 

@@ -14,7 +14,7 @@ function overwrite({ files }: Machine, file: string, bytes: Buffer, position = 0
 }
 
 /** A program that ignores the journal truncates the log to `keep` records and appends `values`. */
-async function usedByOther(keep: number, values: readonly string[], isStopped = false): Promise<string[]> {
+async function usedByOther(keep: number, values: readonly string[]): Promise<string[]> {
   const [machine, ...logs] = await Machine.withLogs(1)
   for (const value of ['third', 'fourth']) await machine.append(logs, value)
   const journal = machine.files.readFileSync(JOURNAL) as Buffer
@@ -23,7 +23,6 @@ async function usedByOther(keep: number, values: readonly string[], isStopped = 
   const log = await machine.log(0)
   await machine.agenda.settled(log.truncateTo(keep))
   for (const value of values) await machine.append([log], value)
-  if (isStopped) await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
   await machine.agenda.settled(machine.files.mkdir('/data/unreplayed-journal'))
   overwrite(machine, JOURNAL, journal)
   return await machine.valuesAfter('kill')
@@ -38,10 +37,6 @@ test('an outdated journal does not overwrite other batches', async t => {
 test('an outdated journal does not continue a log with other content', async t => {
   t.same(await usedByOther(1, ['SECOND']), ['first', 'SECOND'])
   t.same(await usedByOther(1, []), ['first'])
-})
-
-test('after a clean shutdown, a remaining journal is ignored', async t => {
-  t.same(await usedByOther(2, [], true), ['first', 'second'])
 })
 
 test('a batch that has lost only its offset is restored', async t => {

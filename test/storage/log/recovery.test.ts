@@ -175,6 +175,43 @@ test('recovery truncates the log at an invalid batch, and sets the later segment
   )
 })
 
+test('valid batches after damage are kept, and a tail without any is not', async t => {
+  for (const [fromEnd, kept] of [
+    [230, 1],
+    [10, 0]
+  ] as const) {
+    const around = await written()
+    const { files } = around
+    const { path } = around.log.state.segments.active.file
+    files.flipBit(path, 8 * ((files.sizeOf(path) as number) - fromEnd))
+    const before = files.readFileSync(path) as Buffer
+    const { state } = await reopen(around, files, { recoveryPoint: 0, syncedEnd: 0 })
+    t.equal(state.setAside.length, kept)
+    const parts = [path, ...state.setAside.map(name => `/data/t-0/${name}`)].map(
+      file => files.readFileSync(file) as Buffer
+    )
+    t.equal(Buffer.concat(parts).equals(before), kept > 0, 'the segment and the copy have all bytes')
+  }
+})
+
+test('segments below a log start offset beyond the log end are set aside', async t => {
+  const around = await written()
+  const { state } = await reopen(around, around.files, { logStartOffset: 100 })
+  t.strictSame([state.logEndOffset, state.setAside.length], [100, around.log.state.segments.count])
+})
+
+test('a damaged .swap file replaces nothing', async t => {
+  const around = await written()
+  const { files } = around
+  const { path } = around.log.state.segments.first.file
+  await files.writeFileAtomically(`${path}.swap`, files.readFileSync(path) as Buffer)
+  files.flipBit(`${path}.swap`, 8 * 200)
+  files.rename(path, `${path}.deleted`)
+  const before = files.filesUnder('/data')
+  await t.rejects(reopen(around, files, { recoveryPoint: 40 }), { code: 'ERR_LOG_CORRUPT', message: /swap is damaged/ })
+  t.strictSame(files.filesUnder('/data'), before)
+})
+
 test('recovery truncates the log at a missing segment', async t => {
   const around = await written()
   const { files } = around
