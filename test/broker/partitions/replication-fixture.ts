@@ -97,6 +97,7 @@ export class Node {
       directory: '/data',
       nodeId: id,
       clusterId: null,
+      isOneOfSeveral: true,
       clock,
       random,
       settings: { ...settings, diskReserveBytes: RESERVE_BYTES },
@@ -107,6 +108,7 @@ export class Node {
       onEvent: () => {},
       onOffline: () => this.partitions.storageFailed()
     })
+    await this.catalog.ofMetadata.adoptClusterId('cluster')
     this.metadata = new MetadataCache(new MetadataImage(), 0, new MetadataDelta())
     followDynamicConfig(config, this.metadata, logger)
     const throttled = { nodeId: id, config, metadata: this.metadata, clock }
