@@ -92,22 +92,23 @@ export class CatalogFiles {
     for (const name of this.#retained) if (!isNeeded(name)) this.#retained.delete(name)
   }
 
-  /** Called at a start if another program may have used the directory (in-use.ts). It may have truncated, compacted or
-   *  removed any log, so each synced end is believed only as far as Kafka's own files confirm it. `found` are the
-   *  partition directories. `hasOldJournal`: moldau 0.2.0 has crashed, and has not kept Kafka out. */
-  async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasOldJournal: boolean }): Promise<void> {
+  /** Called at a start. Another program may have truncated, compacted or removed any log, unless `hasCrashed` says that
+   *  moldau was the last to use the directory. So each synced end is believed only as far as Kafka's own files confirm
+   *  it. `found` are the partition directories. */
+  async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasCrashed: boolean }): Promise<void> {
     const names = new Set([...this.#syncedEnds.names(), ...found])
-    const doubted = (name: string): OffsetEntry => {
-      const { topic, partition } = parseDirectoryName(name) as TopicPartition
-      const entry = this.#syncedEnds.entry(name) ?? { topic, partition, offset: 0 }
+    const doubted = (name: string): OffsetEntry | undefined => {
+      const entry = this.#syncedEnds.entry(name)
+      const end = entry?.offset ?? 0
       const recoveryPoint = this.#recoveryPoints.get(name) ?? 0
       // moldau compacts only below the synced end that it has recorded.
-      const isCompactedByOther = (this.#cleanerPoints.get(name) ?? 0) > entry.offset
-      if (o.wasStopped ? entry.offset <= recoveryPoint : o.hasOldJournal && !isCompactedByOther) return entry
-      const { active: _, ...rest } = entry
-      return { ...rest, offset: Math.min(entry.offset, Math.max(recoveryPoint, this.highWatermarkOf(name))) }
+      if (o.hasCrashed && (this.#cleanerPoints.get(name) ?? 0) <= end) return entry
+      if (o.wasStopped && entry && end <= recoveryPoint) return entry
+      const { topic, partition } = entry ?? (parseDirectoryName(name) as TopicPartition)
+      const offset = Math.min(end, Math.max(recoveryPoint, this.highWatermarkOf(name)))
+      return { topic, partition, offset, ...(entry?.topicId ? { topicId: entry.topicId } : {}) }
     }
-    await this.#syncedEnds.update(() => [...names].filter(name => parseDirectoryName(name) !== null).map(doubted))
+    await this.#syncedEnds.update(() => [...names].flatMap(name => doubted(name) ?? []))
   }
 
   isForeign(name: string): boolean {

@@ -338,7 +338,8 @@ export class Catalog {
     }
     // The next start has to know what this process knew about the logs that it could not check.
     const unchecked = [...this.#unclaimed, ...this.#refused.keys()]
-    const isNothingKnown = suspects.all.length === 0 && unchecked.every(name => checkpoints.isForeign(name))
+    const isNothingKnown =
+      suspects.all.length === 0 && this.#shortLogs.isEmpty && unchecked.every(name => checkpoints.isForeign(name))
     if (isClean || isNothingKnown) await endUse(this.#o.files, this.directory)
   }
 

@@ -60,9 +60,9 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
   const cleanShutdown = wasLeftInUse(names) ? null : await readCleanShutdown(files, directory)
   const past = { wasStopped: cleanShutdown !== null, wasLeftInUse: wasLeftInUse(names) }
   const wasUnused = home.isNew || (!past.wasStopped && (await holdsNoLog(files, directory, names)))
-  if (!past.wasLeftInUse && !wasUnused) {
-    await checkpoints.doubt(takeStock(names).partitions, { ...past, hasOldJournal: hasVersion1Journal(names) })
-  }
+  // moldau 0.2.0 did not keep Kafka out, but its journal at least shows that it has crashed.
+  const hasCrashed = past.wasLeftInUse || (!past.wasStopped && hasVersion1Journal(names))
+  if (!wasUnused) await checkpoints.doubt(takeStock(names).partitions, { wasStopped: past.wasStopped, hasCrashed })
   const onShort = async (short: readonly string[], reason: string): Promise<void> => {
     await shortLogs.add(short)
     await checkpoints.discountJournal(short)

@@ -94,10 +94,13 @@ export class DiskSpace {
     return true
   }
 
-  /** Brings the reserve file to its size, unless there is to be no reserve. While space is low, that is done only for a
-   *  stop, because the running broker needs what is left. Never rejects. */
+  /** Brings the reserve file to its size, unless there is to be no reserve. A running broker keeps half of the space
+   *  above the reserve for its clients. Never rejects. */
   async keepReserveFile({ isStopping = false } = {}): Promise<void> {
-    if (this.#o.reserveBytes() !== 0 && (isStopping || !this.#isLow)) await this.#o.reserveFile?.fill()
+    if (this.#o.reserveBytes() === 0 || (this.#isLow && !isStopping)) return
+    await this.#o.reserveFile?.fill(
+      isStopping ? Number.POSITIVE_INFINITY : (this.#roomBytes - this.#bytesSinceCheck) / 2
+    )
   }
 
   #isDue(): boolean {

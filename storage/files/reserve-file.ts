@@ -55,21 +55,22 @@ export class ReserveFile {
   }
 
   /** Runs `work` again after each step, for as long as it fails for lack of space. */
-  async spendOn<T>(work: () => Promise<T>): Promise<T> {
+  async spendOn<T>(work: () => Promise<T>, keptShare = 0): Promise<T> {
     for (;;) {
       try {
         return await work()
       } catch (error) {
-        if (!isOutOfSpace(error) || !this.spend()) throw error
+        if (!isOutOfSpace(error) || !this.spend(keptShare)) throw error
         await this.#freeingSpares
       }
     }
   }
 
-  /** Takes as much of the reserve as is free. */
-  async fill(): Promise<void> {
+  /** Takes as much of the reserve as is free, but no more than `roomBytes` in this call. */
+  async fill(roomBytes: number): Promise<void> {
     const size = this.#sizeOf(this.#pathIf(this.#isSpent)) ?? 0
-    if (size < this.#wantedBytes) this.#resize(this.#wantedBytes)
+    const wanted = Math.min(this.#wantedBytes, size + Math.floor(roomBytes / STEP_BYTES) * STEP_BYTES)
+    if (size < wanted) this.#resize(wanted)
     await this.#createSpares()
   }
 

@@ -8,10 +8,10 @@ import type { Sendfile } from './sendfile.ts'
 /** Records that were accepted before the disk was found full, indexes, snapshots and compaction must leave this share
  *  of the reserve file. The next start needs it if their write fails after all. */
 const KEPT_FROM_LOGS = 0.5
-/** These match the message of a failure: in the journal or a log's numbered file, and in a segment of an internal
- *  topic, which may use the whole reserve file. */
-const IN_LOG = /[\\/](journal-[ab]|\d{20}[.\w]+): \w+$/
-const IN_INTERNAL_SEGMENT = /[\\/]__[^\\/]+[\\/]\d{20}\.log: \w+$/
+/** These match paths relative to the log directory. The journal, or the directory of a topic that is not internal: */
+const OF_CLIENTS = /^(unreplayed-journal|(?!__)[^\\/]+-\d+(\.\w+-future)?)([\\/:]|$)/
+/** An index, a producer snapshot or a compacted copy: */
+const REBUILDABLE = /[\\/]\d{20}\.(?!log(:|$))/
 
 export class ReservingFiles implements Files {
   readonly descriptorsMax: number
@@ -32,31 +32,36 @@ export class ReservingFiles implements Files {
     return reserve
   }
 
-  /** `text` is a path, or the message of a failure, which contains the path. */
-  #reserveOf(text: string): ReserveFile | undefined {
-    return [...this.#reserves].find(([prefix]) => text.includes(prefix))?.[1]
+  /** The reserve file for a path, or for the message of a failure, which contains the path. */
+  #reserveOf(text: string): { reserve: ReserveFile; keptShare: number } | null {
+    for (const [prefix, reserve] of this.#reserves) {
+      const at = text.indexOf(prefix)
+      if (at < 0) continue
+      const inside = text.slice(at + prefix.length)
+      return { reserve, keptShare: OF_CLIENTS.test(inside) || REBUILDABLE.test(inside) ? KEPT_FROM_LOGS : 0 }
+    }
+    return null
   }
 
   /** Throws the error unless it was for lack of space, and some space was given up. */
-  #spendFor(error: unknown): void {
-    if (!isOutOfSpace(error)) throw error
-    const { message } = error as Error
-    const keptShare = IN_LOG.test(message) && !IN_INTERNAL_SEGMENT.test(message) ? KEPT_FROM_LOGS : 0
-    if (!this.#reserveOf(message)?.spend(keptShare)) throw error
+  #spendFor(error: unknown, { mayTakeAll = false } = {}): void {
+    const found = isOutOfSpace(error) ? this.#reserveOf((error as Error).message) : null
+    if (!found?.reserve.spend(mayTakeAll ? 0 : found.keptShare)) throw error
   }
 
-  #retrying<T>(work: () => T): T {
+  #retrying<T>(work: () => T, o: { readonly mayTakeAll?: boolean } = {}): T {
     for (;;) {
       try {
         return work()
       } catch (error) {
-        this.#spendFor(error)
+        this.#spendFor(error, o)
       }
     }
   }
 
   #spendingOn(file: string, work: () => Promise<void>): Promise<void> {
-    return this.#reserveOf(file)?.spendOn(work) ?? work()
+    const found = this.#reserveOf(file)
+    return found?.reserve.spendOn(work, found.keptShare) ?? work()
   }
 
   open(file: string, mode: OpenMode): number {
@@ -75,8 +80,9 @@ export class ReservingFiles implements Files {
     }
   }
 
+  /** A rename may take all of the reserve file, because the deletion of a topic begins with one. */
   rename(from: string, to: string): void {
-    this.#retrying(() => this.#files.rename(from, to))
+    this.#retrying(() => this.#files.rename(from, to), { mayTakeAll: true })
   }
 
   mkdir(directory: string): Promise<void> {

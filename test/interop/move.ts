@@ -1,6 +1,6 @@
 // Three brokers use the same data directory, one after the other: moldau, Apache Kafka, and moldau again. Each broker
-// reads the records, topics, settings, groups and transactions of its predecessor. At the end moldau is killed, and
-// Kafka recovers the directory.
+// reads the records, topics, settings, groups and transactions of its predecessor. Then moldau is killed, and Kafka
+// must refuse the directory until moldau has recovered it. At the end Kafka is killed, and moldau recovers.
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -53,15 +53,17 @@ export const move: Suite = {
         },
         { limitMs: 120_000 }
       )
-    const lives: [name: string, start: () => Promise<RunningBroker>, isKilled?: boolean][] = [
-      ['moldau fills the directory', moldau],
-      ['Apache Kafka goes on with it', kafka],
-      ['moldau takes it back, and is killed', moldau, true],
-      ['Apache Kafka recovers it', kafka],
-      ['and moldau once more', moldau]
+    const steps = [
+      () => live('moldau fills the directory', moldau),
+      () => live('Apache Kafka goes on with it', kafka),
+      () => live('moldau takes it back, and is killed', moldau, true),
+      () => checks.check('Apache Kafka refuses it', () => expectRefusal(tools.program, home), { limitMs: 120_000 }),
+      () => live('moldau recovers it', moldau),
+      () => live('Apache Kafka goes on again, and is killed', kafka, true),
+      () => live('and moldau once more', moldau)
     ]
     // After the first failure, the suite ends: the next broker could not continue with the directory.
-    for (const life of lives) if (!(await live(...life))) return
+    for (const step of steps) if (!(await step())) return
   }
 }
 
@@ -129,6 +131,16 @@ async function describe(client: Kafka, end: number): Promise<void> {
   } finally {
     await admin.disconnect()
   }
+}
+
+/** Uses the settings file of Kafka's earlier start. */
+async function expectRefusal(program: string, home: string): Promise<void> {
+  const ended = await run(program, ['kafka.Kafka', join(home, 'kafka', '1.properties')])
+  assert.equal(ended.code, 1)
+  assert.match(
+    ended.stdout + ended.stderr,
+    /'(in-use-by-moldau|unreplayed-journal)' is not in the form of topic-partition/
+  )
 }
 
 /** Starts Apache Kafka on the same directory, with the settings file that moldau used. */

@@ -1,7 +1,7 @@
 // Another program has used a log directory between two runs of moldau, so moldau's own files are out of date.
 import { test } from 'tap'
 import { setBaseOffset } from '../../../protocol/records/batch.ts'
-import { HIGH_WATERMARKS, RECOVERY_POINTS, writeOffsets } from '../../../storage/catalog/checkpoints.ts'
+import { CLEANER_POINTS, HIGH_WATERMARKS, RECOVERY_POINTS, writeOffsets } from '../../../storage/catalog/checkpoints.ts'
 import { fileName } from '../../../storage/log/file-names.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { Machine, segmentOf, valuesOf } from '../journal/fixture.ts'
@@ -73,6 +73,17 @@ test('once moldau has checked the log, a gap is a torn tail again, and the segme
     logEndOffset: 201,
     files
   })
+})
+
+test("Kafka's cleaner checkpoint shows a compaction even beside the files of a crashed moldau", async t => {
+  const machine = await stopped()
+  await open(machine, true)
+  machine.end('kill')
+  await addSegments(machine, 100, 200)
+  await machine.agenda.settled(
+    writeOffsets(machine.files, `/data/${CLEANER_POINTS}`, [{ topic: 't', partition: 0, offset: 200 }])
+  )
+  t.strictSame(await values(machine, true), ALL)
 })
 
 test('a log that was moved here by hand keeps its gaps', async t => {

@@ -67,6 +67,8 @@ class Story {
 
   async #start(): Promise<void> {
     await this.#machine.open()
+    const alarms = this.#machine.events.filter(({ event }) => /^journal-(lost|entries-skipped)/.test(event))
+    assert.deepEqual(alarms, [], 'a crash alone does not look like a damaged journal')
     for (const each of this.#all) {
       // After an interrupted removal, the checkpoint files may still name the topic, so only another topic may follow.
       if (each.isRemoving) each.topicId++

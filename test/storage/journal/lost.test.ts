@@ -89,6 +89,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     t.equal(logged(machine, 'journal-lost').length, 1)
     t.match(logged(machine, 'log-corrupt')[0], { err: { message: `delete ${LIST}` } })
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
+    t.ok(await machine.agenda.settled(machine.files.stat('/data/in-use-by-moldau')), 'Kafka is kept out')
     t.equal(await onlyReplica(machine), 'ERR_LOG_CORRUPT', 'a restart accepts nothing')
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
     await drop(machine, /^records-may-be-lost/)
