@@ -60,10 +60,12 @@ export function pathText(path: string): string {
   return shellWord(shown)
 }
 
-/** On Windows, double quotes are the only quotes that cmd.exe, PowerShell and Git Bash all understand. */
-export function shellWord(path: string, platform: NodeJS.Platform = process.platform): string {
-  if (/^[\w./:@-]+$/.test(path)) return path
-  return platform === 'win32' ? `"${path}"` : `'${path.replaceAll("'", "'\\''")}'`
+/** Quotes a text for a shell if necessary. On Windows, double quotes are the only quotes that cmd.exe, PowerShell and
+ *  Git Bash all understand. */
+export function shellWord(text: string, platform: NodeJS.Platform = process.platform): string {
+  if (platform !== 'win32') return /^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+  // Backslashes are special only before a quotation mark.
+  return /^[\w./:=+-]+$/.test(text) ? text : `"${text.replace(/\\+(?="|$)/g, '$&$&').replaceAll('"', '\\"')}"`
 }
 
 /** Replaces control characters, which would break a table or be interpreted by the terminal. */

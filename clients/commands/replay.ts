@@ -14,7 +14,7 @@ import type { Remote } from '../remote/remote.ts'
 import { checkWritable, type TopicInfo, topicsOf } from '../remote/topics.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { type Interrupt, interrupts } from './interrupt.ts'
-import { note, printJson, tableText } from './print.ts'
+import { note, printJson, shellWord, tableText } from './print.ts'
 import { Progress, progressText, recordsText } from './progress.ts'
 import { PLACES_HELP, parsed, parsedList, parsePlaceOf } from './record-flags.ts'
 
@@ -168,7 +168,7 @@ function noteRest(copy: Copy): void {
   note('to copy the rest:')
   const typed = argumentsWithoutRange(process.argv.slice(2))
   for (const { partition, from, to } of rest) {
-    note(`  moldau ${typed.map(quoted).join(' ')} -p ${partition} --from ${from} --to ${to}`)
+    note(`  moldau ${typed.map(each => shellWord(each)).join(' ')} -p ${partition} --from ${from} --to ${to}`)
   }
 }
 
@@ -178,10 +178,6 @@ export function argumentsWithoutRange(typed: readonly string[]): readonly string
     const isValue = /^(--from|--to|--partition|-p)$/.test(typed[index - 1] ?? '')
     return !isValue && !/^(--(from|to|partition)(=|$)|-p|--create$)/.test(each)
   })
-}
-
-function quoted(argument: string): string {
-  return /^[\w./:=,@+-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", `'\\''`)}'`
 }
 
 /** If the records were not counted, the table shows the number of offsets instead. */

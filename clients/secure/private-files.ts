@@ -14,7 +14,7 @@ import {
   statSync,
   writeFileSync
 } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
 import { MoldauError } from '../../protocol/failure.ts'
 
@@ -45,6 +45,7 @@ function restrictOnWindows(path: string): void {
   const grants = WINDOWS_READERS.flatMap(id => ['/grant:r', `*${id}:F`])
   const { status } = spawnSync(icacls, [resolve(path), '/inheritance:r', ...grants], {
     stdio: 'ignore',
+    cwd: dirname(icacls),
     windowsHide: true
   })
   if (status !== 0) process.stderr.write(`moldau: ${path}: icacls has failed, so other users may be able to read it\n`)

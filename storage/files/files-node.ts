@@ -423,6 +423,9 @@ async function makeDirectory(directory: string): Promise<void> {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EEXIST' && fs.statSync(directory).isDirectory()) return
     const parent = path.dirname(directory)
+    // Windows has no error of its own for a file in the place of a parent.
+    if (code === 'ENOENT' && fs.statSync(parent, { throwIfNoEntry: false })?.isFile())
+      throw Object.assign(error as Error, { code: 'ENOTDIR' })
     if (code !== 'ENOENT' || fs.existsSync(parent)) throw error
     await makeDirectory(parent)
     await makeDirectory(directory)
