@@ -1,6 +1,6 @@
 // The command `moldau`, each time in a process of its own. Tests flags, exit codes, the messages for errors, the line
 // that says that the broker is ready, and how SIGINT and SIGTERM stop the broker.
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { fileURLToPath } from 'node:url'
@@ -8,7 +8,8 @@ import { test } from 'tap'
 import { settingsAsMarkdown } from '../../broker/config/listing.ts'
 import { VERSION } from '../../broker/version.ts'
 import { freePorts } from '../../clients/free-ports.ts'
-import { UNHOOKED } from '../process/broker-process.ts'
+import { spawnNode } from '../process/node-process.ts'
+import { isLinux, withSlashes } from '../systems.ts'
 
 const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 
@@ -27,8 +28,7 @@ interface Running {
 }
 
 function run(args: string[], cwd?: string, env: Record<string, string> = {}): Running {
-  const [command, ...unhooked] = UNHOOKED
-  const child = spawn(command, [...unhooked, COMMAND, ...args], { cwd, env: { PATH: process.env.PATH ?? '', ...env } })
+  const child = spawnNode([COMMAND, ...args], { cwd, env: { PATH: process.env.PATH ?? '', ...env } })
   let out = ''
   let err = ''
   const waiting = new Set<() => void>()
@@ -116,11 +116,11 @@ test('moldau start without a file starts a broker, prints its address, and stops
   const out = await broker.printed(/readyz/)
   t.match(
     out,
-    /^moldau \S+ is ready on 127\.0\.0\.1:\d+\n {2}data {4}\/.*\/moldau-data\n {2}try it {2}in another terminal:\n {10}moldau topic create orders -b 127\.0\.0\.1:\d+\n/
+    /^moldau \S+ is ready on 127\.0\.0\.1:\d+\n {2}data {4}(\/|\w:).*[\\/]moldau-data\n {2}try it {2}in another terminal:\n {10}moldau topic create orders -b 127\.0\.0\.1:\d+\n/
   )
   const url = /http:\S+readyz/.exec(out)?.[0] ?? ''
   t.equal((await fetch(url)).status, 200)
-  if (process.platform === 'linux') {
+  if (isLinux) {
     const threads = Number(/Threads:\s+(\d+)/.exec(readFileSync(`/proc/${broker.process.pid}/status`, 'utf8'))?.[1])
     t.ok(threads > 20, `${threads} threads: the thread pool has its 16 threads`)
   }
@@ -156,6 +156,7 @@ test('moldau start refuses a port in use, a data directory in use, and the data 
     code: 1,
     err: /^moldau: .*not-a-directory.*\n$/m
   })
+  if (!isLinux) return
   // The parent of this directory exists, but nothing can be created in that parent.
   t.match(await run(['start', ...LOCAL, '--set', 'log.dirs=/proc/moldau'], directory).ended, {
     code: 1,
@@ -184,7 +185,7 @@ test('moldau start accepts a settings file of Kafka, with one warning for each s
     `${directory}/server.properties`,
     `process.roles=broker,controller\nnode.id=5\ncontroller.quorum.voters=5@127.0.0.1:19092\n` +
       `listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0\ncontroller.listener.names=CONTROLLER\n` +
-      `log.dirs=${directory}/data\nnum.io.threads=4\nlog.retention.hour=1\n`
+      `log.dirs=${withSlashes(directory)}/data\nnum.io.threads=4\nlog.retention.hour=1\n`
   )
   const broker = run(['start', 'server.properties', '--set', 'num.partitions=3'], directory, {
     KAFKA_HEAP_OPTS: '-Xmx1g'

@@ -1,7 +1,7 @@
 // `moldau dev`: the settings files of its nodes are valid, and its commands work. The cluster is ready when the output
 // says so, and a second start continues with the existing data. No matter how the command ends, no broker process is
 // left.
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +13,8 @@ import { parseCommand } from '../../clients/dev/commands.ts'
 import { layOut, MOST_BROKERS, type NodeLayout, nodesOf, reserveRange } from '../../clients/dev/layout.ts'
 import { freePorts, isFree } from '../../clients/free-ports.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
-import { UNHOOKED } from '../process/broker-process.ts'
+import { spawnNode } from '../process/node-process.ts'
+import { needsUnix } from '../systems.ts'
 import { run } from './commands/command-process.ts'
 
 /** Environment variables that a user may have set for a single broker. They must not affect the nodes of the
@@ -126,11 +127,9 @@ interface Dev {
 }
 
 async function startDev(t: Test, cwd: string, ...args: string[]): Promise<Dev> {
-  const [command, ...unhooked] = UNHOOKED
   const port = String(await reserveRange(MOST_BROKERS))
-  const child = spawn(command, [...unhooked, COMMAND, 'dev', '--port', port, ...args], {
+  const child = spawnNode([COMMAND, 'dev', '--port', port, ...args], {
     cwd,
-    stdio: 'pipe' as const,
     env: { ...process.env, ...EXPORTED }
   })
   t.teardown(() => child.kill('SIGKILL'))
@@ -217,7 +216,7 @@ function typed(dev: Dev, ...lines: string[]): (what: RegExp) => Promise<RegExpEx
   return what => dev.printed(what, from)
 }
 
-test('a command of moldau dev does not wait for the effects of earlier commands', async t => {
+test('a command of moldau dev does not wait for the effects of earlier commands', needsUnix('SIGSTOP'), async t => {
   const dev = await startDev(t, t.testdir(), '--brokers', '3', '--set', 'moldau.http.listener=off')
   const port = Number((await dev.printed(/3 brokers on 127\.0\.0\.1:(\d+)/))[1])
   const client = await connect('127.0.0.1', port)
@@ -265,7 +264,7 @@ test('moldau dev refuses the directory of a running cluster; its brokers exit wh
   const text = readFileSync(file, 'utf8')
   const second = await startDev(t, directory, '--brokers', '1')
   t.equal(await second.ended, 1)
-  t.match(second.out(), /^moldau: directory \S+\/moldau-cluster: a cluster is running in it already;[^\n]*\n$/)
+  t.match(second.out(), /^moldau: directory .+moldau-cluster: a cluster is running in it already;[^\n]*\n$/)
   t.equal(readFileSync(file, 'utf8'), text, 'the refused command changes no file')
   first.child.stdin?.write('status\n')
   const pid = Number((await first.printed(/pid (\d+)/))[1])

@@ -128,12 +128,13 @@ test('a new network partition replaces the previous partition, but individually 
 })
 
 test('startBroker names an invalid setting in its error, and leaves no files', async t => {
-  const before = process.env.TMPDIR
+  const variable = process.platform === 'win32' ? 'TEMP' : 'TMPDIR'
+  const before = process.env[variable]
   const directory = t.testdir()
-  process.env.TMPDIR = directory
+  process.env[variable] = directory
   t.teardown(() => {
-    if (before === undefined) delete process.env.TMPDIR
-    else process.env.TMPDIR = before
+    if (before === undefined) delete process.env[variable]
+    else process.env[variable] = before
   })
   const server = createServer().listen(0, '127.0.0.1')
   t.teardown(() => server.close())

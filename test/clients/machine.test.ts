@@ -1,5 +1,5 @@
 // Several brokers under one parent process (moldau.brokers): their settings, their merged metrics, and real processes.
-import { existsSync, mkdirSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { loadConfig } from '../../broker/config/config.ts'
 import { directoryOf } from '../../clients/machine/host.ts'
@@ -9,6 +9,7 @@ import { metadata } from '../../protocol/messages/metadata.ts'
 import { until } from '../interop/suite.ts'
 import { BrokerProcess } from '../process/broker-process.ts'
 import { batchFor, readAll, send } from '../process/load.ts'
+import { isWindows, needsLinux } from '../systems.ts'
 
 function configsOf(count: number, ...set: string[]) {
   const host = { directoryOf: (first: string, id: number) => `${first}-${id}`, freePort: () => 20_000 }
@@ -63,17 +64,19 @@ test('settings that cannot work with several brokers on one machine are refused'
   for (const text of ['0', '33', 'all']) t.throws(() => configsOf(2, `moldau.brokers=${text}`), /from 1 to 32/)
 })
 
-test("an additional broker's directory is on the same file system as the first broker's", {
-  skip: !existsSync('/dev/shm') && 'no mount point is known'
-}, async t => {
-  const first = `${t.testdir({ data: {} })}/data`
-  t.equal(directoryOf(first, 1001), `${first}-1001`)
-  t.equal(directoryOf('/dev/shm', 1001), '/dev/shm/moldau-broker.1001')
-  mkdirSync(`${first}/moldau-broker.1001`)
-  t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`)
-  mkdirSync(`${first}-1001`)
-  t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`, 'even after a start without the mount')
-})
+test(
+  "an additional broker's directory is on the same file system as the first broker's",
+  needsLinux('/dev/shm as a mount point'),
+  async t => {
+    const first = `${t.testdir({ data: {} })}/data`
+    t.equal(directoryOf(first, 1001), `${first}-1001`)
+    t.equal(directoryOf('/dev/shm', 1001), '/dev/shm/moldau-broker.1001')
+    mkdirSync(`${first}/moldau-broker.1001`)
+    t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`)
+    mkdirSync(`${first}-1001`)
+    t.equal(directoryOf(first, 1001), `${first}/moldau-broker.1001`, 'even after a start without the mount')
+  }
+)
 
 test('merged metrics have one header per metric, and a node label in each sample', async t => {
   const text = '# TYPE a gauge\na 1\n# TYPE b counter\nb{group="x} y"} 2\n'
@@ -121,8 +124,11 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
       () => ''
     )
   t.match(await get('/metrics'), /\{node="1"\} \S+\n\w+\{node="1001"\}/)
-  process.kill(pidsOf(machine, 1001)[0] as number, 'SIGSTOP')
-  t.match(await get('/readyz'), 'broker 1001: does not answer')
+  // Only the parent can pause a process on Windows.
+  if (!isWindows) {
+    process.kill(pidsOf(machine, 1001)[0] as number, 'SIGSTOP')
+    t.match(await get('/readyz'), 'broker 1001: does not answer')
+  }
   for (const node of [1001, 1]) {
     process.kill(pidsOf(machine, node)[0] as number, 'SIGKILL')
     await until('a new process', 30_000, () => pidsOf(machine, node)[1])

@@ -26,7 +26,7 @@ test('the moldau command uses its V8 code cache, or loads the modules if Node re
   t.equal(said(), 'modules', 'without a cache the modules are loaded')
   const code = new Script(source, { filename: 'whole.cjs' }).createCachedData()
   writeFileSync(cache, together(code, source))
-  t.equal(said(), `whole object ${join(bin, 'whole.cjs')}`)
+  t.equal(said(), `whole object ${bin}/whole.cjs`)
   t.equal(
     said('--no-opt', '--stack-size=900'),
     'modules',

@@ -6,6 +6,7 @@ import { type Test, test } from 'tap'
 import { format } from '../../broker/startup/format.ts'
 import { type LocalCluster, until } from '../../clients/dev/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../clients/dev/layout.ts'
+import { withSlashes } from '../systems.ts'
 import { kafkaOf, leaderOf, local, over } from './local.ts'
 
 const TOPIC = 'orders'
@@ -243,7 +244,7 @@ listeners=PLAINTEXT://127.0.0.1:${port + nodeId - 1},CONTROLLER://127.0.0.1:${po
 advertised.listeners=PLAINTEXT://127.0.0.1:${port + nodeId - 1}
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
-log.dirs=${directory}/data-${nodeId}
+log.dirs=${withSlashes(directory)}/data-${nodeId}
 offsets.topic.replication.factor=3
 transaction.state.log.replication.factor=3
 transaction.state.log.min.isr=2

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { freePorts } from '../../clients/free-ports.ts'
 import { end, launch, run } from '../interop/process.ts'
 import { until } from '../interop/suite.ts'
+import { withSlashes } from '../systems.ts'
 
 const MOLDAU = resolve(import.meta.dirname, '../../bin/moldau.cjs')
 const LISTENERS = ['broker', 'controller', 'http', 'spare'] as const
@@ -56,7 +57,7 @@ export class RoleNodes {
       `listeners=${listeners}`,
       'controller.listener.names=CONTROLLER',
       `controller.quorum.bootstrap.servers=${bootstrap.map(id => this.address(id, 'controller'))}`,
-      `log.dirs=${this.directory(nodeId)}`
+      `log.dirs=${withSlashes(this.directory(nodeId))}`
     ]
     writeFileSync(this.file(nodeId), `${[...lines, ...more].join('\n')}\n`)
   }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { until } from '../interop/suite.ts'
+import { needsUnix } from '../systems.ts'
 import { moldau, RoleNodes } from './role-nodes.ts'
 
 async function nodesFor(t: Test): Promise<RoleNodes> {
@@ -15,42 +16,50 @@ async function nodesFor(t: Test): Promise<RoleNodes> {
   return nodes
 }
 
-test('a controller-only node serves probes and metrics, is not listed as a broker, and stops cleanly', async t => {
-  const nodes = await nodesFor(t)
-  const http = nodes.address(1, 'http')
-  nodes.configure(1, 'controller', [], `moldau.http.listener=${http}`)
-  const greeting = await nodes.start(1, { ready: /readyz/ })
-  t.match(greeting, /is ready as controller 1 /)
-  t.notMatch(greeting, /console http/)
-  t.equal((await fetch(`http://${http}/readyz`)).status, 200)
-  const metrics = await (await fetch(`http://${http}/metrics`)).text()
-  t.match(metrics, /^kafka_brokers 0$/m)
-  t.match(metrics, /^moldau_quorum_voter 1$/m)
-  t.equal(await nodes.end(1, 'SIGTERM'), 0)
-})
+test(
+  'a controller-only node serves probes and metrics, is not listed as a broker, and stops cleanly',
+  needsUnix('SIGTERM'),
+  async t => {
+    const nodes = await nodesFor(t)
+    const http = nodes.address(1, 'http')
+    nodes.configure(1, 'controller', [], `moldau.http.listener=${http}`)
+    const greeting = await nodes.start(1, { ready: /readyz/ })
+    t.match(greeting, /is ready as controller 1 /)
+    t.notMatch(greeting, /console http/)
+    t.equal((await fetch(`http://${http}/readyz`)).status, 200)
+    const metrics = await (await fetch(`http://${http}/metrics`)).text()
+    t.match(metrics, /^kafka_brokers 0$/m)
+    t.match(metrics, /^moldau_quorum_voter 1$/m)
+    t.equal(await nodes.end(1, 'SIGTERM'), 0)
+  }
+)
 
-test('a secured cluster grows from one controller to three, and survives a kill of the first controller', async t => {
-  const nodes = await nodesFor(t)
-  const ids = [1, 2, 3, 4]
-  for (const id of ids) nodes.configure(id, id === 4 ? 'broker' : 'controller', [1])
-  await moldau('secure', ...ids.map(id => nodes.file(id)), '--broker-port', String(nodes.port(4, 'spare')))
-  await Promise.all(ids.map(id => nodes.start(id)))
-  const admin = (words: string) =>
-    moldau(...words.split(' '), '--config', join(nodes.home, 'moldau-secrets/admin.properties'))
-  const [second, third, broker, health] = await Promise.all([
-    ...[2, 3, 4].map(id => admin(`quorum add ${id}`)),
-    moldau('health', nodes.file(2))
-  ])
-  t.match([second, third], [/^added voter 2/, /^added voter 3/])
-  t.match(broker, /node 4 is not registered as a controller/)
-  t.equal(health, 'controller 2 is in contact with the quorum\n')
-  await nodes.end(1, 'SIGKILL')
-  t.match(await admin('doctor'), /voter 1 does not fetch the metadata/)
-  t.equal(await admin('quorum remove 1'), 'removed voter 1\nvoters: 2, 3; the cluster needs 2 of them\n')
-  t.match(await admin('quorum describe'), /kraft.version 1\n.*\n +2 .*\n +3 .*\n +4 +observer +- /)
-  t.match(await admin('cluster drain 1 --remove --measure 0s'), /node 1 is unregistered/)
-  t.equal(await nodes.end(4, 'SIGTERM'), 0)
-})
+test(
+  'a secured cluster grows from one controller to three, and survives a kill of the first controller',
+  needsUnix('SIGTERM'),
+  async t => {
+    const nodes = await nodesFor(t)
+    const ids = [1, 2, 3, 4]
+    for (const id of ids) nodes.configure(id, id === 4 ? 'broker' : 'controller', [1])
+    await moldau('secure', ...ids.map(id => nodes.file(id)), '--broker-port', String(nodes.port(4, 'spare')))
+    await Promise.all(ids.map(id => nodes.start(id)))
+    const admin = (words: string) =>
+      moldau(...words.split(' '), '--config', join(nodes.home, 'moldau-secrets/admin.properties'))
+    const [second, third, broker, health] = await Promise.all([
+      ...[2, 3, 4].map(id => admin(`quorum add ${id}`)),
+      moldau('health', nodes.file(2))
+    ])
+    t.match([second, third], [/^added voter 2/, /^added voter 3/])
+    t.match(broker, /node 4 is not registered as a controller/)
+    t.equal(health, 'controller 2 is in contact with the quorum\n')
+    await nodes.end(1, 'SIGKILL')
+    t.match(await admin('doctor'), /voter 1 does not fetch the metadata/)
+    t.equal(await admin('quorum remove 1'), 'removed voter 1\nvoters: 2, 3; the cluster needs 2 of them\n')
+    t.match(await admin('quorum describe'), /kraft.version 1\n.*\n +2 .*\n +3 .*\n +4 +observer +- /)
+    t.match(await admin('cluster drain 1 --remove --measure 0s'), /node 1 is unregistered/)
+    t.equal(await nodes.end(4, 'SIGTERM'), 0)
+  }
+)
 
 /** Starts the static controllers 1 to 3, the controller 4 and the broker 5. Then kills the leader, because the next
  *  leader has had no fetch from that voter, and so does not know its directory id. */

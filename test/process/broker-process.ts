@@ -1,23 +1,12 @@
 // A real broker process for tests, with its own port and directory. The test stops or kills the process. When the test
 // ends, a process that is still running is killed.
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { type Connection, connect } from '../../clients/connection.ts'
-import { processControl } from '../../clients/dev/process-control.ts'
-import { isWindows } from '../systems.ts'
+import { spawnNode } from './node-process.ts'
 
-/** Starts Node.js without NODE_OPTIONS. With this variable, the test runner loads a hook into every Node.js process of
- *  a test. The hook would use the thread pool before the broker has set the size of the pool. */
-export const UNHOOKED: readonly [string, ...string[]] = isWindows
-  ? [process.execPath]
-  : ['env', '-u', 'NODE_OPTIONS', process.execPath]
-// Windows has no `env`. There, the listener with which the runner sets the variable at each spawn is removed.
-if (isWindows && process.env.NODE_OPTIONS?.includes('tapjs')) {
-  createRequire(import.meta.url)('process-on-spawn').removeAllListeners()
-  delete process.env.NODE_OPTIONS
-}
+export { UNHOOKED } from './node-process.ts'
 
 export const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
 const START_LIMIT_MS = 30_000
@@ -72,11 +61,8 @@ export class BrokerProcess {
       ...o.set
     }
     const flags = Object.entries(set).flatMap(([key, value]) => ['--set', `${key}=${value}`])
-    const command = [...(o.under ?? []), ...UNHOOKED, ...(o.nodeOptions ?? []), CLI, 'start', ...flags]
-    // On Windows, only a message can stop a process cleanly.
-    if (isWindows) command.push('--with-parent')
-    const child = spawn(command[0] as string, command.slice(1), {
-      stdio: isWindows ? ['pipe', 'pipe', 'pipe', 'ipc'] : ['ignore', 'pipe', 'pipe'],
+    const child = spawnNode([...(o.nodeOptions ?? []), CLI, 'start', ...flags], {
+      under: o.under,
       env: { ...process.env, ...o.env },
       ...(o.uid === undefined ? {} : { uid: o.uid, gid: o.uid })
     })
@@ -131,7 +117,7 @@ export class BrokerProcess {
   }
 
   async stop(): Promise<Ended> {
-    processControl.stop(this.child)
+    this.child.kill('SIGTERM')
     return await this.ended
   }
 

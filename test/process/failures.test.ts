@@ -4,17 +4,17 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { needsLinux, needsUnix } from '../systems.ts'
 import { BrokerProcess, type Ended, type ProcessOptions } from './broker-process.ts'
 import type { Fault } from './faults.ts'
 import { batchFor, createTopic, Refused, readAll, send } from './load.ts'
 
 const KAFKA_STORAGE_ERROR = 56
-const FAULTS = fileURLToPath(new URL('./faults.js', import.meta.url))
+const FAULTS = new URL('./faults.js', import.meta.url).href
 const isRoot = process.getuid?.() === 0
 
 /** Checks that the process ended with status 1 and one line that starts with the program's name. */
@@ -79,18 +79,22 @@ test('a broker refuses a data directory that another process uses', async t => {
   await second.stop()
 })
 
-test('a broker without write permission for its data directory exits with a one-line error', async t => {
-  const directory = isRoot ? mkdtempSync(join(tmpdir(), 'moldau-closed-')) : t.testdir()
-  chmodSync(directory, 0o555)
-  const broker = BrokerProcess.spawn({ directory: join(directory, 'data'), ...(isRoot ? { uid: 65534 } : {}) })
-  const ended = await broker.ended
-  // The user `nobody` may not be able to read the program itself. Then this test says nothing about the directory.
-  if (/Cannot find module|EACCES.*node_modules/.test(ended.stderr))
-    t.comment('not tested: the user nobody cannot read the program')
-  else endedInOneLine(t, ended, /^moldau: log directory \S+: permission denied \(.*EACCES\)$/)
-  chmodSync(directory, 0o755)
-  rmSync(directory, { recursive: true })
-})
+test(
+  'a broker without write permission for its data directory exits with a one-line error',
+  needsUnix('file modes'),
+  async t => {
+    const directory = isRoot ? mkdtempSync(join(tmpdir(), 'moldau-closed-')) : t.testdir()
+    chmodSync(directory, 0o555)
+    const broker = BrokerProcess.spawn({ directory: join(directory, 'data'), ...(isRoot ? { uid: 65534 } : {}) })
+    const ended = await broker.ended
+    // The user `nobody` may not be able to read the program itself. Then this test says nothing about the directory.
+    if (/Cannot find module|EACCES.*node_modules/.test(ended.stderr))
+      t.comment('not tested: the user nobody cannot read the program')
+    else endedInOneLine(t, ended, /^moldau: log directory \S+: permission denied \(.*EACCES\)$/)
+    chmodSync(directory, 0o755)
+    rmSync(directory, { recursive: true })
+  }
+)
 
 /** Starts a broker with a simulated disk error. Operations fail after a call of `fail`, until a call of `heal`. */
 async function faultyBroker(directory: string, set: Record<string, string | number> = {}) {
@@ -216,63 +220,71 @@ async function onSmallDisk(t: Test, sizeInMiB: number, work: (mount: string) => 
 const big = () =>
   buildBatch({ records: [{ timestamp: 1_700_000_000_000, key: null, value: Buffer.alloc(1_000_000, 7) }] })
 
-test('with too little free space the broker refuses produce requests, but serves fetches and deletions', async t => {
-  await onSmallDisk(t, 64, async mount => {
-    const broker = await BrokerProcess.start({
-      directory: join(mount, 'data'),
-      set: { 'moldau.disk.reserve.bytes': 30 << 20, 'log.segment.delete.delay.ms': 0 }
-    })
-    const connection = await broker.connect()
-    await createTopic(connection, 'orders', 1)
-    let stored = 0
-    const refused = await (async () => {
-      for (;;) {
-        await send(connection, { topic: 'orders', partition: 0, records: big() })
-        stored++
-        if (stored > 70) return null
-      }
-    })().catch(error => error)
-    t.match(refused, { errorCode: KAFKA_STORAGE_ERROR })
-    await broker.logs(/"disk-low"/)
-    t.equal((await readAll(connection, 'orders', 0)).size, stored, 'all acknowledged records are readable')
-    await connection.send(deleteTopics, 6, { topics: [{ name: 'orders' }], timeoutMs: 10_000 })
-    await createTopic(connection, 'fresh', 1)
-    const began = Date.now()
-    for (;;) {
-      const offset = await send(connection, { topic: 'fresh', partition: 0, records: big() }).catch(error => {
-        if (Date.now() - began > 20_000) throw error
-        return null
+test(
+  'with too little free space the broker refuses produce requests, but serves fetches and deletions',
+  needsLinux('tmpfs'),
+  async t => {
+    await onSmallDisk(t, 64, async mount => {
+      const broker = await BrokerProcess.start({
+        directory: join(mount, 'data'),
+        set: { 'moldau.disk.reserve.bytes': 30 << 20, 'log.segment.delete.delay.ms': 0 }
       })
-      if (offset !== null) break
-      await new Promise(resolve => setTimeout(resolve, 50))
-    }
-    await broker.logs(/"disk-recovered"/)
-    t.equal((await broker.stop()).code, 0)
-  })
-})
-
-test('on a full disk the broker exits with a one-line error, and loses no acknowledged record', async t => {
-  await onSmallDisk(t, 24, async mount => {
-    const options = { directory: join(mount, 'data'), set: { 'moldau.disk.reserve.bytes': 0 } }
-    const broker = await BrokerProcess.start(options)
-    const connection = await broker.connect()
-    await createTopic(connection, 'orders', 1)
-    let stored = 0
-    const sending = (async () => {
+      const connection = await broker.connect()
+      await createTopic(connection, 'orders', 1)
+      let stored = 0
+      const refused = await (async () => {
+        for (;;) {
+          await send(connection, { topic: 'orders', partition: 0, records: big() })
+          stored++
+          if (stored > 70) return null
+        }
+      })().catch(error => error)
+      t.match(refused, { errorCode: KAFKA_STORAGE_ERROR })
+      await broker.logs(/"disk-low"/)
+      t.equal((await readAll(connection, 'orders', 0)).size, stored, 'all acknowledged records are readable')
+      await connection.send(deleteTopics, 6, { topics: [{ name: 'orders' }], timeoutMs: 10_000 })
+      await createTopic(connection, 'fresh', 1)
+      const began = Date.now()
       for (;;) {
-        await send(connection, { topic: 'orders', partition: 0, records: big() })
-        stored++
+        const offset = await send(connection, { topic: 'fresh', partition: 0, records: big() }).catch(error => {
+          if (Date.now() - began > 20_000) throw error
+          return null
+        })
+        if (offset !== null) break
+        await new Promise(resolve => setTimeout(resolve, 50))
       }
-    })().catch(() => {})
-    endedInOneLine(t, await broker.ended, /^moldau: .*ENOSPC/)
-    await sending
-    execFileSync('mount', ['-o', 'remount,size=64m', mount])
-    const next = await BrokerProcess.start(options)
-    const again = await next.connect()
-    t.ok((await readAll(again, 'orders', 0)).size >= stored, `${stored} records were acknowledged`)
-    t.ok((await send(again, { topic: 'orders', partition: 0, records: big() })) >= stored)
-    const { brokers } = await again.send(metadata, 12, { topics: [] })
-    t.equal(brokers.length, 1)
-    await next.stop()
-  })
-})
+      await broker.logs(/"disk-recovered"/)
+      t.equal((await broker.stop()).code, 0)
+    })
+  }
+)
+
+test(
+  'on a full disk the broker exits with a one-line error, and loses no acknowledged record',
+  needsLinux('tmpfs'),
+  async t => {
+    await onSmallDisk(t, 24, async mount => {
+      const options = { directory: join(mount, 'data'), set: { 'moldau.disk.reserve.bytes': 0 } }
+      const broker = await BrokerProcess.start(options)
+      const connection = await broker.connect()
+      await createTopic(connection, 'orders', 1)
+      let stored = 0
+      const sending = (async () => {
+        for (;;) {
+          await send(connection, { topic: 'orders', partition: 0, records: big() })
+          stored++
+        }
+      })().catch(() => {})
+      endedInOneLine(t, await broker.ended, /^moldau: .*ENOSPC/)
+      await sending
+      execFileSync('mount', ['-o', 'remount,size=64m', mount])
+      const next = await BrokerProcess.start(options)
+      const again = await next.connect()
+      t.ok((await readAll(again, 'orders', 0)).size >= stored, `${stored} records were acknowledged`)
+      t.ok((await send(again, { topic: 'orders', partition: 0, records: big() })) >= stored)
+      const { brokers } = await again.send(metadata, 12, { topics: [] })
+      t.equal(brokers.length, 1)
+      await next.stop()
+    })
+  }
+)

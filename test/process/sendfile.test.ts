@@ -12,10 +12,11 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { until } from '../interop/suite.ts'
+import { needsLinux } from '../systems.ts'
 import { BrokerProcess } from './broker-process.ts'
 import { createTopic, send, untilAnswered } from './load.ts'
 
-const skip = process.platform !== 'linux' && 'sendfile is used only on Linux'
+const { skip } = needsLinux('sendfile')
 const PARTITIONS = [0, 1]
 const BYTES = 50 << 20
 const request = {

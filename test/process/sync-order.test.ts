@@ -4,7 +4,6 @@
 // that the check works.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { produce } from '../../protocol/messages/produce.ts'
@@ -18,7 +17,7 @@ const PARTITIONS = 3
 const IN_FLIGHT = 20
 /** The broker sets the offset and the leader epoch within these first bytes of a batch. */
 const ASSIGNED_BYTES = 16
-const RECORDER = fileURLToPath(new URL('./recorder.js', import.meta.url))
+const RECORDER = new URL('./recorder.js', import.meta.url).href
 
 interface Answered {
   readonly correlationId: number

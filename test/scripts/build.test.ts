@@ -28,7 +28,7 @@ function clone(t: Test): string {
     ...Object.fromEntries(['protocol', 'storage', 'replication', 'test'].map(name => [name, {}]))
   })
   for (const name of ['tsconfig.json', 'scripts/build.mjs']) copyFileSync(join(project, name), join(root, name))
-  symlinkSync(join(project, 'node_modules'), join(root, 'node_modules'))
+  symlinkSync(join(project, 'node_modules'), join(root, 'node_modules'), 'junction')
   return root
 }
 
@@ -36,7 +36,7 @@ const programOf = (root: string) => join(root, 'build', 'bin', 'moldau.cjs')
 const [command, ...unhooked] = UNHOOKED
 const run = (...words: string[]) => spawnSync(command, [...unhooked, ...words], { encoding: 'utf8' })
 const said = (root: string) => run(programOf(root)).stdout
-const madeAt = (root: string) => statSync(join(root, 'build', 'bin', 'cli.js')).ino
+const madeAt = (root: string) => statSync(join(root, 'build', 'bin', 'cli.js'), { bigint: true }).ino
 
 function build(root: string, words: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Promise<number | null> {
   const clean = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_')))

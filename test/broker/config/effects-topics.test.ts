@@ -5,6 +5,7 @@ import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { compressionOf, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { unixPath } from '../../../storage/files/files-memory.ts'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
 import { EARLIEST, LATEST, until, type World, worldOf } from '../broker-fixture.ts'
 
@@ -224,7 +225,8 @@ test('cleanup.policy: compact refuses records without a key; an empty policy ret
 test('moldau.log.flush.policy, flush.messages, flush.ms determine when a log is synced', async t => {
   const syncsOf = (world: World, topic: string) =>
     world.files.log.filter(
-      each => each.operation === 'fdatasync' && each.path.includes(`/${topic}-0/`) && each.path.endsWith('.log')
+      each =>
+        each.operation === 'fdatasync' && unixPath(each.path).includes(`/${topic}-0/`) && each.path.endsWith('.log')
     ).length
   const group = await worldOf(t)
   await group.create('a')

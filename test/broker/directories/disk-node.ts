@@ -23,7 +23,7 @@ import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { ResourceType } from '../../../replication/metadata/delta.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
-import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import { chance } from '../../replication/controller/cluster.ts'
 import { until } from '../../storage/catalog/fixture.ts'
@@ -146,7 +146,7 @@ export class DiskNode {
     return Object.fromEntries(
       results.map(({ logDir, errorCode, topics }) => {
         const names = topics.map(({ name, partitions }) => (partitions[0]?.isFutureKey ? `future ${name}` : name))
-        return [logDir, errorCode === 0 ? names.join() : errorName(errorCode)]
+        return [unixPath(logDir), errorCode === 0 ? names.join() : errorName(errorCode)]
       })
     )
   }

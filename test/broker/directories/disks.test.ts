@@ -6,6 +6,7 @@ import { freePorts } from '../../../clients/free-ports.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { unixPath } from '../../../storage/files/files-memory.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 import { DiskNode, nodeWithTopics } from './disk-node.ts'
 
@@ -135,7 +136,7 @@ test('other brokers lead the partitions of a failed log directory, which are ref
 
 test('a full log directory refuses appends and its partitions get new leaders; other directories work', async t => {
   const [first, second] = await pair(t)
-  second.files.diskUsage = async path => ({ totalBytes: 2 ** 30, freeBytes: path === '/b' ? 0 : 2 ** 30 })
+  second.files.diskUsage = async path => ({ totalBytes: 2 ** 30, freeBytes: unixPath(path) === '/b' ? 0 : 2 ** 30 })
   await second.services.catalog.members[1]?.diskSpace.check()
   t.same([await second.write('two', 'new'), await second.write('one', 'new')], [STORAGE, 'NONE'])
   await until(() => first.stateOf('two').leader === 1)
@@ -170,5 +171,5 @@ test('a starting broker waits for current metadata before it picks the directory
   const starting = new ReplicaDirectories({ ...node.services, openPartition: () => undefined })
   t.equal(starting.homeOf(topic, 0)?.directory, undefined)
   t.same(await starting.caughtUp(), [[topic, 0]])
-  t.equal(starting.homeOf(topic, 0)?.directory, '/m')
+  t.equal(unixPath(starting.homeOf(topic, 0)?.directory ?? ''), '/m')
 })

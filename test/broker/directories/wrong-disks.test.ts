@@ -1,6 +1,7 @@
 // A single broker whose directories were taken away, reordered or replaced, or whose disk has a quota.
 import { test } from 'tap'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { unixPath } from '../../../storage/files/files-memory.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 import { DiskNode, nodeWithTopics } from './disk-node.ts'
 
@@ -93,7 +94,7 @@ test('if one of two directories is full, both are read and the other one is writ
   const node = await nodeWithTopics(t)
   await node.stop()
   node.files.inject({ operation: 'open', path: '/b/in-use', code: 'ENOSPC', times: 1 })
-  node.files.diskUsage = async path => ({ freeBytes: path === '/b' ? 0 : 2 ** 39, totalBytes: 2 ** 40 })
+  node.files.diskUsage = async path => ({ freeBytes: unixPath(path) === '/b' ? 0 : 2 ** 39, totalBytes: 2 ** 40 })
   await node.start()
   t.strictSame([await node.read('one'), await node.read('two')], [['old'], ['old']])
   t.strictSame([await node.write('one', 'new'), await node.write('two', 'new')], ['NONE', 'KAFKA_STORAGE_ERROR'])

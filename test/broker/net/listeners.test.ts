@@ -34,7 +34,8 @@ async function told(host: string, port: number) {
 test('a single broker without a host name returns the IPv4 or IPv6 address that the client connected to', async t => {
   const world = await worldOf(t, 'listeners=PLAINTEXT://:0')
   const port = portOf(world, 'PLAINTEXT')
-  for (const host of ['127.0.0.1', '::1', '127.0.0.2']) {
+  // macOS has only one IPv4 loopback address.
+  for (const host of ['127.0.0.1', '::1', ...(process.platform === 'darwin' ? [] : ['127.0.0.2'])]) {
     t.same(await told(host, port), Array(3).fill(`${host} ${port}`))
   }
 })

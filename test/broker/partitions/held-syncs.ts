@@ -1,6 +1,6 @@
 // Makes some syncs of a disk in memory wait, so that a test can examine the broker during a sync.
 import type { Files } from '../../../storage/files/files.ts'
-import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { type MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
 
 /**
  * While `path` is set, syncs of files and directories whose path contains that string wait until `release` is called.
@@ -28,7 +28,7 @@ export class HeldSyncs {
             return fd
           }
           const at = key === 'fdatasync' ? paths.get(args[0]) : key === 'syncDirectory' ? String(args[0]) : ''
-          const isHeld = this.path !== null && at?.includes(this.path)
+          const isHeld = this.path !== null && unixPath(at ?? '').includes(this.path)
           return isHeld ? new Promise<void>(go => this.#waiting.push(go)).then(work) : work()
         }
       }

@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { format } from '../../../broker/startup/format.ts'
+import { withSlashes } from '../../systems.ts'
 import {
   connectWith,
   keyStoreOf,
@@ -101,7 +102,7 @@ test('config.providers take values from a file, a directory and the environment'
 
 test('format --add-scram creates the first users, and moldau.first.users does not replace them', async t => {
   const directory = t.testdir()
-  const file = { path: 'server.properties', text: `node.id=1\nlog.dirs=${directory}` }
+  const file = { path: 'server.properties', text: `node.id=1\nlog.dirs=${withSlashes(directory)}` }
   await format({
     file,
     clusterId: 'c',

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { startBroker, startCluster } from '../../../clients/index.ts'
 import { UNHOOKED } from '../../process/broker-process.ts'
+import { needsUnix } from '../../systems.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 
@@ -140,7 +141,7 @@ test('a command with an unusable broker address prints a one-line error', async 
   ])
 })
 
-test('the completion script for bash offers commands and options', async t => {
+test('the completion script for bash offers commands and options', needsUnix('bash'), async t => {
   const moldau = runnerFor('localhost:1')
   const { out } = await moldau('completion', 'bash')
   const complete = (...words: string[]): Promise<string> =>

@@ -1,12 +1,12 @@
 // Runs the built `moldau` command in a process of its own, as a shell would.
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { type RunningBroker, type StartBrokerOptions, startBroker } from '../../../clients/index.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
-import { UNHOOKED } from '../../process/broker-process.ts'
+import { spawnNode } from '../../process/node-process.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 
@@ -26,9 +26,8 @@ export interface Running {
 }
 
 export function start(broker: Pick<RunningBroker, 'bootstrap'>, args: readonly string[]): Running {
-  const [command, ...unhooked] = UNHOOKED
   const env = { PATH: process.env.PATH ?? '', MOLDAU_BOOTSTRAP: broker.bootstrap }
-  const child = spawn(command, [...unhooked, COMMAND, ...args], { env })
+  const child = spawnNode([COMMAND, ...args], { env })
   const chunks: Buffer[] = []
   let err = ''
   child.stdout.on('data', chunk => chunks.push(chunk))

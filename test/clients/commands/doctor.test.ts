@@ -45,14 +45,14 @@ test('moldau doctor reports a group that rebalances repeatedly, with the reason'
 
 test('moldau doctor reports an advertised address without a listener, and still runs the other checks', async t => {
   const [port] = await freePorts(1)
-  const settings = { 'advertised.listeners': `PLAINTEXT://127.0.0.2:${port}` }
+  const settings = { 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` }
   const { broker } = await brokerWith(t, { orders: 1 }, { settings })
   const { code, out } = await run(broker, ['doctor'])
   t.equal(code, 1)
   t.match(
     out.toString(),
     new RegExp(
-      `^problem broker 1 advertises 127\\.0\\.0\\.2:${port}, which clients on this machine cannot use: .*\\n` +
+      `^problem broker 1 advertises 127\\.0\\.0\\.1:${port}, which clients on this machine cannot use: .*\\n` +
         ' +-> set advertised\\.listeners of broker 1 to the address that clients use\\n'
     )
   )

@@ -2,9 +2,10 @@
 import { test } from 'tap'
 import { shellWord } from '../../../clients/commands/print.ts'
 
-test('a path is quoted in the way that the shells of the system understand', async t => {
+test('a text is quoted in the way that the shells of the system understand', async t => {
   t.equal(shellWord('secrets/admin.properties', 'linux'), 'secrets/admin.properties')
   t.equal(shellWord("Zoe's data/a\\b", 'darwin'), "'Zoe'\\''s data/a\\b'")
+  t.equal(shellWord('value~"a" C:\\', 'win32'), '"value~\\"a\\" C:\\\\"')
   t.equal(shellWord('admin.properties', 'win32'), 'admin.properties')
   t.equal(shellWord("C:\\Zoe's data\\admin.properties", 'win32'), '"C:\\Zoe\'s data\\admin.properties"')
 })

@@ -102,10 +102,10 @@ test('an interrupted replay prints the commands to resume it', async t => {
   const commands = ended.err.split('\n').filter(each => each.startsWith('  moldau replay '))
   t.match(
     commands[0],
-    /^ {2}moldau replay orders --into copy --filter 'key~\^k\[1-6\]\$' --rate 2\/s -p 0 --from \d+ --to 300$/
+    /^ {2}moldau replay orders --into copy --filter ['"]key~\^k\[1-6\]\$['"] --rate 2\/s -p 0 --from \d+ --to 300$/
   )
   for (const command of commands) {
-    const typed = command.replaceAll("'", '').trim().split(' ').slice(1)
+    const typed = command.replace(/['"]/g, '').trim().split(' ').slice(1)
     t.match(await run(broker, [...typed, '--rate', '1GB/s']), { code: 0 })
   }
   const found = (await read(t, broker, 'copy')).map(each => Number(each.split('|')[2])).sort((a, b) => a - b)

@@ -1,11 +1,12 @@
 // Follows the steps of a new user, from `moldau secure` to a client with ACLs and a quota, and checks the messages of
 // each step.
 import { execFile } from 'node:child_process'
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { test } from 'tap'
 import { freePorts } from '../../../clients/free-ports.ts'
 import { UNHOOKED } from '../../process/broker-process.ts'
+import { isPrivate, withSlashes } from '../../systems.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
 const NO_BROKER = { bootstrap: '' }
@@ -20,7 +21,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
     const ended = await run(NO_BROKER, [...words.split(' '), ...more, '--config', config], input)
     return { ...ended, out: ended.out.toString() }
   }
-  writeFileSync(file, `node.id=1\nlisteners=PLAINTEXT://localhost:${port}\nlog.dirs=${directory}/data\n`)
+  writeFileSync(file, `node.id=1\nlisteners=PLAINTEXT://localhost:${port}\nlog.dirs=${withSlashes(directory)}/data\n`)
   const report = (
     await run(NO_BROKER, ['secure', file, '--broker-port', `${brokerPort}`, '--days', '20'])
   ).out.toString()
@@ -47,7 +48,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
 
   await t.test('a user has exactly the rights that its ACLs grant', async t => {
     t.match(await withLogin(admin, 'user add alice --password-stdin --save', 'pä "ss\\\r\n', alice), { code: 0 })
-    t.equal(statSync(alice).mode & 0o777, 0o600)
+    t.ok(isPrivate(alice))
     await withLogin(admin, 'acl allow alice --producer --topic ord --prefix')
     t.match(await withLogin(alice, 'produce orders', 'x\n'), { code: 0 })
     t.match(await withLogin(alice, 'consume orders --exit'), { code: 1, err: /^moldau: .*lacks the right READ.*\n$/ })

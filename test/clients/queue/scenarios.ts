@@ -144,7 +144,8 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
 
   async 'the job of a killed process goes to another worker'(stage) {
     await stage.fill(['a'])
-    await assert.rejects(runLoop(stage, "process.kill(process.pid, 'SIGKILL')"), { signal: 'SIGKILL' })
+    const killed = process.platform === 'win32' ? { code: 1 } : { signal: 'SIGKILL' }
+    await assert.rejects(runLoop(stage, "process.kill(process.pid, 'SIGKILL')"), killed)
     assert.deepEqual(await stage.take(1), ['a#2'])
   },
 

@@ -18,6 +18,7 @@ import { type Test, test } from 'tap'
 import { readProperties } from '../../../broker/config/properties.ts'
 import { editProperties } from '../../../clients/secure/properties-edit.ts'
 import { makeCertificates, secure } from '../../../clients/secure/secure.ts'
+import { isPrivate, needsUnix } from '../../systems.ts'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const valuesIn = (text: string) => Object.fromEntries(readProperties(text, 'test').map(each => [each.key, each.value]))
@@ -73,32 +74,36 @@ test('without a settings file, moldau secure sets up one broker, with owner-only
   })
   t.notMatch(read('moldau.properties'), administrator.password)
   const paths = readdirSync('.', { recursive: true, encoding: 'utf8' }).filter(path => !path.endsWith('ca.pem'))
-  for (const path of paths) t.equal(statSync(path).mode & 0o077, 0, path)
+  for (const path of paths) t.ok(isPrivate(path), path)
 })
 
-test('after moldau secure, clients keep their port, nodes need a certificate, and other settings stay', async t => {
-  const own = 'super.users=User:ops\nlistener.name.plaintext.max.connections=5\nmoldau.http.listener=:9392\n'
-  const before = (node(1) + own).replaceAll('\n', '\r\n')
-  enter(t, { target: before, two: node(2), 'one.backup': 'older' })
-  symlinkSync('target', 'one')
-  const { login } = await secure(['one', 'two'], { admin: 'root' })
-  t.has(valuesIn(read('one')), {
-    listeners: 'SASL_SSL://:9092,CONTROLLER://:9093,BROKER://:9393',
-    'advertised.listeners': 'SASL_SSL://kafka-1.test:9092,BROKER://kafka-1.test:9393',
-    'listener.security.protocol.map': 'SASL_SSL:SASL_SSL,CONTROLLER:SSL,BROKER:SSL',
-    'listener.name.controller.ssl.client.auth': 'required',
-    'listener.name.broker.ssl.client.auth': 'required',
-    'listener.name.sasl_ssl.max.connections': '5',
-    'moldau.http.tls.listener': 'SASL_SSL',
-    'super.users': 'User:ops;User:CN=moldau-node;User:root'
-  })
-  t.match(read('one'), /^# Knoten 1 in Köln\r\n/)
-  t.same([read('one.backup'), read('one.backup-2')], ['older', before])
-  t.same([lstatSync('one').isSymbolicLink(), statSync('one').mode & 0o777], [true, 0o600])
-  t.same(login?.servers, ['kafka-1.test:9092', 'kafka-2.test:9092'])
-  t.match(certificate('node-2').subjectAltName, /^DNS:kafka-2.test, IP Address:10.0.0.2, DNS:localhost/)
-  t.equal(certificate('node-2').ca, false)
-})
+test(
+  'after moldau secure, clients keep their port, nodes need a certificate, and other settings stay',
+  needsUnix('symbolic links without a privilege'),
+  async t => {
+    const own = 'super.users=User:ops\nlistener.name.plaintext.max.connections=5\nmoldau.http.listener=:9392\n'
+    const before = (node(1) + own).replaceAll('\n', '\r\n')
+    enter(t, { target: before, two: node(2), 'one.backup': 'older' })
+    symlinkSync('target', 'one')
+    const { login } = await secure(['one', 'two'], { admin: 'root' })
+    t.has(valuesIn(read('one')), {
+      listeners: 'SASL_SSL://:9092,CONTROLLER://:9093,BROKER://:9393',
+      'advertised.listeners': 'SASL_SSL://kafka-1.test:9092,BROKER://kafka-1.test:9393',
+      'listener.security.protocol.map': 'SASL_SSL:SASL_SSL,CONTROLLER:SSL,BROKER:SSL',
+      'listener.name.controller.ssl.client.auth': 'required',
+      'listener.name.broker.ssl.client.auth': 'required',
+      'listener.name.sasl_ssl.max.connections': '5',
+      'moldau.http.tls.listener': 'SASL_SSL',
+      'super.users': 'User:ops;User:CN=moldau-node;User:root'
+    })
+    t.match(read('one'), /^# Knoten 1 in Köln\r\n/)
+    t.same([read('one.backup'), read('one.backup-2')], ['older', before])
+    t.same([lstatSync('one').isSymbolicLink(), statSync('one').mode & 0o777], [true, 0o600])
+    t.same(login?.servers, ['kafka-1.test:9092', 'kafka-2.test:9092'])
+    t.match(certificate('node-2').subjectAltName, /^DNS:kafka-2.test, IP Address:10.0.0.2, DNS:localhost/)
+    t.equal(certificate('node-2').ca, false)
+  }
+)
 
 test('a listener that only brokers use gets mutual TLS, and no port is added', async t => {
   const listeners = 'listeners=IN://localhost:1,OUT://localhost:2\ninter.broker.listener.name=IN\n'

@@ -78,7 +78,7 @@ test('after a kill, all synced records exist, and no checkpointed offset is beyo
   const syncs = life.files.log.slice(seen).filter(each => /sync/.test(each.operation))
   t.same(syncs.map(each => each.path.slice(life.directory.length + 1)).sort(), [
     'orders-0',
-    'orders-0/00000000000000000000.log'
+    join('orders-0', '00000000000000000000.log')
   ])
   t.same(life.eventNames(), ['unclean-start'], 'one event for all logs')
   await catalog.close({ brokerEpoch: 1 })

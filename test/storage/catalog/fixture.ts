@@ -6,6 +6,7 @@ import { Catalog, type CatalogOptions, type CatalogSettings } from '../../../sto
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { type Files, storageFailure } from '../../../storage/files/files.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { withUnixRules } from '../../../storage/files/files-windows.ts'
 import { discard } from '../../../storage/log/close.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { batchOf, TestClock } from '../log/fixture.ts'
@@ -102,7 +103,7 @@ export class Life {
 
   begin(other: Partial<CatalogOptions> = {}): Promise<Catalog> {
     return Catalog.open({
-      files: this.files,
+      files: withUnixRules(this.files, this.clock),
       directory: this.directory,
       nodeId: 1,
       clusterId: null,

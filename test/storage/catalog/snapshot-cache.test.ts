@@ -67,7 +67,7 @@ test('the in-memory store of the snapshot cache loses its last batches in a cras
     cache.put('groups', { offset })
     await cache.flush()
   }
-  await t.rejects(stores.open('/nowhere/state', '/nowhere/.lock'), { code: 'ERR_LOCKED' })
+  await t.rejects(stores.open(join('/nowhere', 'state'), '/nowhere/.lock'), { code: 'ERR_LOCKED' })
   stores.crash(count => count - 1)
   const older = await openCache(stores.open, '/nowhere')
   t.same(older.get('groups'), { offset: 2 })

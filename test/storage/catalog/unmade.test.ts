@@ -1,7 +1,7 @@
 // A log without appends uses no disk space. Its first batch waits until the directory and partition.metadata are
 // durable. All other operations work as on any log.
 import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { test } from 'tap'
 import type { Files } from '../../../storage/files/files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
@@ -23,8 +23,8 @@ function queue(log: Log, valueBytes = 20): void {
  *  directories in it whose names begin with `name`. */
 function steps(life: Life, from: number, name: string): string[] {
   const { log, directory } = { log: life.files.log.slice(from), directory: life.directory }
-  const isOurs = (path: string) => path === directory || path.startsWith(join(directory, name))
-  return log.filter(({ path }) => isOurs(path)).map(({ operation, path }) => `${operation} ${path.split('/').at(-1)}`)
+  const isOurs = (path: string) => path === join(directory) || path.startsWith(join(directory, name))
+  return log.filter(({ path }) => isOurs(path)).map(({ operation, path }) => `${operation} ${basename(path)}`)
 }
 
 test('a new log has no files until its first batch, and writes that batch once the directory is durable', async t => {

@@ -125,7 +125,10 @@ test('the in-memory disk has the behaviour that logs need', async t => {
 test('an error from the real disk includes its cause', async t => {
   const files = new NodeFiles()
   const root = t.testdir({ file: 'x' })
-  t.throws(() => files.open(path.join(root, 'file', 'below'), 'create'), { code: 'ERR_STORAGE', message: /ENOTDIR/ })
+  t.throws(() => files.open(path.join(root, 'file', 'below'), 'create'), {
+    code: 'ERR_STORAGE',
+    message: /ENOTDIR|ENOENT/
+  })
   t.throws(() => files.readSync(99_999, Buffer.alloc(1), 0), { code: 'ERR_STORAGE', cause: { code: 'EBADF' } })
   await t.rejects(files.fdatasync(99_999), { code: 'ERR_STORAGE' })
   await t.rejects(files.fdatasync(99_999, true), { code: 'ERR_STORAGE' })
