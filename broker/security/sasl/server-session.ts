@@ -1,6 +1,7 @@
 // The SASL state of one connection on the broker (SaslServerAuthenticator.java). Before the login, only ApiVersions,
 // SaslHandshake and SaslAuthenticate are allowed. If the session has a lifetime, the client must log in again before
-// the session ends (KIP-368). Any other request closes the connection.
+// the session ends (KIP-368). Any other request closes the connection; in the middle of a login, it first gets the
+// error ILLEGAL_SASL_STATE.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
@@ -12,6 +13,7 @@ import type { Connection, OnFrame } from '../../net/connection.ts'
 import type { Response } from '../../net/slot.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { type Identity, LoginFailure, type SaslServer } from './mechanism.ts'
+import { refuseUnexpected } from './unexpected-request.ts'
 
 export interface OfferedMechanism {
   readonly server: () => SaslServer
@@ -82,6 +84,8 @@ export class ServerSession {
       const { request, respond } = decode(saslAuthenticate, frame)
       return this.#step(attempt, request.authBytes, connection).then(respond)
     }
+    // While a valid session is renewed, the client's other requests go on, until the new login has been refused.
+    if (attempt !== null && (current === null || this.#hasFailed)) return this.#refuse(frame, connection)
     if (current === null) {
       if (apiKey !== apiVersions.key || ++this.#apiVersionsCount > API_VERSIONS_MAX) {
         throw new MoldauError('ERR_WRONG_PROTOCOL', 'the client has sent a request without a SASL login')
@@ -94,6 +98,15 @@ export class ServerSession {
       )
     }
     return this.#o.next(frame, connection)
+  }
+
+  #refuse(frame: Buffer, connection: Connection): Promise<Response> {
+    const why = this.#hasFailed
+      ? 'the SASL login was refused'
+      : 'a request has arrived before the end of the SASL login'
+    const refusal = refuseUnexpected(frame, why)
+    connection.hold()
+    return this.#fail(new LoginFailure(why), connection).then(() => refusal)
   }
 
   #handshake(frame: Buffer, connection: Connection): Response | Promise<Response> {

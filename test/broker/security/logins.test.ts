@@ -104,15 +104,24 @@ test('the response to a failed login is delayed, and requests sent after the log
 test('before authentication, any request that is not part of the login closes the connection', async t => {
   const world = await saslWorld(t)
   for (const { api } of HANDLERS.filter(each => !/^(ApiVersions|Sasl)/.test(each.api.name))) {
-    for (const hasBegun of [false, true]) {
-      const client = await world.connect('SECURE')
-      if (hasBegun) await firstStep(client, 'SCRAM-SHA-256', 'n,,n=alice,r=abc')
-      await t.rejects(client.send(api, api.versions[1], {}), { code: 'ERR_DISCONNECTED' }, api.name)
-    }
+    const client = await world.connect('SECURE')
+    await t.rejects(client.send(api, api.versions[1], {}), { code: 'ERR_DISCONNECTED' }, api.name)
   }
   t.match(linesOf(world, 'wrong-security-protocol'), { length: 1, 0: { advice: /SASL_PLAINTEXT/ } })
   const kerberos = await (await world.connect('SECURE')).send(saslHandshake, 1, { mechanism: 'GSSAPI' })
   t.match(kerberos, { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: MECHANISMS })
+})
+
+test('a request in the middle of a login gets ILLEGAL_SASL_STATE, and closes the connection', async t => {
+  const world = await saslWorld(t)
+  for (const { api } of HANDLERS.filter(each => each.api !== saslAuthenticate)) {
+    for (const version of api.versions) {
+      const client = await world.connect('SECURE')
+      await firstStep(client, 'SCRAM-SHA-256', 'n,,n=alice,r=abc')
+      t.match(JSON.stringify(await client.send(api, version, {})), /rrorCode":34/, `${api.name} ${version}`)
+      await client.closed
+    }
+  }
 })
 
 test('the broker closes connections with endless, oversized or stalled logins, and serves other clients', async t => {

@@ -8,6 +8,9 @@ import { securedNetwork } from '../../../broker/security/client-network.ts'
 import { UNKNOWN_KEY_MS } from '../../../broker/security/oauth/key-set.ts'
 import { UNSECURED_VALIDATOR } from '../../../broker/security/oauth/validation.ts'
 import { oauthClient } from '../../../broker/security/sasl/oauthbearer.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
+import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { until, type World } from '../broker-fixture.ts'
 import {
   connectWith,
@@ -127,4 +130,24 @@ test('unsigned tokens are accepted if the validator for unsigned tokens is confi
   const jaas = 'OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="alice";'
   t.equal(await userOf(connectWith(world, { ...CLIENT, 'sasl.jaas.config': jaas })), 'alice')
   await t.rejects(userWith(world, new UnsecuredJWT({ sub: 'alice', exp: 1 }).encode()), REFUSED)
+})
+
+test('a client that overlooks the refusal of its token learns of it from its next request', async t => {
+  const { provider, world } = await withProvider(t)
+  const [good, expired] = [await provider.sign({ sub: 'ann' }), await provider.sign({ sub: 'ann', exp: 1 })]
+  for (const tokens of [[expired], [good, expired]]) {
+    const client = await world.connect('SECURE')
+    for (const token of tokens) {
+      await client.send(saslHandshake, 1, { mechanism: 'OAUTHBEARER' })
+      await client.send(saslAuthenticate, 1, { authBytes: Buffer.from(`n,,\x01auth=Bearer ${token}\x01\x01`) })
+    }
+    const { topics, brokers } = await world.metadata(['orders'], client)
+    t.strictSame(
+      topics.map(each => [each.name, each.errorCode]),
+      [['orders', ErrorCode.ILLEGAL_SASL_STATE]]
+    )
+    t.strictSame(brokers, [])
+    await client.closed
+  }
+  t.match(linesOf(world, 'authentication-failed'), { length: 1, 0: { reason: /invalid token/ } })
 })
