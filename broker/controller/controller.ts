@@ -72,6 +72,8 @@ export interface ControllerOptions {
   readonly settled: () => Promise<void>
   /** Checks whether a process responds at the registered address of a broker. */
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
+  /** Whether a controller listener at this address accepts connections. */
+  readonly accepts: (address: Address) => Promise<boolean>
 }
 
 /** The longest time that a response is delayed so that the other brokers can fetch the metadata change. */
@@ -102,6 +104,10 @@ export class Controller implements MachineState<MetadataRecord> {
       stalls,
       logger,
       probe,
+      isControllerListening: async brokerId => {
+        const address = this.#newest.controllers.get(brokerId)?.endPoints[0]
+        return address !== undefined && (await o.accepts(address))
+      },
       timeoutMs: () => config.get('broker.session.timeout.ms'),
       addressOf: brokerId => this.#addressOf(this.#newest.brokers.get(brokerId)?.endPoints ?? []),
       wouldLeaveUnheard: (brokerId, isUnheard) =>

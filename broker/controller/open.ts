@@ -77,7 +77,8 @@ export async function openController(parts: ControllerParts): Promise<Controller
     self,
     newClusterId,
     settled,
-    probe: probeThere
+    probe: probeThere,
+    accepts: async address => (await probe(parts.network, clock, address, PROBE_MS)) === 'accepted'
   })
 }
 

@@ -29,6 +29,8 @@ export interface BrokerSessionsOptions {
   /** The address that a broker has registered for its inter-broker listener; null if the address is unknown. */
   readonly addressOf: (brokerId: BrokerId) => Address | null
   readonly probe: (address: Address) => Promise<'answered' | 'refused' | 'silent'>
+  /** Whether the broker's node is a controller too, and its controller listener accepts connections. */
+  readonly isControllerListening: (brokerId: BrokerId) => Promise<boolean>
   /**
    * Returns true if this broker is in an in-sync set in which no other member has contacted this controller yet. The
    * broker must then stay in that set for now.
@@ -58,6 +60,8 @@ export class BrokerSessions {
   readonly #reachable = new Set<BrokerId>()
   /** Brokers whose registered process is dead, but which cannot be removed from their in-sync sets yet. */
   readonly #over = new Set<BrokerId>()
+  /** Those of `#over` of which a new process is known. */
+  readonly #returned = new Set<BrokerId>()
   /** The full disks that each broker reported in its last heartbeat. */
   readonly #full = new Map<BrokerId, (partition?: Partition) => boolean>()
   readonly #loads = new Map<BrokerId, number>()
@@ -123,14 +127,24 @@ export class BrokerSessions {
     return !this.#full.get(brokerId)?.(partition)
   }
 
-  /** Called when the registered process of this broker is dead, or a new process has started. Returns true if the
-   *  broker may leave its in-sync sets, because other brokers in these sets are alive. A broker counts as alive if it
-   *  has sent a request or, unless `needsHeartbeat` is set, has responded to a probe. */
+  /** Called when a new process of this broker has started. Returns true if the broker may leave its in-sync sets,
+   *  because other brokers in these sets are alive. A broker counts as alive if it has sent a request or, unless
+   *  `needsHeartbeat` is set, has responded to a probe. */
   mayLeave(brokerId: BrokerId, needsHeartbeat: boolean): boolean {
+    this.#returned.add(brokerId)
+    return this.#mayEnd(brokerId, needsHeartbeat)
+  }
+
+  /** A broker that refuses connections may be starting, or may never return. It counts as unheard until it returns, so
+   *  that the last member of an in-sync set is one that has returned. */
+  #mayEnd(brokerId: BrokerId, needsHeartbeat: boolean): boolean {
     const isNews = !this.#over.has(brokerId)
     this.#over.add(brokerId)
     const isUnheard = (id: BrokerId): boolean =>
-      this.isValid(id) && !this.#heard.has(id) && !this.#over.has(id) && (needsHeartbeat || !this.#reachable.has(id))
+      this.isValid(id) &&
+      !this.#heard.has(id) &&
+      !this.#returned.has(id) &&
+      (needsHeartbeat || !this.#reachable.has(id))
     const waits = this.#o.wouldLeaveUnheard(brokerId, isUnheard)
     if (waits && isNews) this.#o.logger.info({ brokerId }, 'broker-waits-for-others')
     return !waits
@@ -151,6 +165,7 @@ export class BrokerSessions {
     this.#loads.delete(brokerId)
     this.#reachable.delete(brokerId)
     this.#over.delete(brokerId)
+    this.#returned.delete(brokerId)
   }
 
   isValid(brokerId: BrokerId): boolean {
@@ -203,11 +218,13 @@ export class BrokerSessions {
       const address = addressOf(brokerId)
       if (!address || this.#isCancelled(brokerId, heard)) return
       const found = await probe(address).catch(() => 'silent' as const)
+      // A starting node keeps its broker's port closed. It will register soon, so nodes that are down go first.
+      const isStarting = found === 'refused' && heard === undefined && (await this.#o.isControllerListening(brokerId))
       if (this.#isCancelled(brokerId, heard)) return
       if (found === 'answered') this.#reachable.add(brokerId)
-      if (found !== 'refused') continue
+      if (found !== 'refused' || isStarting) continue
       logger.warn({ brokerId, host: address.host, port: address.port }, 'broker-gone')
-      await this.#untilItMayLeave(brokerId)
+      await this.#untilItMayLeave(brokerId, heard)
       if (this.#isCancelled(brokerId, heard)) return
       this.remove(brokerId)
       fence(brokerId, 'gone')
@@ -215,8 +232,8 @@ export class BrokerSessions {
     }
   }
 
-  async #untilItMayLeave(brokerId: BrokerId): Promise<void> {
-    while (this.#timer !== null && !this.mayLeave(brokerId, false)) {
+  async #untilItMayLeave(brokerId: BrokerId, heard: number | undefined): Promise<void> {
+    while (!this.#isCancelled(brokerId, heard) && !this.#mayEnd(brokerId, false)) {
       await new Promise<void>(resolve => this.#o.clock.after(UNHEARD_MS, resolve))
     }
   }
@@ -241,11 +258,11 @@ export class BrokerSessions {
     if (totalMs > this.#stalledMs) this.#sessions.credit(totalMs - this.#stalledMs)
     this.#stalledMs = totalMs
     // A fenced broker is removed from its in-sync sets, except that the last member of a set stays in it. The brokers
-    // in `#over` may have restarted already, so they are the most likely to return. Fence them last, so that these
+    // in `#returned` have restarted already, so they are the most likely to lead again. Fence them last, so that these
     // brokers stay in the in-sync sets.
     const expired = this.#sessions.expired(clock.monotonicMs())
-    const isOver = expired.filter(id => this.#over.has(id))
-    for (const brokerId of [...expired.filter(id => !isOver.includes(id)), ...isOver]) {
+    const returned = expired.filter(id => this.#returned.has(id))
+    for (const brokerId of [...expired.filter(id => !returned.includes(id)), ...returned]) {
       this.remove(brokerId)
       fence(brokerId, 'silent')
     }

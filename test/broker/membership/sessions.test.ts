@@ -20,6 +20,8 @@ class Watch {
   readonly fenced: string[] = []
   found: Found = 'answered'
   looks = 0
+  /** The nodes whose controller listener is open. */
+  starting: number[] = []
   /** If this is set, the results of address checks wait for this promise. */
   held: Promise<void> | null = null
   address: Address | null = ADDRESS
@@ -37,6 +39,7 @@ class Watch {
       await this.held
       return found
     },
+    isControllerListening: async brokerId => this.starting.includes(brokerId),
     wouldLeaveUnheard: (brokerId, isUnheard) =>
       this.isr.length > 1 && this.isr.includes(brokerId) && this.isr.every(id => id === brokerId || isUnheard(id)),
     fence: (brokerId, why) => {
@@ -299,4 +302,31 @@ test('a dead broker is fenced as soon as another in-sync replica is reachable', 
   void watch.sessions.begin([3])
   await watch.pass(100)
   t.strictSame(watch.fenced, ['2 gone'])
+})
+
+test('of brokers that refuse connections after a power cut, the one that returns stays in sync', async t => {
+  for (const [returning, dead] of [
+    [2, 3],
+    [3, 2]
+  ] as const) {
+    const watch = new Watch()
+    watch.isr = [2, 3]
+    watch.found = 'refused'
+    void watch.sessions.begin([2, 3])
+    await watch.pass(1000)
+    t.strictSame(watch.fenced, [], 'either of them may be starting')
+    t.notOk(watch.sessions.mayLeave(returning, true), 'its registration waits until the other one is fenced')
+    await watch.pass(100)
+    t.equal(watch.fenced[0], `${dead} gone`)
+    t.ok(watch.sessions.mayLeave(returning, true))
+  }
+})
+
+test('a node whose controller listener is open is not taken for dead while its broker starts', async t => {
+  const watch = new Watch()
+  watch.found = 'refused'
+  watch.starting = [2]
+  void watch.sessions.begin([2, 3])
+  await watch.pass(1000)
+  t.strictSame(watch.fenced, ['3 gone'])
 })
