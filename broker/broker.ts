@@ -1,6 +1,6 @@
-// Starts and stops one broker. Each component starts after its dependencies. The listening sockets open first, but
-// requests are not handled yet. Then the broker opens the log directories, the metadata log, the partitions and the
-// coordinators. The broker registers with the controller last, because from then on clients are sent to this broker.
+// Starts and stops one broker. Each component starts after its dependencies. The controller listeners open first.
+// Then the broker opens the log directories, the metadata log, the partitions and the coordinators. It registers with
+// the controller and opens its ports for clients last, because from then on clients are sent to this broker.
 // The broker stops in the reverse order, after it has answered all accepted requests.
 
 import type { MoldauError } from '../protocol/failure.ts'
@@ -32,7 +32,7 @@ import { reportFailedDirectories } from './startup/failed-directories.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
 import { keepReserveFiles } from './startup/reserve-files.ts'
-import { Gate, listenOn, memoryBudget, openListeners } from './startup/sockets.ts'
+import { Gate, listenOn, memoryBudget, openListeners, type Ports } from './startup/sockets.ts'
 import { openCatalog } from './startup/storage-setup.ts'
 
 export interface BrokerOptions {
@@ -55,14 +55,14 @@ export interface BrokerOptions {
   /** Called when the broker cannot continue, for example after its last log directory failed. The function should end
    *  the process. */
   readonly onFatal: (reason: MoldauError) => void
-  /** Called once, when the ports are open. The rest of the startup may still wait for other nodes. */
+  /** Called once, when the ports are known to be free. The rest of the startup may still wait for other nodes. */
   readonly onListening?: (outside: Outside) => void
   /** Called when all parts of the broker exist and none of them has started. The simulator's checkers observe the
    *  broker from then on. */
   readonly onAssembled?: (services: Services) => void
 }
 
-/** The state of a broker that is visible once its ports are open. */
+/** The state of a broker that is visible while it starts. */
 export interface Outside {
   readonly readiness: Readiness
   /** One line that says what the starting broker is waiting for; null if it is not waiting. */
@@ -113,9 +113,10 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   try {
     await security.open()
     const firstTopics = await firstTopicsOf(parts.config, parts.files)
-    const bound = await listenOn(listeners, parts, gates)
+    const ports = await listenOn(listeners, parts, gates)
+    const { bound } = ports
     parts.onListening(outsideOf(progress, listeners, bound, { memory, limits, security }))
-    const [running] = await Promise.all([startBehind(parts, bound, gates.controller, progress), prepareCompression()])
+    const [running] = await Promise.all([startBehind(parts, ports, gates.controller, progress), prepareCompression()])
     const isOneOfSeveral = parts.config.get('moldau.brokers') !== '1'
     const isAwaited = parts.config.isBroker && (running.controller.metadataLog.isOnlyVoter || isOneOfSeveral)
     await createFirstTopics({ topics: firstTopics, isAwaited, ...running.services })
@@ -163,7 +164,7 @@ function outsideOf(
 
 async function startBehind(
   parts: Parts,
-  bound: readonly BoundListener[],
+  ports: Ports,
   controllers: Gate,
   progress: Progress<Running>
 ): Promise<Running> {
@@ -184,13 +185,13 @@ async function startBehind(
     }
   })
   try {
-    running = await assemble(parts, catalog, bound)
+    running = await assemble(parts, catalog, ports.bound)
     progress.assembled = running
     reportFailedDirectories(running.services, running.registration, onFatal)
     parts.onAssembled(running.services)
     const dispatch = new Dispatch(running.services, HANDLERS)
     controllers.open((frame, connection) => dispatch.handle(frame, connection))
-    await enter(parts, running, progress)
+    await enter(parts, running, ports, progress)
     await keepReserveFiles(running.services)
     return running
   } catch (error) {
@@ -209,6 +210,7 @@ async function startBehind(
 async function enter(
   { config, files, logger, security }: Parts,
   running: Running,
+  ports: Ports,
   progress: Progress<Running>
 ): Promise<void> {
   const { catalog, controller, partitions, registration } = running
@@ -237,6 +239,9 @@ async function enter(
   await partitions.openLogs()
   progress.stage = 'registration'
   await registration.register()
+  // The ports open before the broker is unfenced, because a controller takes an unfenced broker whose port is closed
+  // for dead.
+  await ports.openForClients()
   partitions.allowLeading()
   await partitions.reportDirectories()
   progress.stage = 'unfencing'

@@ -88,7 +88,8 @@ async function runBroker(
   const gateway = hostGateway()
   try {
     const onListening = (outside: Outside): void => lookout.begin(outside)
-    const starting = startBroker({ config, logger, hostGateway: gateway, onFatal: end, onListening })
+    // A starting broker may have no open socket.
+    const starting = keepingAlive(startBroker({ config, logger, hostGateway: gateway, onFatal: end, onListening }))
     const broker = await Promise.race([starting, ended.then(() => withinPatience(starting))])
     if (broker === null) return leaveUnready(await ended, logger)
     const container = gateway === null ? null : hostname()

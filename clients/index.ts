@@ -95,5 +95,5 @@ async function brokerIn(
   const { config } = loadConfig({ set, setOrigin: 'settings' })
   const logger = createLogger({ level: logLevel ?? 'silent' })
   const onFatal = (error: Error): void => logger.fatal({ err: error }, 'broker-failed')
-  return await startBrokerWith({ config, logger, dataClock, handlers: faults.wrap(HANDLERS), onFatal })
+  return await keepingAlive(startBrokerWith({ config, logger, dataClock, handlers: faults.wrap(HANDLERS), onFatal }))
 }

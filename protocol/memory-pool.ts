@@ -73,6 +73,22 @@ export class Holds {
     return this.#last === null
   }
 
+  /** The size of the held slabs. */
+  get slabBytes(): number {
+    if (this.#earlier === null) return this.#last instanceof Slab ? this.#last.bytes.length : 0
+    let bytes = 0
+    for (const each of new Set([...this.#earlier, this.#last])) if (each instanceof Slab) bytes += each.bytes.length
+    return bytes
+  }
+
+  /** Releases the slabs, and keeps the ranges of files. */
+  letGoOfSlabs(): void {
+    const all = [...(this.#earlier ?? []), ...(this.#last === null ? [] : [this.#last])]
+    this.#earlier = all.filter(each => !(each instanceof Slab))
+    this.#last = this.#earlier.pop() ?? null
+    for (const each of all) if (each instanceof Slab) each.letGo()
+  }
+
   letGo(): void {
     const last = this.#last
     const earlier = this.#earlier

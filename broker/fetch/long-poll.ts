@@ -10,6 +10,9 @@ import { type FetchPlan, locate, type Pass, readAll, readableEnd } from './read.
 import type { Result } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
 
+/** A fetch that waits for memory is woken when it gets it. It also looks at its partitions again after this time. */
+const MEMORY_WAIT_MS = 1000
+
 /** A waiting fetch. It is retried until it has enough records, its timeout expires, or its connection closes. */
 export class LongPoll<Response> extends Later<Response> implements Waiting {
   readonly #plan: FetchPlan
@@ -96,14 +99,15 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     // This pass found too few records. Release the memory during the wait; a later pass reads the records again.
     context.holds?.letGo()
     responseMemory.clear()
-    this.#park(among, throttledMs)
+    this.#park(among, throttledMs, responseMemory.isLacking)
+    responseMemory.waitIfLacking(this)
   }
 
-  #park(among: Waiters[], limitMs = Number.POSITIVE_INFINITY): void {
+  #park(among: Waiters[], limitMs = Number.POSITIVE_INFINITY, lacksMemory = false): void {
     const { services, deadlineMs } = this.#plan
     this.#among = among
     for (const each of among) each.add(this)
-    const waitMs = Math.min(limitMs, deadlineMs - services.clock.monotonicMs())
+    const waitMs = lacksMemory ? MEMORY_WAIT_MS : Math.min(limitMs, deadlineMs - services.clock.monotonicMs())
     this.#deadline = services.partitions.deadlines.add(waitMs, () => this.wake())
   }
 
@@ -124,7 +128,9 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
 
 /** Whether to respond with the results of this pass, instead of waiting for more records. */
 export function isDone(pass: Pass): boolean {
-  const { services, deadlineMs, context } = pass.plan
+  const { services, deadlineMs, context, responseMemory, maxBytes } = pass.plan
+  // A fetch that has no memory for its first batch waits beyond its time limit, or it would lose its place in the line.
+  if (responseMemory.isLacking && pass.leftBytes === maxBytes) return context.signal.aborted
   return isEnough(pass) || services.clock.monotonicMs() >= deadlineMs || context.signal.aborted
 }
 

@@ -24,7 +24,7 @@ import type { IdleTargets } from './idle-targets.ts'
 import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
 import { failed, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
-import { readAsSpan } from './spans.ts'
+import { FirstBatch, readAsSpan } from './spans.ts'
 import type { SharedRead, WokenFetches } from './woken.ts'
 
 export const READ_COMMITTED = 1
@@ -234,7 +234,7 @@ function readRecords(
   const isReadCommitted = plan.request.isolationLevel === READ_COMMITTED
   const resultWith = (read: ReadResult | SharedRead): Result => {
     const result = resultOf(partition, leaderId, upto, read, null)
-    return isReadCommitted ? withAborted(result, partition, fetchOffset) : result
+    return isReadCommitted ? withAborted(result, partition, fetchOffset, read) : result
   }
   if (plan.replicaId < 0 && plan.sendsFiles) {
     const span = readAsSpan(plan, partition.log.state, { from: fetchOffset, upto, wanted, isReadCommitted })
@@ -242,29 +242,35 @@ function readRecords(
   }
   const maxBytes = responseMemory.ask(wanted, minOneMessage)
   if (maxBytes === 0 && wanted > 0) return resultOf(partition, leaderId, upto, nothingFrom(fetchOffset), null)
+  const first = new FirstBatch(plan, partition.log.state, fetchOffset, maxBytes)
   const done = (read: ReadResult | SharedRead): Result => {
-    responseMemory.settle(maxBytes, read.sizeInBytes)
-    return resultWith(read)
+    responseMemory.settle(first.reservedBytes, read.sizeInBytes)
+    return resultWith(read.sizeInBytes === 0 && first.span !== null ? first.span : read)
   }
   const refused = (error: unknown): Result => {
-    responseMemory.settle(maxBytes, 0)
+    responseMemory.settle(first.reservedBytes, 0)
     return unreadable(error, leaderId, leaderEpoch)
   }
   try {
-    const read = readShared(plan, partition, fetchOffset, upto, maxBytes, minOneMessage)
+    const read = readShared(plan, partition, fetchOffset, upto, maxBytes, minOneMessage ? first : null)
     return read instanceof Promise ? read.then(done, refused) : done(read)
   } catch (error) {
     return refused(error)
   }
 }
 
-function withAborted(result: Result, { log }: Partition, from: Offset): Result {
+function withAborted(
+  result: Result,
+  { log }: Partition,
+  from: Offset,
+  read: { readonly header?: Buffer; readonly endOffset: Offset }
+): Result {
   const { records, readEnd: endOffset, leaderId, leaderEpoch } = result
   if (records.length === 0 && !result.span) return result
   // Retention may have deleted the segment, including its index of aborted transactions, during the read.
   if (from < log.logStartOffset) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
   try {
-    const aborted = abortedIn(log.state, from, { records, endOffset })
+    const aborted = abortedIn(log.state, from, { records: read.header ? [read.header] : records, endOffset })
     return aborted.length === 0 ? result : { ...result, aborted }
   } catch (error) {
     return unreadable(error, leaderId, leaderEpoch)
@@ -289,9 +295,17 @@ function readShared(
   from: Offset,
   upto: Offset,
   maxBytes: number,
-  minOneMessage: boolean
+  first: FirstBatch | null
 ): SharedRead | ReadResult | Promise<ReadResult> {
-  const o = { upto, maxBytes, minOneMessage, holds, mayReadSync: sendsFiles && minOneMessage }
+  const minOneMessage = first !== null
+  const o = {
+    upto,
+    maxBytes,
+    minOneMessage,
+    mayExceed: first?.mayExceed,
+    holds,
+    mayReadSync: sendsFiles && minOneMessage
+  }
   // A follower cannot use the shared read: followers need every batch, but reads for consumers skip empty batches.
   if (replicaId >= 0) return partition.log.read(from, o)
   if (!wokenFetches.isShared) return readForConsumer(partition.log, from, o)

@@ -16,7 +16,7 @@ import type { Waiter } from '../partitions/offset-waiters.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { isInternalTopic, type Located } from '../partitions/partitions.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
-import { Later } from '../runtime/later.ts'
+import { Later, type Releasable } from '../runtime/later.ts'
 import { appendInTransaction } from '../transaction-writes/transactional-append.ts'
 import { endpointOf, type NodeEndpoint } from './endpoints.ts'
 import { handler, type Response } from './handler.ts'
@@ -76,7 +76,7 @@ export const onProduce = handler(produce, (request, context, services: Needs) =>
 
 /** A Produce request that waits for acknowledgements. The response is sent when all partitions are acknowledged, or
  *  when the request times out. */
-class Pending {
+class Pending implements Releasable {
   readonly request: Request
   readonly context: RequestContext
   readonly services: Needs
@@ -95,8 +95,15 @@ class Pending {
     this.services = services
   }
 
-  acksOf(response: PartitionResponse, partition: Partition): Acks {
-    const awaited = new Acks(this, response, partition)
+  /** A request that only waits for followers needs its batches no more, because they read them from the log. */
+  release(): boolean {
+    if (this.#unappended?.size || !this.#acks.every(each => each.isSynced)) return false
+    for (const { partitionData } of this.request.topicData) for (const each of partitionData) each.records = null
+    return true
+  }
+
+  acksOf(response: PartitionResponse, partition: Partition, endOffset: number): Acks {
+    const awaited = new Acks(this, response, partition, endOffset)
     this.#acks.push(awaited)
     this.#remaining++
     return awaited
@@ -124,6 +131,7 @@ class Pending {
     if (this.#remaining === 0) return this.#response()
     const { partitions } = this.services
     this.#later = new Later()
+    this.#later.releasable = this
     this.#deadline = partitions.deadlines.add(Math.max(this.request.timeoutMs, LEAST_WAIT_MS), () => {
       for (const each of this.#acks) each.giveUp()
       for (const each of this.#unappended ?? []) fail(each, ErrorCode.REQUEST_TIMED_OUT)
@@ -164,12 +172,18 @@ class Acks implements Waiter {
   readonly #pending: Pending
   readonly #response: PartitionResponse
   readonly #partition: Partition
+  readonly #endOffset: number
   #isOver = false
 
-  constructor(pending: Pending, response: PartitionResponse, partition: Partition) {
+  constructor(pending: Pending, response: PartitionResponse, partition: Partition, endOffset: number) {
     this.#pending = pending
     this.#response = response
     this.#partition = partition
+    this.#endOffset = endOffset
+  }
+
+  get isSynced(): boolean {
+    return this.#isOver || this.#partition.log.syncedEndOffset >= this.#endOffset
   }
 
   done(errorCode: number): void {
@@ -273,7 +287,7 @@ function accepted(
   response.logAppendTimeMs = result.logAppendTimeMs
   response.logStartOffset = partition.logStartOffset
   if (acks === 0) return response
-  const awaited = pending.acksOf(response, partition)
+  const awaited = pending.acksOf(response, partition, result.lastOffset + 1)
   if (acks === ACKS_ALL) partition.whenCommitted(result.lastOffset + 1, awaited)
   else partition.whenWritten(result.lastOffset + 1, awaited)
   return response

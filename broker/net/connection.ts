@@ -5,15 +5,18 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { ConnectionMemory } from '../memory/connection-memory.ts'
+import { SMALL_ANSWER_BYTES } from '../memory/responses.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
-import { isLater } from '../runtime/later.ts'
+import { isLater, Later } from '../runtime/later.ts'
+import { waitersFor } from '../runtime/waiters.ts'
 import { DeferredQueue } from './deferred-queue.ts'
+import { type DescribeTurns, isDescribing, NONE_YET } from './describe-turns.ts'
 import { FrameReader } from './frames.ts'
 import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
 import { ANONYMOUS, type Caller } from './request-context.ts'
-import { type Answer, abandon, DeferredRequest, DONE, type Response, type Slot } from './slot.ts'
-import { REQUEST_COST_BYTES, type TurnWork } from './turn-work.ts'
+import { type Answer, abandon, DeferredRequest, DONE, memoryOf, type Response, type Slot } from './slot.ts'
+import { REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
 
 /** The API key of Produce. Produce frames are received into pooled memory, which is not reused while the log still
  *  needs the batches in it. */
@@ -22,6 +25,8 @@ const PRODUCE = 0
 const MAX_PENDING_REQUESTS = 256
 const MAX_PENDING_BYTES = 32 * 1024 * 1024
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024
+/** A connection counts as greedy until this many requests in a row had few others in progress. */
+const USUAL_REQUESTS = 64
 /** How long the broker waits after a half-close for the peer to close its side, before closing the socket fully. Go
  *  clients read only while they wait for a response, so they do not notice a half-close. After the full close, their
  *  next request fails at once, and they switch to another broker. */
@@ -34,11 +39,14 @@ export type OnFrame = (frame: Buffer, connection: Connection) => Answer | Deferr
 export interface ConnectionOptions {
   readonly id: number
   readonly listenerName: string
+  readonly isController: boolean
   readonly maxFrameBytes: number
   readonly budget: MemoryBudget
   /** Limits what all connections together receive and send in one turn of the event loop. */
   readonly turnWork: TurnWork
+  readonly greedyWork: TurnWork
   readonly sendWork: TurnWork
+  readonly describeTurns: DescribeTurns
   readonly onFrame: OnFrame
   /** Called when the connection has something to send. `flush` has to be called at the end of the turn. */
   readonly scheduleFlush: (connection: Connection) => void
@@ -57,6 +65,8 @@ export class Connection {
   readonly canSendFiles: boolean
   /** Anonymous until the client authenticates with a certificate or a SASL login. */
   caller: Caller
+  /** True if the connection was closed to free its memory. */
+  isAbandoned = false
   readonly #stream: ByteStream
   readonly #options: ConnectionOptions
   readonly #reader: FrameReader
@@ -69,6 +79,9 @@ export class Connection {
   #pendingBytes = 0
   readonly #deferred: DeferredQueue
   readonly #outlet: Outlet
+  #hasFetched = false
+  /** Whether the latest Fetch request came after the peer had read the response to the one before. */
+  #hasRead = false
   #flushScheduled = false
   #paused = false
   /** The number of calls of `hold` that have not been released. */
@@ -78,12 +91,21 @@ export class Connection {
   #isEndPostponed = false
   /** True if the remaining frames of this connection wait for a later turn of the event loop. */
   #isLate = false
+  /** A describing request (describe-turns.ts) that waits for its turn. */
+  #lateFrame: Buffer | null = null
+  /** The describing request in progress. The next request waits for it, so that the size of its response counts. */
+  #describing: Slot | null = null
+  #describedBytes = NONE_YET
+  /** Above 0 while the connection counts as greedy. */
+  #usualLeft = 0
   #draining = false
   #hasEnded = false
   /** True if the connection closes as soon as everything is sent, without waiting for the peer to close its side. */
   #endsSoon = false
   #failure: Error | null = null
   #onDrained: (() => void) | null = null
+  /** What the peer had read when other requests last needed the memory of this connection's requests. */
+  #sentAtRelease = -1
   /** Limits how long the peer may take to close its side after this side has closed. */
   #closing: Timer | null = null
 
@@ -93,19 +115,25 @@ export class Connection {
     this.#reader = new FrameReader({
       maxBytes: options.maxFrameBytes,
       isPooled: key => key === PRODUCE,
-      hasRoom: size => this.#memory.hasRoom(size)
+      hasRoom: (size, arrivedBytes, key) => this.#memory.hasRoom(size, arrivedBytes, key)
     })
     this.#deferred = new DeferredQueue(options.budget, (slot, response) => this.#await(slot, response))
-    this.#outlet = new Outlet({ stream, turnWork: options.sendWork, onSent: () => this.#onSent() })
+    this.#outlet = new Outlet({
+      stream,
+      turnWork: options.sendWork,
+      onSent: () => this.#onSent(),
+      mayPin: bytes => this.#memory.mayPin(bytes)
+    })
     this.#memory = new ConnectionMemory({
       budget: options.budget,
-      bufferedBytes: () => this.#reader.bufferedBytes,
-      unsentBytes: () => this.#outlet.unsentBytes,
-      unsentSpanBytes: () => this.#outlet.unsentSpanBytes,
-      // A throttled client is still checked for stalls, so that it cannot keep a partial request in memory for long.
-      isRead: () => this.#holdCount > 0 || !this.#isFull(),
+      isController: options.isController,
+      reader: this.#reader,
+      outlet: this.#outlet,
+      nowMs: options.nowMs,
+      isLate: () => this.#isLate,
       resume: () => this.#work(),
-      abandon: reason => this.destroy(new MoldauError('ERR_CLOSED', reason))
+      releaseWaiting: () => this.#releaseWaiting(),
+      abandon: reason => this.#abandon(reason)
     })
     this.id = options.id
     this.canSendFiles = stream.descriptor !== undefined
@@ -178,6 +206,30 @@ export class Connection {
     this.#stream.destroy()
   }
 
+  /** Ends with a reset, so that the operating system drops the unsent bytes too. */
+  #abandon(reason: string): void {
+    this.#failure ??= new MoldauError('ERR_CLOSED', reason)
+    this.isAbandoned = true
+    this.#stream.resetAndDestroy()
+    this.#stream.destroy()
+  }
+
+  /** Called while other requests wait for memory. Frees the memory of this connection's large requests that only wait:
+   *  Produce requests drop their batches, and fetches are answered at once. */
+  #releaseWaiting(): void {
+    let hasFetch = false
+    for (const { done, room, holds, releasable } of [...this.#slots]) {
+      if (done || !room?.pool) continue
+      if (releasable?.release()) this.#options.budget.requests.giveBack(room)
+      hasFetch ||= holds !== null
+    }
+    if (hasFetch) waitersFor(this.signal).endWaits()
+    const sentBytes = hasFetch && this.#isUnread(0) ? this.#outlet.sentBytes : -1
+    if (sentBytes >= 0 && sentBytes === this.#sentAtRelease)
+      this.#options.budget.requests.abandon(this.#memory.receiver)
+    this.#sentAtRelease = sentBytes
+  }
+
   /** Accepts no more requests, answers the requests in progress, and closes. Resolves when the socket is closed. */
   drain(): Promise<void> {
     this.#stopTaking()
@@ -191,6 +243,7 @@ export class Connection {
   #stopTaking(): void {
     this.#draining = true
     this.#memory.passed()
+    this.#memory.buffered(false)
     // Keep reading and discard the data, because a paused socket would not notice that its peer has closed.
     this.#stream.resume()
     this.#abort.abort()
@@ -205,14 +258,23 @@ export class Connection {
 
   /** Handles received frames until this connection, or all connections together, have reached a limit. */
   #work(receivedBytes = 0): void {
-    const { turnWork } = this.#options
+    const { turnWork, greedyWork, describeTurns } = this.#options
+    const lateFrame = this.#lateFrame
     let isOver = this.#isLate
     try {
       while (!isOver && !this.#draining && !this.#stream.destroyed && !this.#isFull()) {
-        const frame = this.#reader.next()
+        const frame = this.#takeLateFrame() ?? this.#reader.next()
         if (frame === null) break
-        this.#take(frame)
+        const describes = isDescribing(frame)
+        if (describes && frame !== lateFrame && !describeTurns.mayTake(this.#describedBytes)) {
+          this.#describeLater(frame)
+          break
+        }
+        this.#take(frame, describes)
         isOver = !turnWork.spend(REQUEST_COST_BYTES)
+        if (this.#slots.length > USUAL_IN_FLIGHT) this.#usualLeft = USUAL_REQUESTS
+        else if (this.#usualLeft > 0) this.#usualLeft--
+        if (this.#usualLeft > 0 && !greedyWork.spend(REQUEST_COST_BYTES)) isOver = true
       }
       this.#reader.keep()
     } catch (error) {
@@ -230,28 +292,60 @@ export class Connection {
   #postpone(): void {
     if (this.#isLate) return
     this.#isLate = true
-    this.#options.turnWork.later(() => {
-      this.#isLate = false
-      if (!this.#stream.destroyed) this.#work()
-    })
+    this.#options.turnWork.later(this.#goOn)
   }
 
-  #take(frame: Buffer): void {
+  readonly #goOn = (): void => {
+    this.#isLate = false
+    if (!this.#stream.destroyed) this.#work()
+  }
+
+  #describeLater(frame: Buffer): void {
+    this.#lateFrame = frame
+    this.#isLate = true
+    this.#options.describeTurns.later(this.#describedBytes, this.#goOn)
+  }
+
+  #described(response: Response): void {
+    this.#describedBytes = memoryOf(response)
+    this.#options.describeTurns.built(this.#describedBytes)
+  }
+
+  #takeLateFrame(): Buffer | null {
+    const frame = this.#lateFrame
+    this.#lateFrame = null
+    return frame
+  }
+
+  #take(frame: Buffer, describes: boolean): void {
     const response = this.#options.onFrame(frame, this)
     const isDeferred = response instanceof DeferredRequest
     const holds = isDeferred ? response.holds : null
     if (!isDeferred && !isLater<Response>(response)) {
       this.#memory.passed()
+      if (describes) this.#described(response)
       if (this.#slots.length === 0) this.#queue(response)
-      else this.#slots.push({ ...DONE, buffers: response })
+      else this.#slots.push(this.#queued({ ...DONE, buffers: response }))
       return
     }
     const bytes = frame.length
     const room = this.#memory.taken(bytes)
-    const slot: Slot = { done: false, buffers: null, failure: null, bytes, holds, room, lease: null }
+    const slot: Slot = {
+      done: false,
+      buffers: null,
+      failure: null,
+      bytes,
+      holds,
+      room,
+      lease: null,
+      releasable: null,
+      queuedBytes: 0
+    }
     this.#slots.push(slot)
     this.#pendingBytes += slot.bytes
+    if (describes) this.#describing = slot
     if (isDeferred) {
+      this.#hasRead = this.#hasFetched && this.#slots.length === 1 && this.#outlet.isEmpty
       this.#deferred.add(slot, response)
       this.#beginNextDeferred()
     } else this.#await(slot, response)
@@ -262,6 +356,7 @@ export class Connection {
       this.#answered(slot, response, null)
       return
     }
+    if (slot.room !== null && response instanceof Later) slot.releasable = response.releasable
     void response.then(
       buffers => this.#answered(slot, buffers, null),
       error => this.#answered(slot, null, error as Error)
@@ -269,7 +364,7 @@ export class Connection {
   }
 
   #beginNextDeferred(): void {
-    if (!this.#deferred.isEmpty && this.#outlet.unsentBytes < MAX_UNSENT_BYTES) this.#deferred.beginNext()
+    if (!this.#deferred.isEmpty && !this.#isUnread(0)) this.#deferred.beginNext(this.#hasRead)
   }
 
   #answered(slot: Slot, buffers: readonly Buffer[] | null, failure: Error | null): void {
@@ -278,8 +373,25 @@ export class Connection {
     slot.failure = failure
     this.#pendingBytes -= slot.bytes
     this.#memory.answered(slot.bytes, slot.room)
+    slot.lease?.stopWaiting()
     if (this.#hasEnded || buffers === null) abandon(slot)
+    else if (this.#slots[0] !== slot) this.#queued(slot)
     this.#releaseInOrder()
+    if (slot !== this.#describing) return
+    this.#describing = null
+    this.#described(buffers)
+    if (this.#paused) this.#work()
+  }
+
+  /** Counts the memory of a response that has to wait for an earlier one. */
+  #queued(slot: Slot): Slot {
+    slot.queuedBytes = memoryOf(slot.buffers)
+    this.#memory.queuedBytes += slot.queuedBytes
+    if (slot.lease === null && this.#memory.queuedBytes < SMALL_ANSWER_BYTES) return slot
+    if (slot.lease !== null) this.#memory.sending(slot.lease)
+    slot.lease = null
+    this.#memory.sent()
+    return slot
   }
 
   #releaseInOrder(): void {
@@ -290,10 +402,12 @@ export class Connection {
         this.#endWith(slot.failure)
         return
       }
+      this.#memory.queuedBytes -= slot.queuedBytes
       this.#queue(slot.buffers)
       if (slot.lease !== null) this.#memory.sending(slot.lease)
       slot.lease = null
       if (slot.holds === null) continue
+      this.#hasFetched = true
       this.#deferred.finished()
       if (!slot.holds.isEmpty) this.#outlet.hold(slot.holds)
     }
@@ -323,21 +437,35 @@ export class Connection {
   }
 
   #isFull(): boolean {
+    if (this.#holdCount > 0) return true
+    // A frame that has its memory is completed in any case, because other connections may be waiting for that memory.
+    if (this.#memory.isReceiving) return false
     return (
-      this.#holdCount > 0 ||
+      (this.#describing !== null && this.#reader.bufferedBytes > 0) ||
       this.#slots.length >= MAX_PENDING_REQUESTS ||
       this.#pendingBytes >= MAX_PENDING_BYTES ||
-      this.#outlet.unsentBytes >= MAX_UNSENT_BYTES ||
+      this.#isUnread(this.#memory.queuedBytes) ||
       (this.#slots.length > 0 && this.#options.budget.isTight)
     )
+  }
+
+  /** Whether the peer has to read its responses before it gets more. */
+  #isUnread(queuedBytes: number): boolean {
+    const bytes = this.#outlet.unsentBytes + queuedBytes
+    return bytes >= MAX_UNSENT_BYTES || (bytes >= SMALL_ANSWER_BYTES && this.#memory.answers.isShort)
   }
 
   #pauseOrResume(): void {
     if (this.#draining) return
     const full = this.#isFull() || this.#memory.isWaiting || this.#isLate
     if (full && !this.#paused) this.#stream.pause()
-    else if (!full && this.#paused) this.#stream.resume()
+    else if (!full && this.#paused) {
+      this.#memory.resumed()
+      this.#stream.resume()
+    }
     this.#paused = full
+    this.#stream.readsLittle = this.#options.budget.isShort && !this.#memory.isReceiving
+    this.#memory.buffered(!full || this.#isUnread(0))
     if (this.#isEndPostponed) this.#onEnd()
   }
 
@@ -381,6 +509,7 @@ export class Connection {
     this.#hasEnded = true
     for (const each of this.#slots) if (each.done) abandon(each)
     this.#slots = []
+    this.#memory.queuedBytes = 0
     // Deferred requests that have not started get no response, so free their memory now.
     for (const slot of this.#deferred.clear()) this.#memory.answered(slot.bytes, slot.room)
   }

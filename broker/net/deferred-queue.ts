@@ -1,7 +1,6 @@
-// A connection's queue of requests that may have large responses (Fetch). The requests run one at a time, and each
-// starts only when there is memory for its response.
+// A connection's queue of requests that may have large responses (Fetch). The requests run one at a time.
 import type { MemoryBudget } from '../memory/budget.ts'
-import { type ResponseAccount, ResponseReservation } from '../memory/responses.ts'
+import { ResponseReservation } from '../memory/responses.ts'
 import type { Answer, DeferredRequest, Slot } from './slot.ts'
 
 interface Waiting {
@@ -13,10 +12,8 @@ export class DeferredQueue {
   readonly #budget: MemoryBudget
   readonly #onBegun: (slot: Slot, response: Answer) => void
   readonly #waiting: Waiting[] = []
-  /** True while a request is in progress or waits for memory. */
+  /** True while a request is in progress. */
   #isBusy = false
-  /** Set while the next request waits for memory. Calling this function ends the wait. */
-  #stopWaiting: (() => void) | null = null
 
   constructor(budget: MemoryBudget, onBegun: (slot: Slot, response: Answer) => void) {
     this.#budget = budget
@@ -31,14 +28,20 @@ export class DeferredQueue {
     this.#waiting.push({ slot, request })
   }
 
-  /** Starts the next request. Does nothing until `finished` has been called for the previous request. */
-  beginNext(): void {
-    const next = this.#waiting[0]
-    if (this.#isBusy || next === undefined) return
+  /** Starts the next request. Does nothing until `finished` has been called for the previous request. `hasRead`: whether
+   *  the peer is known to read its responses. */
+  beginNext(hasRead: boolean): void {
+    if (this.#isBusy || this.isEmpty) return
     this.#isBusy = true
-    const answers = this.#budget.answers[next.request.reader]
-    if (answers.hasRoom) this.#begin(answers)
-    else this.#stopWaiting = answers.whenFit(() => this.#begin(answers))
+    const { slot, request } = this.#waiting.shift() as Waiting
+    slot.lease = new ResponseReservation(this.#budget.answers[request.reader], hasRead)
+    let response: Answer
+    try {
+      response = request.begin(slot.lease)
+    } catch (error) {
+      response = Promise.reject(error)
+    }
+    this.#onBegun(slot, response)
   }
 
   finished(): void {
@@ -47,21 +50,6 @@ export class DeferredQueue {
 
   /** Removes the requests that have not begun, and returns their slots. */
   clear(): Slot[] {
-    this.#stopWaiting?.()
-    this.#stopWaiting = null
     return this.#waiting.splice(0).map(({ slot }) => slot)
-  }
-
-  #begin(answers: ResponseAccount): void {
-    this.#stopWaiting = null
-    const { slot, request } = this.#waiting.shift() as Waiting
-    slot.lease = new ResponseReservation(answers)
-    let response: Answer
-    try {
-      response = request.begin(slot.lease)
-    } catch (error) {
-      response = Promise.reject(error)
-    }
-    this.#onBegun(slot, response)
   }
 }

@@ -3,6 +3,7 @@
 // buffers. A large frame gets more memory as its bytes arrive, so a peer cannot claim memory by only announcing a size.
 import { MoldauError } from '../../protocol/failure.ts'
 import { memoryPool } from '../../protocol/memory-pool.ts'
+import { FIRST_BYTES } from '../memory/connection-memory.ts'
 
 const SIZE_BYTES = 4
 /** The 4-byte size field plus the 2-byte API key. */
@@ -12,6 +13,8 @@ const TRUSTED_BYTES = 1024 * 1024
 /** A frame above TRUSTED_BYTES is allocated in full only after 1/16 of it has arrived, and only if the memory budget
  *  has room for the whole frame. */
 const MEANT_SHARE = 16
+/** A frame up to this size does not ask for room. */
+const UNASKED_BYTES = 128 * 1024
 const NOTHING = Buffer.alloc(0)
 
 export interface FrameOptions {
@@ -21,12 +24,14 @@ export interface FrameOptions {
    *  reader, or longer if the caller holds its slab (protocol/memory-pool.ts). All other frames belong to the
    *  caller. */
   readonly isPooled?: (firstInt16: number) => boolean
-  /** Returns true if a partly received frame of this size may get all of its memory at once. */
-  readonly hasRoom?: (size: number) => boolean
+  /** Returns true if a partly received frame may get all of its memory at once. */
+  readonly hasRoom?: (size: number, arrivedBytes: number, firstInt16: number) => boolean
 }
 
 export class FrameReader {
   maxBytes: number
+  /** All bytes that were pushed. */
+  receivedBytes = 0
   readonly #o: FrameOptions
   /** Received bytes that are not in a frame yet. They begin at `#at`. Until `keep` is called, they may be in the
    *  stream's memory. */
@@ -37,6 +42,7 @@ export class FrameReader {
   #size = -1
   #frame: Buffer = NOTHING
   #filled = 0
+  #firstInt16 = -1
   #isFramePooled = false
   /** The last pooled frame that was returned. The next call to this reader releases the frame's memory. */
   #given: Buffer | null = null
@@ -63,8 +69,14 @@ export class FrameReader {
     return this.#rest.length - this.#at + (this.#size < 0 ? 0 : this.#filled)
   }
 
+  /** The bytes that the current frame still lacks. */
+  get missingBytes(): number {
+    return this.#size < 0 ? 0 : this.#size - this.#filled
+  }
+
   push(chunk: Buffer): void {
     this.#letGo()
+    this.receivedBytes += chunk.length
     if (chunk.length === 0) return
     const from = this.#size < 0 ? 0 : this.#fill(chunk, 0)
     if (from === chunk.length) return
@@ -134,10 +146,10 @@ export class FrameReader {
     const size = checkedSize(this.#rest.readInt32BE(this.#at), this.maxBytes)
     if (size >= 2 && available < HEAD_BYTES) return false
     const here = Math.min(size, available - SIZE_BYTES)
-    this.#isFramePooled = size >= 2 && this.#o.isPooled?.(this.#rest.readInt16BE(this.#at + SIZE_BYTES)) === true
+    this.#firstInt16 = size >= 2 ? this.#rest.readInt16BE(this.#at + SIZE_BYTES) : -1
     this.#size = size
     this.#filled = 0
-    this.#frame = this.#memory(here === size ? size : this.#firstMemory(here))
+    this.#allocate(here)
     this.#at += SIZE_BYTES
     this.#at = this.#fill(this.#rest, this.#at)
     return true
@@ -147,16 +159,27 @@ export class FrameReader {
   #fill(bytes: Buffer, from: number): number {
     const count = Math.min(bytes.length - from, this.#size - this.#filled)
     const needed = this.#filled + count
-    if (needed > this.#frame.length) this.#grow(this.#nextMemory(needed))
+    if (needed > this.#frame.length) this.#grow(needed)
     bytes.copy(this.#frame, this.#filled, from, from + count)
     this.#filled = needed
     return from + count
   }
 
-  #firstMemory(here: number): number {
-    const { hasRoom } = this.#o
-    if (hasRoom?.(this.#size) === false) return here
-    return this.#isMeant(here) ? this.#size : Math.min(this.#size, Math.max(TRUSTED_BYTES, here))
+  /** Sets `#frame` to new memory for at least `needed` bytes of the current frame. */
+  #allocate(needed: number): void {
+    const size = this.#size
+    const key = this.#firstInt16
+    const isWhole = needed === size || size <= UNASKED_BYTES
+    const hasRoom = isWhole || this.#o.hasRoom?.(size, needed, key) !== false
+    let bytes = size
+    // Without room, the memory ends just before FIRST_BYTES, so that the frame asks again when it has that many.
+    if (!hasRoom) bytes = Math.max(needed, FIRST_BYTES - 1)
+    else if (!isWhole && !this.#isMeant(needed)) bytes = Math.max(TRUSTED_BYTES, needed, 2 * this.#frame.length)
+    bytes = Math.min(bytes, size)
+    // Without room, the frame may stay unfinished for long, and would keep a slab in use.
+    const isPooled = hasRoom && key >= 0 && this.#o.isPooled?.(key) === true
+    this.#frame = isPooled ? memoryPool.take(bytes) : Buffer.allocUnsafe(bytes)
+    this.#isFramePooled = isPooled
   }
 
   /** True if enough of the frame has arrived to justify allocating its full size. Without this check, a peer could
@@ -165,22 +188,14 @@ export class FrameReader {
     return this.#o.hasRoom !== undefined && here >= this.#size / MEANT_SHARE
   }
 
-  #nextMemory(needed: number): number {
-    if (this.#isMeant(needed) && this.#o.hasRoom?.(this.#size)) return this.#size
-    return Math.min(this.#size, Math.max(needed, 2 * this.#frame.length))
-  }
-
-  #grow(size: number): void {
+  #grow(needed: number): void {
     const before = this.#frame
+    const wasPooled = this.#isFramePooled
     // Unregister `#leave` first: the allocation may fill a slab, and `#leave` would then move the frame mid-copy.
-    if (this.#isFramePooled) memoryPool.offFull(this.#leave)
-    this.#frame = this.#memory(size)
+    if (wasPooled) memoryPool.offFull(this.#leave)
+    this.#allocate(needed)
     before.copy(this.#frame, 0, 0, this.#filled)
-    if (this.#isFramePooled) memoryPool.letGo(before)
-  }
-
-  #memory(size: number): Buffer {
-    return this.#isFramePooled ? memoryPool.take(size) : Buffer.allocUnsafe(size)
+    if (wasPooled) memoryPool.letGo(before)
   }
 }
 

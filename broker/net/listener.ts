@@ -8,13 +8,15 @@ import type { MemoryBudget } from '../memory/budget.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
+import { AcceptBursts } from './accept-bursts.ts'
 import { readClientHello } from './client-hello.ts'
 import { Connection, type OnFrame } from './connection.ts'
+import { DescribeTurns } from './describe-turns.ts'
 import { Handshakes } from './handshakes.ts'
 import { type ByteStream, type Listening, type Network, plainAddress, systemCode } from './network.ts'
 import { ANONYMOUS } from './request-context.ts'
 import { acceptTls, type ServerTls } from './tls.ts'
-import { SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
+import { GREEDY_REQUESTS, REQUEST_COST_BYTES, SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
 
 export interface Endpoint {
   /** Name of the listener: PLAINTEXT, INTERNAL, ... */
@@ -23,6 +25,8 @@ export interface Endpoint {
   /** '' means every address, and 'localhost' means both loopback addresses. */
   readonly host: string
   readonly port: number
+  /** True for a listener of controllers. */
+  readonly controller?: boolean
   readonly tls?: TlsEndpoint | undefined
   readonly sasl?: SaslEndpoint | undefined
   /** Called for each connection whose handshake or login has failed. */
@@ -89,21 +93,29 @@ export class Listeners {
   readonly #perListener = new Map<string, number>()
   readonly #perAddress = new Map<string, number>()
   readonly #turnWork: TurnWork
+  readonly #greedyWork: TurnWork
   readonly #sendWork: TurnWork
+  readonly #describeTurns: DescribeTurns
+  readonly #bursts: AcceptBursts
   #dirty: Connection[] = []
   #sweep: Timer | null = null
   #nextId = 1
   #closing = false
   /** Number of connections refused since a refusal was last logged. */
   #refused = 0
+  /** Number of connections closed for their memory since that was last logged. */
+  #abandoned = 0
   #refusalsQuietUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ListenerOptions) {
     this.#options = options
     this.#handshakes = new Handshakes(options.clock)
     this.#quiet = new QuietPeriods(options.clock)
-    this.#turnWork = new TurnWork(options.clock, TAKEN_BYTES)
-    this.#sendWork = new TurnWork(options.clock, SENT_BYTES)
+    this.#bursts = new AcceptBursts(options.clock)
+    this.#turnWork = new TurnWork(options.clock, TAKEN_BYTES, this.#bursts)
+    this.#greedyWork = new TurnWork(options.clock, GREEDY_REQUESTS * REQUEST_COST_BYTES)
+    this.#sendWork = new TurnWork(options.clock, SENT_BYTES, this.#bursts)
+    this.#describeTurns = new DescribeTurns(options.clock, this.#bursts)
   }
 
   get connections(): ReadonlySet<Connection> {
@@ -112,33 +124,47 @@ export class Listeners {
 
   /** Listens, and returns the port. Throws ERR_LISTEN with a message of one line. */
   async listen(endpoint: Endpoint): Promise<number> {
+    const port = await this.#bind(endpoint, stream => this.#accept(stream, endpoint), this.#listening)
+    this.#sweep ??= this.#scheduleSweep()
+    return port
+  }
+
+  /** Throws like `listen` if the port cannot be opened, and leaves it closed. Node.js cannot keep a port for later:
+   *  it reports a busy port only to a socket that listens. */
+  async check(endpoint: Endpoint): Promise<void> {
+    const opened: Listening[] = []
+    try {
+      await this.#bind(endpoint, stream => stream.destroy(), opened)
+    } finally {
+      for (const each of opened) each.close()
+    }
+  }
+
+  async #bind(endpoint: Endpoint, onStream: (stream: ByteStream) => void, opened: Listening[]): Promise<number> {
+    const { network, logger } = this.#options
     let port = endpoint.port
     for (const host of addressesOf(endpoint.host)) {
       try {
-        port = await this.#listenOn(host, port, endpoint)
+        const listening = await network.listen(
+          { host, port, backlog: BACKLOG, ...(host === '::' ? { ipv6Only: false } : {}) },
+          onStream,
+          // A connection could not be accepted, for example because no file descriptor is free. The listener stays open.
+          error => logger.error({ err: error }, 'accept-failed')
+        )
+        opened.push(listening)
+        port = listening.port
       } catch (error) {
         // Machines without IPv6 still have the IPv4 loopback address.
         if (host === '::1' && isUnavailable(error)) continue
         throw listenFailure(error, endpoint)
       }
     }
-    this.#sweep ??= this.#scheduleSweep()
     return port
-  }
-
-  async #listenOn(host: string, port: number, endpoint: Endpoint): Promise<number> {
-    const listening = await this.#options.network.listen(
-      { host, port, backlog: BACKLOG, ...(host === '::' ? { ipv6Only: false } : {}) },
-      stream => this.#accept(stream, endpoint),
-      // A connection could not be accepted, for example because no file descriptor is free. The listener stays open.
-      error => this.#options.logger.error({ err: error }, 'accept-failed')
-    )
-    this.#listening.push(listening)
-    return listening.port
   }
 
   #accept(stream: ByteStream, endpoint: Endpoint): void {
     const address = plainAddress(stream.remoteAddress)
+    this.#bursts.accepted()
     const refusal = this.#refusal(address, endpoint.name)
     // Also refuse a socket without an address, because host ACLs could not be checked. A socket has no address if it
     // was reset before it was accepted.
@@ -187,10 +213,13 @@ export class Listeners {
     const connection = new Connection(stream, {
       id: this.#nextId++,
       listenerName: endpoint.name,
+      isController: endpoint.controller === true,
       maxFrameBytes: endpoint.sasl?.maxFrameBytes ?? limits.maxFrameBytes(),
       budget,
       turnWork: this.#turnWork,
+      greedyWork: this.#greedyWork,
       sendWork: this.#sendWork,
+      describeTurns: this.#describeTurns,
       onFrame: endpoint.sasl?.guard(onFrame, loggedIn, error => this.#tellUnauthenticated(accepted, error)) ?? onFrame,
       scheduleFlush: each => this.#scheduleFlush(each),
       onClosed: (each, error) => this.#onClosed(each, accepted, error),
@@ -243,6 +272,18 @@ export class Listeners {
     this.#refusalsQuietUntilMs = nowMs + REFUSALS_QUIET_MS
   }
 
+  /** Logs connections that were closed to free their memory. One line covers all since the previous line. */
+  #tellAbandoned({ remoteAddress, remotePort, caller }: Connection, { message: reason }: Error): void {
+    this.#abandoned++
+    if (!this.#quiet.mayLog(`${remoteAddress} ${reason}`)) return
+    const client = `${remoteAddress}:${remotePort}`
+    this.#options.logger.warn(
+      { client, principal: caller.principal, reason, closed: this.#abandoned },
+      'slow-client-closed'
+    )
+    this.#abandoned = 0
+  }
+
   #refusal(address: string, name: string): string | null {
     const { limits } = this.#options
     if (this.#accepted.size >= limits.maxConnections()) return 'max.connections'
@@ -257,6 +298,7 @@ export class Listeners {
     if (error === null || isOrdinaryEnd(error)) return
     const code = systemCode(error)
     if (code === 'ERR_WRONG_PROTOCOL' || code === 'ERR_AUTHENTICATION') this.#tellUnauthenticated(accepted, error)
+    else if (connection.isAbandoned) this.#tellAbandoned(connection, error)
     else {
       this.#options.logger.warn(
         {

@@ -26,6 +26,8 @@ export interface ByteStream {
   /** The file descriptor; only plain TCP sockets have one. It is -1 after the socket closes. Do not cache it, because
    *  the operating system reuses the number. */
   readonly descriptor?: number
+  /** If set to true, later chunks are small. A stream may ignore this. */
+  readsLittle?: boolean
   cork(): void
   uncork(): void
   pause(): unknown
@@ -92,8 +94,11 @@ export interface Network {
 /** All sockets receive into this one buffer. Sharing is safe, because each chunk is handled before the next read.
  *  Without a shared buffer, Node would allocate 64 KiB for each read, which keeps the garbage collector busy. */
 const received = Buffer.allocUnsafeSlow(256 * 1024)
+/** For the first read of a socket, and while memory is short: what was read has to be kept until it can be handled. */
+const receivedLittle = received.subarray(0, 48 * 1024)
 
 class PlainSocket extends net.Socket {
+  readsLittle = false
   declare _handle: { readonly fd: number } | null
 
   get descriptor(): number {
@@ -103,11 +108,13 @@ class PlainSocket extends net.Socket {
 
 /** A net.Socket that receives into the shared buffer (`onread`), and emits 'data' as usual. */
 function receiving(options: object): net.Socket {
-  const socket: net.Socket = new PlainSocket({
+  let hasRead = false
+  const socket: PlainSocket = new PlainSocket({
     ...options,
     onread: {
-      buffer: received,
+      buffer: () => (hasRead && !socket.readsLittle ? received : receivedLittle),
       callback: (count: number) => {
+        hasRead = true
         socket.emit('data', received.subarray(0, count))
         return true
       }

@@ -5,6 +5,7 @@
 // has ended. A large response can contain spans of files between its buffers.
 import type { Holds } from '../../protocol/memory-pool.ts'
 import { FileSpan } from '../../storage/log/file-span.ts'
+import { SMALL_ANSWER_BYTES } from '../memory/responses.ts'
 import { type ByteStream, isLocal } from './network.ts'
 import type { TurnWork } from './turn-work.ts'
 
@@ -26,6 +27,9 @@ const COPIED_SPAN_BYTES = 16 * 1024
 interface Parcel {
   readonly buffers: readonly (Buffer | FileSpan)[]
   readonly holds: readonly Holds[]
+  /** The size of the buffers, and of the other records in their slabs. Both are in use until the last piece is sent. */
+  readonly heldBytes: number
+  readonly pinnedBytes: number
   /** The index of the first buffer that is not sent completely, and the position of the first unsent byte in that
    *  buffer. */
   index: number
@@ -39,15 +43,21 @@ export interface OutletOptions {
   readonly turnWork: TurnWork
   /** Called when the operating system has accepted a piece. */
   readonly onSent: () => void
+  /** Whether a response may keep this many bytes of other records in use. If not, the response is copied. */
+  readonly mayPin?: (bytes: number) => boolean
 }
 
 export class Outlet {
   readonly #o: OutletOptions
   #ready: Buffer[] = []
   #readyBytes = 0
+  #readySpanBytes = 0
   #readyHolds: Holds[] = []
   #parcels: Parcel[] = []
   #parcelBytes = 0
+  #parcelHeldBytes = 0
+  #parcelPinnedBytes = 0
+  #queuedBytes = 0
   /** True while the stream has not finished the current piece. */
   #isSending = false
   /** True if the next piece waits for a later turn of the event loop. */
@@ -66,6 +76,28 @@ export class Outlet {
     return this.#o.stream.writableLength + this.#readyBytes + this.#parcelBytes
   }
 
+  /** All bytes that the operating system has accepted. */
+  get sentBytes(): number {
+    return this.#queuedBytes - this.unsentBytes
+  }
+
+  /** The memory of unsent responses. A few bytes in the stream count as none, because the stream does not report when
+   *  so few have been sent. */
+  get heldBytes(): number {
+    const bytes = this.unsentBytes - this.unsentSpanBytes
+    if (this.#parcels.length > 0) return Math.max(bytes, this.#parcelHeldBytes)
+    return bytes < SMALL_ANSWER_BYTES ? 0 : bytes
+  }
+
+  /** Other records in the slabs of responses that wait for the peer. */
+  get pinnedBytes(): number {
+    return this.#parcelPinnedBytes > 0 && this.#o.stream.writableLength > 0 ? this.#parcelPinnedBytes : 0
+  }
+
+  get isLate(): boolean {
+    return this.#isLate
+  }
+
   /** True if everything has been passed to the stream. */
   get isEmpty(): boolean {
     return this.#ready.length === 0 && this.#parcels.length === 0
@@ -75,7 +107,10 @@ export class Outlet {
     for (const buffer of buffers) {
       this.#ready.push(buffer)
       this.#readyBytes += buffer.length
-      if (buffer instanceof FileSpan) this.unsentSpanBytes += buffer.length
+      this.#queuedBytes += buffer.length
+      if (!(buffer instanceof FileSpan)) continue
+      this.unsentSpanBytes += buffer.length
+      this.#readySpanBytes += buffer.length
     }
   }
 
@@ -96,9 +131,27 @@ export class Outlet {
       letGo(holds)
       return
     }
-    this.#parcels.push({ buffers, holds, index: 0, offset: 0, leftBytes: bytes })
+    const parcel = this.#parcelOf(buffers, bytes, holds)
+    this.#parcels.push(parcel)
     this.#parcelBytes += bytes
+    this.#parcelHeldBytes += parcel.heldBytes
+    this.#parcelPinnedBytes += parcel.pinnedBytes
     this.#send()
+  }
+
+  #parcelOf(ready: readonly Buffer[], bytes: number, holds: readonly Holds[]): Parcel {
+    const heldBytes = bytes - this.#readySpanBytes
+    this.#readySpanBytes = 0
+    let buffers = ready
+    let pinnedBytes = -heldBytes
+    for (const each of holds) pinnedBytes += each.slabBytes
+    // A few records from the tail cache can keep many slabs in use, for as long as the peer does not read.
+    if (pinnedBytes > heldBytes && this.#o.mayPin?.(pinnedBytes) === false) {
+      buffers = copied(ready, heldBytes)
+      for (const each of holds) each.letGoOfSlabs()
+      pinnedBytes = 0
+    }
+    return { buffers, holds, heldBytes, pinnedBytes: Math.max(0, pinnedBytes), index: 0, offset: 0, leftBytes: bytes }
   }
 
   /** Drops everything that has not been sent. */
@@ -140,7 +193,7 @@ export class Outlet {
     stream.cork()
     const last = pieces.length - 1
     for (let index = 0; index < last; index++) stream.write(pieces[index] as Buffer)
-    stream.write(pieces[last] as Buffer, () => this.#taken())
+    stream.write(pieces[last] as Buffer, error => this.#taken(error))
     stream.uncork()
   }
 
@@ -159,7 +212,7 @@ export class Outlet {
       this.unsentSpanBytes -= sent + copy.length
       turnWork.spend(sent + copy.length)
       if (copy.length > 0) {
-        stream.write(copy, () => this.#taken())
+        stream.write(copy, error => this.#taken(error))
         return
       }
     } catch (error) {
@@ -169,17 +222,32 @@ export class Outlet {
     queueMicrotask(() => this.#taken())
   }
 
-  #taken(): void {
+  #taken(error?: Error | null): void {
+    // A socket reports a failed write before it is destroyed. Further writes could make it call their callbacks twice.
+    if (error) this.#o.stream.destroy(error)
     this.#isSending = false
     const parcel = this.#parcels[0] as Parcel
     if (this.#isClosed || parcel.leftBytes === 0) {
       this.#parcels.shift()
+      this.#parcelHeldBytes -= parcel.heldBytes
+      this.#parcelPinnedBytes -= parcel.pinnedBytes
       letGo(parcel.holds)
     }
     if (this.#isClosed) return
     this.#send()
     this.#o.onSent()
   }
+}
+
+/** Copies the buffers into one new block of `bytes` bytes. File spans stay as they are. */
+function copied(buffers: readonly Buffer[], bytes: number): Buffer[] {
+  const block = Buffer.allocUnsafeSlow(bytes)
+  let at = 0
+  return buffers.map(each => {
+    if (each instanceof FileSpan) return each
+    at += each.copy(block, at)
+    return block.subarray(at - each.length, at)
+  })
 }
 
 /** Removes up to `bytes` bytes from the front of the parcel and returns them. Stops early at a file span. */

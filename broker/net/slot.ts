@@ -1,9 +1,10 @@
 // The state of one request of a connection: its response or deferred work, and its memory. Responses are sent in the
 // order of their slots.
 import type { Holds } from '../../protocol/memory-pool.ts'
-import type { RequestReservation } from '../memory/budget.ts'
+import { FileSpan } from '../../storage/log/file-span.ts'
+import type { RequestReservation } from '../memory/requests.ts'
 import type { PeerKind, ResponseMemory, ResponseReservation } from '../memory/responses.ts'
-import type { Later } from '../runtime/later.ts'
+import type { Later, Releasable } from '../runtime/later.ts'
 
 export type Response = readonly Buffer[] | null
 
@@ -42,10 +43,31 @@ export interface Slot {
   readonly room: RequestReservation | null
   /** The memory reserved for the response. Null once the response is being sent. */
   lease: ResponseReservation | null
+  /** The request, if it can do without its bytes while it waits. */
+  releasable: Releasable | null
+  /** Size of the finished response, while it waits for the response to an earlier request. */
+  queuedBytes: number
 }
 
 /** The slot of a request that was answered at once. */
-export const DONE: Slot = { done: true, buffers: null, failure: null, bytes: 0, holds: null, room: null, lease: null }
+export const DONE: Slot = {
+  done: true,
+  buffers: null,
+  failure: null,
+  bytes: 0,
+  holds: null,
+  room: null,
+  lease: null,
+  releasable: null,
+  queuedBytes: 0
+}
+
+/** The size of a response, without the parts that are sent from files. */
+export function memoryOf(response: Response): number {
+  let bytes = 0
+  for (const each of response ?? []) if (!(each instanceof FileSpan)) bytes += each.length
+  return bytes
+}
 
 /** Releases the memory of a response that will not be sent. */
 export function abandon(slot: Slot): void {

@@ -2,13 +2,19 @@
 // in a later turn, after newly arrived data was handled. Otherwise a peer with large requests, many small ones, or
 // large responses would delay all other peers. The limit is in bytes and not in time, because on a busy machine time
 // also passes while this process is not running.
-import type { Clock } from '../runtime/clock.ts'
+import { type Clock, inNextTurn } from '../runtime/clock.ts'
+import type { AcceptBursts } from './accept-bursts.ts'
 
 /** Limit on the bytes received per turn. The limit leaves time for the file writes and responses of the same turn.
  *  Counting may start in the middle of a turn, so a turn can receive up to twice this amount. */
 export const TAKEN_BYTES = 512 * 1024
 /** Limit for sent bytes of large responses. Copying this many bytes takes one or two milliseconds. */
 export const SENT_BYTES = 4 * 1024 * 1024
+/** The default max.in.flight.requests.per.connection of clients. */
+export const USUAL_IN_FLIGHT = 5
+/** Limit on the requests per turn of all greedy connections, which have more than USUAL_IN_FLIGHT requests in progress.
+ *  Beyond it, each of them gets one request in a turn. They still get many requests in progress, but turns stay short. */
+export const GREEDY_REQUESTS = 12
 /** The fixed overhead of one request, expressed as an equivalent number of bytes. */
 export const REQUEST_COST_BYTES = 4 * 1024
 /** Maximum number of postponed connections that resume in one turn. Each may have up to 256 KiB to handle. */
@@ -17,19 +23,22 @@ const GOING_ON_MAX = 32
 export class TurnWork {
   readonly #clock: Clock
   readonly #turnBytes: number
+  readonly #bursts: Pick<AcceptBursts, 'isHurried'>
   #leftBytes = 0
   /** True while a callback for the end of the current turn is registered. */
   #isWatched = false
+  #isGoingOn = false
   #late: (() => void)[] = []
 
-  constructor(clock: Clock, turnBytes: number) {
+  constructor(clock: Clock, turnBytes: number, bursts = { isHurried: false }) {
+    this.#bursts = bursts
     this.#clock = clock
     this.#turnBytes = turnBytes
   }
 
   /** True if the limit for this turn is used up. */
   get isOver(): boolean {
-    return this.#isWatched && this.#leftBytes <= 0
+    return (this.#isWatched && this.#leftBytes <= 0) || this.#bursts.isHurried
   }
 
   /** Counts finished work against the limit. Returns false if the limit for this turn is used up. */
@@ -49,16 +58,16 @@ export class TurnWork {
 
   /** Calls `goOn` in a later turn, after the data that has arrived by then was handled. */
   later(goOn: () => void): void {
-    if (this.#late.push(goOn) === 1) this.#nextTurn()
+    this.#late.push(goOn)
+    if (this.#isGoingOn) return
+    this.#isGoingOn = true
+    this.#clock.endOfTurn(() => inNextTurn(this.#clock, this.#goOn))
   }
 
-  #nextTurn(): void {
-    this.#clock.endOfTurn(() => this.#clock.endOfTurn(() => this.#goOn()))
-  }
-
-  #goOn(): void {
-    const some = this.#late.splice(0, GOING_ON_MAX)
-    if (this.#late.length > 0) this.#nextTurn()
+  readonly #goOn = (): void => {
+    const some = this.#late.splice(0, this.#bursts.isHurried ? 0 : GOING_ON_MAX)
     for (const each of some) each()
+    this.#isGoingOn = this.#late.length > 0
+    if (this.#isGoingOn) inNextTurn(this.#clock, this.#goOn)
   }
 }

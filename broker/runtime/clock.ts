@@ -17,6 +17,15 @@ export interface Clock {
   /** Calls `fn` at the end of the current turn of the event loop, when everything that was received in this turn has
    *  been handled. */
   endOfTurn(fn: () => void): void
+  /** Called at the end of a turn: calls `fn` at the end of the next one, after the sockets were read again. A clock
+   *  whose `endOfTurn` does this anyway needs no such method. */
+  nextTurn?(fn: () => void): void
+}
+
+/** Called at the end of a turn: calls `fn` at the end of the next turn. */
+export function inNextTurn(clock: Clock, fn: () => void): void {
+  if (clock.nextTurn) clock.nextTurn(fn)
+  else clock.endOfTurn(fn)
 }
 
 export interface Random {
@@ -36,7 +45,8 @@ export const systemClock: Clock = {
     timer.unref()
     return { cancel: () => clearTimeout(timer) }
   },
-  endOfTurn
+  endOfTurn,
+  nextTurn: fn => void setImmediate(fn)
 }
 
 /** Maximum rounds of end-of-turn callbacks per turn; further rounds run in the next turn. Several rounds are needed

@@ -3,7 +3,15 @@
 // request, that costs more than the actual work.
 import assert from 'node:assert/strict'
 
+/** A waiting request that may be able to do without the bytes with which it arrived. */
+export interface Releasable {
+  /** Returns true if the request has dropped them. */
+  release(): boolean
+}
+
 export class Later<T> {
+  /** The request whose result this is. */
+  releasable: Releasable | null = null
   #isSettled = false
   #value: T | undefined
   #error: unknown = null
@@ -39,6 +47,7 @@ export class Later<T> {
   /** Transforms the result or the failure. An exception in either function becomes the failure of the new object. */
   map<U>(of: (value: T) => U, ofFailure: (error: unknown) => U): Later<U> {
     const mapped = new Later<U>()
+    mapped.releasable = this.releasable
     this.then(
       value => mapped.#take(of, value),
       error => mapped.#take(ofFailure, error)

@@ -147,15 +147,21 @@ export class SharePartition implements Waiting {
     const upto = this.readableEnd
     const estimate = this.#selector.bytesFor(Math.min(demand.maxRecords, settings.maxLocks))
     const maxBytes = responseMemory.ask(Math.max(0, Math.min(demand.maxBytes, estimate)), demand.isFirst)
+    let reservedBytes = maxBytes
+    const mayExceed = (bytes: number): boolean => {
+      if (bytes > reservedBytes && !responseMemory.exceed(reservedBytes, bytes)) return false
+      reservedBytes = Math.max(reservedBytes, bytes)
+      return true
+    }
     const end = (result: AcquireResult): AcquireResult => {
-      responseMemory.settle(maxBytes, result !== null && 'bytes' in result ? result.bytes : 0)
+      responseMemory.settle(reservedBytes, result !== null && 'bytes' in result ? result.bytes : 0)
       if (result === null) this.#readsWithoutDelivery++
       this.isReading = false
       this.wake()
       return result
     }
     const done = (read: ReadResult): AcquireResult => {
-      if (read.records.length === 0 && demand.isFirst) this.#empty = { from, upto }
+      if (read.records.length === 0 && demand.isFirst && !responseMemory.isLacking) this.#empty = { from, upto }
       return end(this.#deliver(from, read, demand, settings))
     }
     const failed = (error: unknown): AcquireResult => {
@@ -166,7 +172,14 @@ export class SharePartition implements Waiting {
     this.isReading = true
     try {
       const mayReadSync = demand.isFirst && this.#o.parts.config.get('moldau.sendfile')
-      const read = this.partition.log.read(from, { upto, maxBytes, minOneMessage: demand.isFirst, holds, mayReadSync })
+      const read = this.partition.log.read(from, {
+        upto,
+        maxBytes,
+        minOneMessage: demand.isFirst,
+        mayExceed,
+        holds,
+        mayReadSync
+      })
       return read instanceof Promise ? read.then(done).catch(failed) : done(read)
     } catch (error) {
       return failed(error)

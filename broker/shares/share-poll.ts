@@ -15,7 +15,8 @@ import { OUTDATED, UNAVAILABLE } from './stored-window.ts'
 
 export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
 /**
- * Even with a shorter MaxWaitMs, a fetch may take this long to load its partitions and to skip undeliverable records.
+ * Even with a shorter MaxWaitMs, a fetch may take this long to load its partitions, to skip undeliverable records, and
+ * to wait for memory.
  */
 const PREPARATION_MS = 1000
 /**
@@ -89,7 +90,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     if (this.#isSuspended || this.#isAnswered) return
     try {
       const ready = this.#isWanted() ? this.#readyTargets() : []
-      this.#readFrom(this.#hasMinBytes(ready) ? ready : [], 0)
+      if (this.#plan.context.responseMemory?.isWaiting) this.#answerOrWait(true)
+      else this.#readFrom(this.#hasMinBytes(ready) ? ready : [], 0)
     } catch (error) {
       this.#abort(error)
     }
@@ -217,6 +219,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
       return
     }
     context.holds?.letGo()
+    if (!context.responseMemory?.isWaiting) context.responseMemory?.waitIfLacking(this)
     waitersFor(context.signal).add(this)
     for (const share of this.#watched) share.fetches.add(this)
     this.#deadline ??= parts.partitions.deadlines.add(limitMs - waitedMs, () => {

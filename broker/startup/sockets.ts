@@ -1,12 +1,14 @@
-// The sockets of a broker, and the memory for their requests. The sockets open before the other parts of the broker are
-// ready. Until then, gates hold the requests back.
+// The sockets of a broker, and the memory for their requests. Controller listeners open first, because the quorum needs
+// them. The ports for clients stay closed until the broker is about to serve: a client whose connection is refused tries
+// again or tries another broker, but kafkajs never recovers from a first request without a response. Requests that
+// arrive at an open port too early wait at a gate.
 import type { Files } from '../../storage/files/files.ts'
 import { type BoundListener, connectionsPerIp, connectionsWithin } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { MemoryBudget } from '../memory/budget.ts'
 import { WITHOUT_ACCOUNT } from '../memory/responses.ts'
 import type { OnFrame } from '../net/connection.ts'
-import { Listeners } from '../net/listener.ts'
+import { type Endpoint, Listeners } from '../net/listener.ts'
 import type { Network } from '../net/network.ts'
 import { DeferredRequest } from '../net/slot.ts'
 import type { Quotas } from '../quotas/quotas.ts'
@@ -87,16 +89,32 @@ export function openListeners(
   })
 }
 
+export interface Ports {
+  readonly bound: readonly BoundListener[]
+  /** Opens the ports for clients. Throws ERR_LISTEN if another process has taken one of them during the start. */
+  openForClients(): Promise<void>
+}
+
+/** Opens the controller listeners, and checks that the other ports are free. Throws ERR_LISTEN. */
 export async function listenOn(
   listeners: Listeners,
   { config, security }: { config: BrokerConfig; security: Security },
   gates: Gates
-): Promise<BoundListener[]> {
+): Promise<Ports> {
   const bound: BoundListener[] = []
+  const closed: Endpoint[] = []
   for (const each of config.listeners) {
     const gate = each.controller ? gates.controller : gates.broker
-    const port = await listeners.listen(security.endpointOf(each, gate.opening))
+    const endpoint = security.endpointOf(each, gate.opening)
+    let { port } = each
+    // A port that the system chooses must stay open to be kept. No client knows it yet.
+    if (each.controller || port === 0) port = await listeners.listen(endpoint)
+    else closed.push(endpoint)
     bound.push({ name: each.name, host: each.host, port, isController: each.controller })
   }
-  return bound
+  for (const each of closed) await listeners.check(each)
+  const openForClients = async (): Promise<void> => {
+    for (const each of closed) await listeners.listen(each)
+  }
+  return { bound, openForClients }
 }

@@ -14,11 +14,14 @@ export class FileSpan implements Holdable {
   readonly #file: OpenFile
   readonly #position: number
   readonly #generation: number
+  /** False if the bytes must be copied with `read`. */
+  readonly #isDirect: boolean
   /** The descriptor that `hold` pinned. It stays valid even if the log moves to another directory and `#file` is
    *  reopened there. */
   #fd = CLOSED
 
-  constructor(log: LogState, file: OpenFile, position: number, length: number) {
+  constructor(log: LogState, file: OpenFile, position: number, length: number, isDirect = true) {
+    this.#isDirect = isDirect
     this.length = length
     this.#log = log
     this.#openFiles = log.options.openFiles
@@ -41,11 +44,12 @@ export class FileSpan implements Holdable {
    *  socket write. */
   send(socket: number, from: number, length: number): number {
     this.#checkUnchanged()
+    if (!this.#isDirect) return 0
     return Math.max(0, this.#log.options.files.sendfile?.send(socket, this.#fd, this.#position + from, length) ?? 0)
   }
 
   disablePacing(socket: number): void {
-    this.#log.options.files.sendfile?.disablePacing(socket)
+    if (this.#isDirect) this.#log.options.files.sendfile?.disablePacing(socket)
   }
 
   read(from: number, length: number): Buffer {

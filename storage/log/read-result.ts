@@ -8,12 +8,20 @@ export interface ReadOptions {
   readonly upto: Offset
   /** Return the first batch even if it is larger than maxBytes (KIP-74). */
   readonly minOneMessage: boolean
+  /** Called with the size of such a batch before it is read, possibly more than once. If the result is false, nothing
+   *  is returned. */
+  readonly mayExceed?: ((bytes: number) => boolean) | undefined
   /** Keeps the memory of the records from being reused until the owner of `holds` releases it. If this is omitted, the
    *  memory is never reused, and the caller may keep the records forever. */
   readonly holds?: Holds | undefined
   /** Allows a synchronous read from the page cache. A request sets this for only one of its partitions, so that the
    *  request cannot block the event loop for long. */
   readonly mayReadSync?: boolean
+}
+
+/** Whether a first batch of this size may be returned, although it is larger than `maxBytes`. */
+export function allowsOversize(o: ReadOptions, bytes: number): boolean {
+  return o.minOneMessage && (o.mayExceed?.(bytes) ?? true)
 }
 
 export interface ReadResult {

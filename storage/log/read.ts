@@ -7,7 +7,7 @@ import { BATCH_HEADER_BYTES, lastOffset, sizeInBytes } from '../../protocol/reco
 import type { Offset } from '../../protocol/types.ts'
 import { isInPageCache } from './cached-ranges.ts'
 import type { DiskRead, Place } from './read-places.ts'
-import type { ReadOptions, ReadResult } from './read-result.ts'
+import { allowsOversize, type ReadOptions, type ReadResult } from './read-result.ts'
 import type { Segment } from './segment.ts'
 import type { LogState } from './state.ts'
 import { bearsOut, entryBefore } from './trusted-position.ts'
@@ -158,7 +158,7 @@ function pick(bytes: Buffer, from: Offset, o: ReadOptions): Found {
   const first = sizeInBytes(bytes, at)
   if (first < BATCH_HEADER_BYTES) return { kind: 'more', skipped: at, needed: Number.POSITIVE_INFINITY }
   const reaches = lastOffset(bytes, at)
-  if (reaches >= o.upto || (first > o.maxBytes && !o.minOneMessage)) return { kind: 'end', last: reaches }
+  if (reaches >= o.upto || (first > o.maxBytes && !allowsOversize(o, first))) return { kind: 'end', last: reaches }
   if (first > bytes.length - at) return { kind: 'more', skipped: at, needed: first }
   let end = at
   let endOffset = from

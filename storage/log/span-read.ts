@@ -90,6 +90,36 @@ export function readSpan(log: LogState, from: Offset, o: SpanOptions): SpanRead 
   }
 }
 
+/** The batch that contains `from` as a span, for a response that has no memory for it. Unlike `readSpan`, this needs
+ *  neither sendfile(2) nor the page cache. `header` is a copy of the batch's header. */
+export function readBatchSpan(
+  log: LogState,
+  from: Offset,
+  o: { readonly holds: Holds; readonly isDirect: boolean }
+): (SpanRead & { readonly header: Buffer }) | null {
+  const { openFiles } = log.options
+  const segment = log.segments.at(Math.max(0, log.segments.floorIndex(from)))
+  if (!segment || log.writer.failure || log.isUnmade || log.truncation.isRunning || !openFiles.hasPinsToSpare)
+    return null
+  try {
+    openFiles.use(segment.file)
+    segment.loadIndexes()
+    const known = log.places.get(from)
+    const near = known?.segment === segment ? known : (entryBefore(segment, from) ?? { position: 0 })
+    const source = { log, segment, fd: openFiles.use(segment.file) }
+    const start = findBatch(source, near, header => lastOffset(header, 0) >= from)
+    // A compacted batch may have to be skipped, which is left to the ordinary read (consumer-read.ts).
+    if (!start?.header || recordCount(start.header, 0) <= lastOffsetDelta(start.header, 0)) return null
+    const header = Buffer.from(start.header.subarray(0, BATCH_HEADER_BYTES))
+    const span = new FileSpan(log, segment.file, start.position, sizeInBytes(header, 0), o.isDirect)
+    o.holds.add(span)
+    return { records: [], span, header, sizeInBytes: span.length, endOffset: lastOffset(header, 0) + 1 }
+  } catch (error) {
+    if (isFailure(error)) return null
+    throw error
+  }
+}
+
 function findEnds(source: Source, from: Offset, o: SpanOptions): { start: Boundary; end: Boundary } | null {
   const { log, segment } = source
   const known = log.places.get(from)

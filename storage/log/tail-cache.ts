@@ -6,7 +6,7 @@
 import { memoryPool, type Slab } from '../../protocol/memory-pool.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { BatchRing } from './batch-ring.ts'
-import type { ReadOptions, ReadResult } from './read-result.ts'
+import { allowsOversize, type ReadOptions, type ReadResult } from './read-result.ts'
 
 const COPIES_BYTES = 64 * 1024
 const COPY_BYTES_MAX = 4096
@@ -142,7 +142,7 @@ export class LogTail {
     let endOffset = from
     for (; index < batches.count && batches.lastOffset(index) < o.upto; index++) {
       const batchBytes = batches.sizeInBytes(index)
-      if (size + batchBytes > o.maxBytes && !(o.minOneMessage && size === 0)) break
+      if (size + batchBytes > o.maxBytes && !(size === 0 && allowsOversize(o, batchBytes))) break
       const { bytes, slab } = batches.block(index)
       const position = batches.position(index)
       records.push(bytes.subarray(position, position + batchBytes))

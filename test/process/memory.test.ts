@@ -190,8 +190,11 @@ test('memory stays within its limit if 1,000 connections send half of a 100 MB f
   }) as [Buffer]
   const sockets = await openedMany(broker.port, 1000)
   const first = new Half(sockets[0] as net.Socket, head)
+  await first.send(30 * MIB)
   await eventually(async () => (await figure('moldau_memory_bytes{of="large-requests"}')) >= 99 * MIB)
-  await first.send(60 * MIB)
+  // The first client goes on, or it would be disconnected for the others.
+  const goingOn = setInterval(() => void first.send(PIECE.length), 80)
+  t.teardown(() => clearInterval(goingOn))
   const halves = sockets.slice(1).map(socket => new Half(socket, head))
   const [second, third, ...others] = halves as [Half, Half, ...Half[]]
   // 700 KiB is more than the broker reads from a connection whose request waits for memory. The operating system
@@ -202,6 +205,7 @@ test('memory stays within its limit if 1,000 connections send half of a 100 MB f
   for (let i = 0; i < 10; i++) await send(connection, { topic: 'big', partition: 0, records: large(1000_000) })
   // When one large request is complete, the broker reads the next request. It ignores the requests of disconnected
   // clients, and answers those of connected clients.
+  clearInterval(goingOn)
   for (const each of others) each.socket.destroy()
   await Promise.all(
     [first, second, third].map(async half => {

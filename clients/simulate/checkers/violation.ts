@@ -52,6 +52,8 @@ export const INVARIANTS = {
   available: 'with one faulty node, the others still accept and return records and finish reassignments',
   timestamps: 'retention never deletes a record too early, and a lookup by timestamp finds the record',
   compaction: 'consumers of a compacted topic get the newest record of each key, and reach the end',
+  'answered-soon': 'whatever other clients do, a well-behaved client is answered within a second',
+  'bounded-memory': 'whatever clients do, the memory for requests and responses stays near its limits',
   'quick-stop': 'a clean stop does not wait for clients that do not read',
   progress: 'after all faults have ended, all operations finish'
 } as const

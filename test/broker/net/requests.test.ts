@@ -204,7 +204,7 @@ async function slowReaders(world: World): Promise<Socket[]> {
   const { answers } = world.broker.memory
   const sockets: Socket[] = []
   const port = world.broker.listeners[0]?.port ?? 0
-  while (answers.consumer.hasRoom && sockets.length < 100) {
+  while (!answers.consumer.isShort && sockets.length < 100) {
     const slow = connect({ port, host: '127.0.0.1' }).pause()
     sockets.push(slow)
     for (let n = 0; n < 4; n++) for (const bytes of encodeRequest(fetch, 12, n, 'slow', wait(0))) slow.write(bytes)
@@ -213,7 +213,7 @@ async function slowReaders(world: World): Promise<Socket[]> {
   return sockets
 }
 
-test('consumers that do not read their responses delay other consumers, but not followers or controllers', async t => {
+test('consumers that do not read their responses delay neither other consumers, nor followers or controllers', async t => {
   const world = await worldOf(
     t,
     'listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0',
@@ -242,18 +242,14 @@ test('consumers that do not read their responses delay other consumers, but not 
   await fetchAs(follower, brokerEpoch, 2, { topics: next })
   const slow = await slowReaders(world)
   const { answers } = world.broker.memory
-  t.notOk(answers.consumer.hasRoom, `${slow.length} consumers hold ${answers.consumer.usedBytes} bytes`)
-  let isServed = false
+  t.ok(answers.consumer.isShort, `${slow.length} consumers hold ${answers.consumer.usedBytes} bytes`)
   const waiting = Promise.all([
     fetchAs(consumer, -1, -1),
     // These two clients pretend to be followers: one has an unknown broker id, and the other has an outdated broker
     // epoch.
     fetchAs(stranger, brokerEpoch, 7),
     fetchAs(await world.connect(), brokerEpoch - 1)
-  ]).then(responses => {
-    isServed = true
-    return responses
-  })
+  ])
   const quorumFetch = {
     replicaState: { replicaId: 9, replicaEpoch: -1 },
     maxWaitMs: 0,
@@ -268,13 +264,12 @@ test('consumers that do not read their responses delay other consumers, but not 
     const response = await soon(fetchAs(follower, brokerEpoch))
     t.ok(response.responses[0]?.partitions[0]?.records?.length, 'a follower is served')
   }
-  t.notOk(isServed, 'other consumers wait')
-  t.ok(world.broker.memory.waiting >= 3)
-  for (const each of slow) each.destroy()
   t.same(
-    (await waiting).map(each => each.responses[0]?.partitions[0]?.errorCode),
+    (await soon(waiting)).map(each => each.responses[0]?.partitions[0]?.errorCode),
     [0, 6, 6]
   )
+  t.ok((await waiting)[0].responses[0]?.partitions[0]?.records?.length, 'another consumer is served')
+  for (const each of slow) each.destroy()
   await until(() => world.broker.memory.accounts.every(each => each.usedBytes === 0), 'all memory is released')
 })
 

@@ -1,0 +1,49 @@
+// A broker's port for clients is closed until the broker serves, and a busy port is reported before anything else.
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
+import { join } from 'node:path'
+import { test } from 'tap'
+import { startBroker } from '../../../broker/broker.ts'
+import { loadConfig } from '../../../broker/config/config.ts'
+import { probe } from '../../../broker/net/peers.ts'
+import { createLogger } from '../../../broker/runtime/logger.ts'
+import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/layout.ts'
+import { World } from '../../../clients/simulate/world.ts'
+
+test('a broker that waits for its quorum refuses clients, and accepts other controllers', async t => {
+  const world = new World({ seed: 1, brokers: 3 })
+  t.teardown(() => world.end())
+  await world.start()
+  const { network, clock } = world.client('early')
+  const { host } = world.node(1)
+  const ports = () =>
+    world.until(
+      Promise.all([BROKER_PORT, CONTROLLER_PORT].map(port => probe(network, clock, { host, port }, 500))),
+      1000
+    )
+  for (const each of world.nodes) each.kill()
+  const started = world.node(1).start()
+  await world.run(5000)
+  t.strictSame(await ports(), ['refused', 'accepted'])
+  void world.node(2).start()
+  t.equal(await world.until(started, 20_000), 'up')
+  t.strictSame(await ports(), ['accepted', 'accepted'])
+  t.strictSame(
+    world.lines.filter(each => each.msg === 'broker-gone').map(each => each.fields.brokerId),
+    [3],
+    'only the node that has not returned is taken for dead'
+  )
+})
+
+test('a busy port is reported before the data directory is made', async t => {
+  const other = createServer().listen(0, '127.0.0.1')
+  await once(other, 'listening')
+  t.teardown(() => other.close())
+  const directory = join(t.testdir(), 'data')
+  const { port } = other.address() as AddressInfo
+  const { config } = loadConfig({ set: [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${directory}`] })
+  const starting = startBroker({ config, logger: createLogger({ level: 'silent' }), onFatal() {} })
+  await t.rejects(starting, { code: 'ERR_LISTEN', message: /the port is in use/ })
+  t.notOk(existsSync(directory))
+})
