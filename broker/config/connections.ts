@@ -39,10 +39,14 @@ export const connectionsSettings = {
     ignored: 'Node.js has no API to set this buffer size; the operating system chooses it'
   }),
   'connections.max.idle.ms': long(600000, 'A connection is closed if no request arrives on it for this long.'),
-  'max.connections': int(2147483647, 'The maximum number of open connections; further ones are closed at once.', {
-    update: 'cluster-wide',
-    min: 0
-  }),
+  'max.connections': int(
+    2147483647,
+    'The maximum number of open connections; further ones are closed at once. With a heap below 1 GiB, the default is one for each 64 KiB of it.',
+    {
+      update: 'cluster-wide',
+      min: 0
+    }
+  ),
   'max.connections.per.ip': int(2147483647, 'The maximum number of open connections from one address.', {
     update: 'cluster-wide',
     min: 0

@@ -24,6 +24,9 @@ export interface MemoryFacts {
 
 const MIB = 1024 * 1024
 const YOUNG_GENERATION_BYTES = 48 * MIB
+const CONNECTION_BYTES = 8 * 1024
+/** With a larger heap, max.connections keeps Kafka's default, and the file descriptors limit the connections. */
+const SMALL_HEAP_BYTES = 1024 * MIB
 
 export function memoryFacts(): MemoryFacts {
   return {
@@ -55,12 +58,13 @@ export function withDefaultsFor(memory: ProcessMemory, given: ReadonlyMap<string
     ['moldau.tail.cache.bytes', totalBytes / 16],
     ['log.cleaner.dedupe.buffer.size', totalBytes / 16],
     ['moldau.decompressed.batch.max.bytes', Math.max(MIB, totalBytes / 16)],
-    ['moldau.transactions.memory.bytes', heapBytes / 16]
+    ['moldau.transactions.memory.bytes', heapBytes / 16],
+    ['max.connections', heapBytes < SMALL_HEAP_BYTES ? heapBytes / 8 / CONNECTION_BYTES : Number.POSITIVE_INFINITY]
   ]
   const values = new Map(given)
-  for (const [key, bytes] of fitting) {
-    if (given.has(key) || bytes >= Number(brokerSettings[key].defaultText)) continue
-    values.set(key, { text: String(Math.floor(bytes)), origin: BUILT_IN })
+  for (const [key, most] of fitting) {
+    if (given.has(key) || most >= Number(brokerSettings[key].defaultText)) continue
+    values.set(key, { text: String(Math.floor(most)), origin: BUILT_IN })
   }
   return values
 }

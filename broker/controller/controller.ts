@@ -3,6 +3,7 @@
 // and applied on this node. The controller also watches the sessions of brokers.
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
@@ -53,6 +54,7 @@ import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Machine, type MachineState } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
+import { MetadataLimit } from './metadata-limit.ts'
 import { rulesOf } from './rules.ts'
 import { TimedElections } from './timed-elections.ts'
 
@@ -64,6 +66,8 @@ export interface ControllerOptions {
   readonly stalls: Stalls
   readonly random: Random
   readonly logger: Logger
+  /** The memory of this node for the metadata and its replicas. */
+  readonly limit: MemoryLimit
   /** The registration of this controller (KIP-919). */
   readonly self: ControllerFacts
   /** The id for a new cluster. */
@@ -85,6 +89,7 @@ export class Controller implements MachineState<MetadataRecord> {
   readonly #o: ControllerOptions
   readonly #sessions: BrokerSessions
   readonly #elections: TimedElections
+  readonly #limit: MetadataLimit
   readonly #onActivation = new Set<() => void>()
   /** The metadata with all appended records, even those that are not committed yet. Decisions are based on this image.
    *  The image is separate from the committed image only while this node is the active controller. */
@@ -96,6 +101,7 @@ export class Controller implements MachineState<MetadataRecord> {
   constructor(o: ControllerOptions) {
     const { metadataLog, clock, stalls, logger, config, probe } = o
     this.#o = o
+    this.#limit = new MetadataLimit(o.limit, o.nodeId)
     this.metadataLog = metadataLog
     this.metadata = metadataLog.cache
     this.#newest = this.metadata.image
@@ -166,7 +172,7 @@ export class Controller implements MachineState<MetadataRecord> {
       newClusterId,
       commonLevel: this.metadataLog.commonLevel
     }
-    this.decide(image => decideActivation(image, facts)).catch(error => this.#failed(error, 'activation-failed'))
+    this.#submit(image => decideActivation(image, facts)).catch(error => this.#failed(error, 'activation-failed'))
     this.#elections.begin()
     void this.#sessions.begin(this.#others()).then(() => this.#fenceEarlierLife(self.nodeId))
     for (const listener of this.#onActivation) listener()
@@ -212,8 +218,17 @@ export class Controller implements MachineState<MetadataRecord> {
   }
 
   /** Makes a decision based on the newest image, and resolves with the response once the decision's records are
-   *  committed. Rejects with ERR_NOT_CONTROLLER if this node is not the active controller. */
-  async decide<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
+   *  committed. Rejects with ERR_NOT_CONTROLLER if this node is not the active controller, and with ERR_LIMIT if a node has no memory
+   *  for the records. */
+  decide<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
+    return this.#submit((image, rules) => {
+      const decision = decide(image, rules)
+      this.#limit.admit(image, decision.records)
+      return decision
+    })
+  }
+
+  async #submit<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
     if (!this.#machine) throw notController()
     try {
       return await this.#machine.submit(() => decide(this.#newest, this.#rules()))
@@ -331,6 +346,7 @@ export class Controller implements MachineState<MetadataRecord> {
       if (errorCode === ErrorCode.NONE) {
         this.#sessions.touch(brokerId, request.currentMetadataOffset, caller)
         this.#sessions.reportedLoad(brokerId, request.load)
+        this.#limit.report(brokerId, request.metadataBytesMax)
         this.#sessions.reportedDisk(brokerId, of => isFull(this.#newest.brokers.get(brokerId), request.fullLogDirs, of))
       }
       // The last offset of the log, including the records of this decision. A broker in controlled shutdown may exit

@@ -2,6 +2,7 @@
 
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
+import { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { BrokerId, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Endpoint } from '../../replication/controller/activation.ts'
 import { initialFeatureRecords } from '../../replication/controller/features.ts'
@@ -43,6 +44,8 @@ export interface ControllerParts {
   readonly stalls: Stalls
   readonly random: Random
   readonly logger: Logger
+  /** The memory of this node for the metadata and its replicas. Absent: no limit. */
+  readonly limit?: MemoryLimit
   readonly incarnationId: Uuid
   /** The addresses of this controller; empty while no controller listener is open. */
   readonly controllerEndPoints: readonly Endpoint[]
@@ -74,6 +77,7 @@ export async function openController(parts: ControllerParts): Promise<Controller
     stalls,
     random,
     logger,
+    limit: parts.limit ?? new MemoryLimit(),
     self,
     newClusterId,
     settled,

@@ -3,8 +3,9 @@
 import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import type { CommittedOffset, GroupMetadata, OffsetRecord } from './records.ts'
 
-/** New groups may use this fraction of the limit. The rest is kept for the groups that exist. */
+/** New and large groups may use this fraction of the limit. The rest is kept for the small groups that exist. */
 const SHARE_OF_NEW_GROUPS = 0.8
+const SMALL_GROUP_SHARE = 1 / 32
 /** One group may use this fraction of the limit, so that it cannot stop all others. */
 const SHARE_OF_ONE_GROUP = 0.5
 /** Work that has begun, such as a rebalance or a transaction, may exceed the limits by this factor. */
@@ -49,8 +50,8 @@ export class GroupMemory {
     if ((own ?? 0) + bytes > limit.maxBytes * SHARE_OF_ONE_GROUP * excess) {
       return limit.reached(`group ${shown(groupId)} is too large: use fewer members or offsets, ${NEEDS_MORE_MEMORY}`)
     }
-    const fits = own ? limit.fits(bytes, excess) : limit.fits(withGroup(groupId, bytes), SHARE_OF_NEW_GROUPS)
-    if (fits) return null
+    const share = own && own <= limit.maxBytes * SMALL_GROUP_SHARE ? 1 : SHARE_OF_NEW_GROUPS
+    if (limit.fits(own ? bytes : withGroup(groupId, bytes), share * excess)) return null
     return limit.reached(`there is no memory for group ${shown(groupId)}: delete unused groups, ${NEEDS_MORE_MEMORY}`)
   }
 

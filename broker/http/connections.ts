@@ -1,7 +1,6 @@
 // Limits the connections of the HTTP server. At the limit, an old connection is closed instead of the new one. So clients
 // that keep connections open cannot lock out health checks and /metrics.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import { HTTP_CONNECTION_BYTES } from '../limits/limits.ts'
 
@@ -9,6 +8,8 @@ import { HTTP_CONNECTION_BYTES } from '../limits/limits.ts'
 const SILENCE_MS = 60_000
 /** Requests that a client may send on one connection before it has read their responses. */
 export const PIPELINED_MAX = 16
+
+type Socket = IncomingMessage['socket']
 
 interface Connection {
   readonly socket: Socket

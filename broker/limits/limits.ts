@@ -22,10 +22,10 @@ function maxBytesOf(heap: number, total: number) {
   return {
     // With a larger heap, a follower must still be able to name all replicas that 'metadata' allows in one Fetch.
     request: Math.max(Math.min(heap / 6, QUICK_ELEMENTS * ELEMENT_BYTES), heap / 24),
-    'waiting-requests': heap / 6,
+    'waiting-requests': heap / 8,
     response: Math.min(heap / 4, 128 * MIB),
-    'response-entries': Math.min(heap / 6, 384 * MIB),
-    metadata: heap / 4,
+    'response-entries': Math.min(heap / 8, 384 * MIB),
+    metadata: heap / 5,
     groups: heap / 6,
     producers: heap / 12,
     'packed-producers': Math.min(heap / 2, total / 8),

@@ -102,6 +102,7 @@ export async function assemble(
     stalls,
     random,
     logger,
+    limit: o.limits.metadata,
     incarnationId,
     controllerEndPoints,
     settled,

@@ -61,10 +61,7 @@ test('idle connections cannot lock out health checks and /metrics', async t => {
   t.equal((await send(address, {}, 'GET /readyz')).status, 200)
   const { text } = await send(address, {}, 'GET /metrics')
   t.ok(figure(text, 'reached_total', 'http-connections') >= 13)
-  await eventually(
-    async () => idle.filter(each => each.closed).length,
-    count => count >= 13
-  )
+  await Promise.all(idle.slice(0, 13).map(closed))
   t.notOk(idle.at(-1)?.closed)
   await closed(
     await openSocket(t, address, 'GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n'.repeat(PIPELINED_MAX + 1))
