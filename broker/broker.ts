@@ -3,7 +3,7 @@
 // the controller and opens its ports for clients last, because from then on clients are sent to this broker.
 // The broker stops in the reverse order, after it has answered all accepted requests.
 
-import type { MoldauError } from '../protocol/failure.ts'
+import { MoldauError } from '../protocol/failure.ts'
 import { prepareCompression } from '../protocol/records/compression.ts'
 import { type OpenKeyStore, openLevelStore } from '../storage/catalog/snapshot-cache.ts'
 import type { Files } from '../storage/files/files.ts'
@@ -55,6 +55,9 @@ export interface BrokerOptions {
   /** Called when the broker cannot continue, for example after its last log directory failed. The function should end
    *  the process. */
   readonly onFatal: (reason: MoldauError) => void
+  /** Once this has resolved, the start does not wait for other nodes: the broker stops cleanly, and `startBroker`
+   *  rejects with ERR_CLOSED. */
+  readonly cancelled?: Promise<void>
   /** Called once, when the ports are known to be free. The rest of the startup may still wait for other nodes. */
   readonly onListening?: (outside: Outside) => void
   /** Called when all parts of the broker exist and none of them has started. The simulator's checkers observe the
@@ -97,6 +100,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     ...system,
     dataClock,
     hostGateway: null,
+    cancelled: new Promise<void>(() => {}),
     handlers: HANDLERS,
     openKeyStore: openLevelStore,
     ...unobserved,
@@ -117,14 +121,19 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const { bound } = ports
     parts.onListening(outsideOf(progress, listeners, bound, { memory, limits, security }))
     const [running] = await Promise.all([startBehind(parts, ports, gates.controller, progress), prepareCompression()])
+    const broker = brokerOf(parts, listeners, bound, running, memory, progress)
+    if (progress.stage !== 'entered') {
+      await broker.stop()
+      throw new MoldauError('ERR_CLOSED', 'the broker was stopped before it was ready')
+    }
     const isOneOfSeveral = parts.config.get('moldau.brokers') !== '1'
     const isAwaited = parts.config.isBroker && (running.controller.metadataLog.isOnlyVoter || isOneOfSeveral)
-    await createFirstTopics({ topics: firstTopics, isAwaited, ...running.services })
+    await Promise.race([createFirstTopics({ topics: firstTopics, isAwaited, ...running.services }), parts.cancelled])
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) =>
       isEnvelope(frame) ? actFor(frame, connection, running.services) : dispatch.handle(frame, connection)
     )
-    return brokerOf(parts, listeners, bound, running, memory, progress)
+    return broker
   } catch (error) {
     security.close()
     await listeners.close()
@@ -206,17 +215,19 @@ async function startBehind(
 }
 
 /** The last phase of startup: loads the metadata, opens every log, registers the broker, and only then lets the broker
- *  lead partitions. */
+ *  lead partitions. If the start is cancelled, returns before the stage is 'entered'. */
 async function enter(
-  { config, files, logger, security }: Parts,
+  { config, files, logger, security, cancelled }: Parts,
   running: Running,
   ports: Ports,
   progress: Progress<Running>
 ): Promise<void> {
   const { catalog, controller, partitions, registration } = running
+  const isDone = (waiting: Promise<void>): Promise<boolean> =>
+    Promise.race([waiting.then(() => true), cancelled.then(() => false)])
   progress.stage = 'quorum'
   await controller.start()
-  await controller.metadataLog.whenCaughtUp()
+  if (!(await isDone(controller.metadataLog.whenCaughtUp()))) return
   running.services.authorizer.loaded()
   await security.loaded()
   tellMinInsyncReplicas(config, logger)
@@ -226,7 +237,7 @@ async function enter(
     // the file shows that the directory has been used and is not newly formatted.
     await storeBrokerEpoch(files, catalog.directory, -1, false)
     progress.stage = 'registration'
-    await registration.registerController()
+    if (!(await isDone(registration.registerController()))) return
     progress.stage = 'entered'
     logger.info(node, 'controller-started')
     return
@@ -238,14 +249,14 @@ async function enter(
   await catalog.shareClusterId()
   await partitions.openLogs()
   progress.stage = 'registration'
-  await registration.register()
+  if (!(await isDone(registration.register()))) return
   // The ports open before the broker is unfenced, because a controller takes an unfenced broker whose port is closed
   // for dead.
   await ports.openForClients()
   partitions.allowLeading()
-  await partitions.reportDirectories()
+  if (!(await isDone(partitions.reportDirectories()))) return
   progress.stage = 'unfencing'
-  await registration.unfence()
+  if (!(await isDone(registration.unfence()))) return
   await partitions.settled()
   progress.stage = 'entered'
   logger.info(node, 'broker-started')

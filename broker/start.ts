@@ -1,6 +1,8 @@
 // `moldau start`: runs a broker in this process. Prints the broker's address, its data directory and commands to try.
 // The first Ctrl-C or SIGTERM stops the broker cleanly; a second signal ends the process at once.
 import { hostname } from 'node:os'
+import { setTimeout as pause } from 'node:timers/promises'
+import { isFailure } from '../protocol/failure.ts'
 import type { Broker, Outside } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Sources } from './config/sources.ts'
@@ -19,8 +21,11 @@ import { addressHelp, greetingOf, shownHost } from './startup/greeting.ts'
 
 /** How long a failed broker may take to stop. */
 const GIVE_UP_MS = 5000
-/** How long a start may continue after the broker was asked to stop. */
-const PATIENCE_MS = 1500
+/** How long a start may wait for other nodes after the broker was asked to stop. A registration that is cut short can
+ *  cost the broker its eligibility to lead. */
+const CANCEL_AFTER_MS = 1500
+/** How long a cancelled start may continue to open logs. A recovery that is cut short is repeated. */
+const CANCELLED_MS = 20_000
 
 export interface StartOptions {
   /** If true, the broker stops when its parent process has ended. The broker detects the parent's exit when the IPC
@@ -88,9 +93,10 @@ async function runBroker(
   const gateway = hostGateway()
   try {
     const onListening = (outside: Outside): void => lookout.begin(outside)
+    const cancelled = ended.then(() => pause(CANCEL_AFTER_MS))
+    const options = { config, logger, hostGateway: gateway, onFatal: end, onListening, cancelled }
     // A starting broker may have no open socket.
-    const starting = keepingAlive(startBroker({ config, logger, hostGateway: gateway, onFatal: end, onListening }))
-    const broker = await Promise.race([starting, ended.then(() => withinPatience(starting))])
+    const broker = await unlessCancelled(keepingAlive(startBroker(options)), cancelled, ended)
     if (broker === null) return leaveUnready(await ended, logger)
     const container = gateway === null ? null : hostname()
     process.stdout.write(
@@ -114,19 +120,18 @@ async function runBroker(
   }
 }
 
-/** Waits for the start to finish after a request to stop, but not longer than PATIENCE_MS. A node of a cluster could
- *  otherwise wait for other nodes without limit. */
-function withinPatience(starting: Promise<Broker>): Promise<Broker | null> {
-  // The timer keeps the process alive until either of the two promises resolves.
-  return Promise.race([
-    starting,
-    new Promise<null>(resolve => {
-      setTimeout(() => resolve(null), PATIENCE_MS)
-    })
-  ])
+/** Null if the broker has stopped before it was ready, or if it takes too long for that. */
+async function unlessCancelled(
+  starting: Promise<Broker>,
+  cancelled: Promise<void>,
+  ended: Promise<Error | null>
+): Promise<Broker | null> {
+  const isInTime = await Promise.race([starting.then(() => true), cancelled.then(() => false)])
+  if (isInTime) return await starting
+  const stopped = starting.catch(error => (isFailure(error, 'ERR_CLOSED') ? null : Promise.reject(error)))
+  return await Promise.race([stopped, pause((await ended) === null ? CANCELLED_MS : 0).then(() => null)])
 }
 
-/** Exits without cleaning up; the next start recovers. */
 function leaveUnready(why: Error | null, logger: Logger): never {
   if (why !== null) throw why
   logger.info('stopped-before-ready')
