@@ -10,7 +10,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { Log } from '../log/log.ts'
-import type { ActiveSegment } from '../log/options.ts'
+import type { LogOptions } from '../log/options.ts'
 import {
   CLEANER_POINTS,
   HIGH_WATERMARKS,
@@ -141,17 +141,14 @@ export class CatalogFiles {
   recordedOf(
     name: string,
     topicId: Uuid | null
-  ): {
-    recoveryPoint: Offset
-    logStartOffset: Offset
-    syncedEnd?: Offset
-    activeWas?: ActiveSegment
-    isForeign: boolean
-  } {
+  ): Pick<LogOptions, 'recoveryPoint' | 'logStartOffset' | 'cleanerPoint' | 'syncedEnd' | 'activeWas' | 'isForeign'> {
     const syncedEnd = this.#syncedEnds.entry(name)
     const isOfThisLog = syncedEnd && (syncedEnd.topicId === undefined || syncedEnd.topicId === topicId)
+    // Another program has created the topic again, and may have ended before it replaced the old recovery point.
+    const isOfOldTopic = !isOfThisLog && this.isForeign(name)
     return {
-      recoveryPoint: this.#recoveryPoints.get(name) ?? 0,
+      recoveryPoint: isOfOldTopic ? 0 : (this.#recoveryPoints.get(name) ?? 0),
+      cleanerPoint: this.#cleanerPoints.get(name) ?? 0,
       logStartOffset: this.#logStartOffsets.get(name) ?? 0,
       isForeign: this.isForeign(name) && !name.startsWith(`${METADATA_TOPIC}-`),
       ...(isOfThisLog ? { syncedEnd: syncedEnd.offset } : {}),

@@ -87,7 +87,8 @@ async function lostMetadata(files: Files, directories: readonly SurveyedDirector
   const evidence = `${used === first ? 'it' : used.directory} ${holder ? 'holds partitions' : 'was used before'}`
   return (
     `log directory ${first.directory}: it has no readable metadata, but ${evidence}, and no other node has the ` +
-    `metadata; the directory with ${METADATA_LOG} must be metadata.log.dir or the first of log.dirs`
+    `metadata; the directory with ${METADATA_LOG} must be metadata.log.dir or the first of log.dirs ` +
+    '(if the cluster has other voters, name them in controller.quorum.bootstrap.servers)'
   )
 }
 

@@ -53,6 +53,8 @@ export interface LogOptions extends SharedStorage {
    *  unknown. */
   readonly recoveryPoint: Offset
   readonly logStartOffset: Offset
+  /** The offset up to which the log was compacted, even if its cleanup.policy has changed since. */
+  readonly cleanerPoint?: Offset
   /** True if the broker was shut down cleanly. The recovery point is then the log end offset. */
   readonly cleanShutdown: boolean
   /** The offset up to which the log was synced, according to the checkpoint file; more may have been synced since. If

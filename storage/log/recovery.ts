@@ -355,13 +355,13 @@ class Recovery {
   }
 
   /** Throws if a segment other than the last one is empty, because moldau never rolls an empty segment. Kafka's cleaner
-   *  does leave empty segments, but only on compacted topics. */
+   *  does leave empty segments, but only where it has compacted. */
   #checkNoneEmptied(): void {
-    const { config, recoveryPoint } = this.#o
+    const { config, recoveryPoint, cleanerPoint = 0 } = this.#o
     if (config.compacts) return
     for (const [index, { sizeInBytes, file }] of this.#segments.entries()) {
       const next = this.#segments[index + 1]
-      if (sizeInBytes > 0 || !next || next.baseOffset > recoveryPoint) continue
+      if (sizeInBytes > 0 || !next || next.baseOffset > recoveryPoint || next.baseOffset <= cleanerPoint) continue
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
         `${file.path} is empty, but everything below ${recoveryPoint} was synced`

@@ -82,6 +82,8 @@ test('under a quota, which the free space does not show, the broker starts and r
   await node.start()
   t.strictSame([await node.read('one'), await node.write('one', 'new')], [['old'], 'KAFKA_STORAGE_ERROR'])
   const { diskSpace } = node.services.catalog.ofMetadata
+  await diskSpace.check()
+  t.equal(diskSpace.wasLow, true, 'heartbeats report the directory as full')
   node.files.totalBytes += 3 * 1024 * 1024
   await until(() => {
     void diskSpace.check()

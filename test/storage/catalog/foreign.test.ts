@@ -1,7 +1,13 @@
 // Another program has used a log directory between two runs of moldau, so moldau's own files are out of date.
 import { test } from 'tap'
 import { setBaseOffset } from '../../../protocol/records/batch.ts'
-import { CLEANER_POINTS, HIGH_WATERMARKS, RECOVERY_POINTS, writeOffsets } from '../../../storage/catalog/checkpoints.ts'
+import {
+  CLEANER_POINTS,
+  HIGH_WATERMARKS,
+  RECOVERY_POINTS,
+  writeOffsets,
+  writeTopicId
+} from '../../../storage/catalog/checkpoints.ts'
 import { fileName } from '../../../storage/log/file-names.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { Machine, segmentOf, valuesOf } from '../journal/fixture.ts'
@@ -110,6 +116,26 @@ for (const isKilled of [true, false]) {
     t.strictSame(await values(machine), ['first'])
   })
 }
+
+test('a topic that Kafka has created again is not measured by the offsets of the old one', async t => {
+  const machine = await stopped()
+  await truncate(machine)
+  await machine.agenda.settled(writeTopicId(machine.files, '/data/t-0', topicId(2)))
+  await kafkaIsKilled(machine)
+  await machine.start()
+  t.strictSame(await machine.agenda.settled(machine.openLog(0, config.segmentBytes, 2).then(valuesOf)), ['first'])
+})
+
+test("an empty segment of Kafka's cleaner is no damage after cleanup.policy has changed", async t => {
+  const machine = await stopped()
+  const { agenda, files } = machine
+  await addSegments(machine, 100)
+  await agenda.settled(files.writeFileAtomically(segmentOf(0), Buffer.alloc(0)))
+  for (const name of [CLEANER_POINTS, RECOVERY_POINTS]) {
+    await agenda.settled(writeOffsets(files, `/data/${name}`, [{ topic: 't', partition: 0, offset: 100 }]))
+  }
+  t.strictSame(await values(machine), ['at 100'])
+})
 
 test("a loss that Kafka's files confirm is still corruption", async t => {
   const machine = await stopped()
