@@ -13,7 +13,7 @@ test('a node that is stopped while it waits for its quorum does not count as cra
   const events: string[] = []
   const logger = createLogger({ level: 'warn', to: { write: line => events.push(JSON.parse(line).msg) } })
   const start = (node: NodeLayout, more: { cancelled?: Promise<void> } = {}): Promise<Broker> => {
-    const { config } = loadConfig({ file: { name: node.file, text: node.text }, set: node.set ?? [] })
+    const { config } = loadConfig({ file: { path: node.file, text: node.text }, set: node.set ?? [] })
     return startBroker({ config, logger, onFatal: error => t.fail(error.message), ...more })
   }
   const first = nodes[0] as NodeLayout
