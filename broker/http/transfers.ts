@@ -6,6 +6,8 @@ import { type Bodies, Body, SMALL_BODY_BYTES } from './bodies.ts'
 
 /** A response is written in pieces of this size, so that the socket's counter shows whether the client reads. */
 const PIECE_BYTES = 64 * 1024
+/** A refusal waits this long for the end of the body. Many clients lose a response that arrives while they send. */
+const DISCARD_MS = 1000
 /** Number of bytes that are sent before the event loop continues with other work. */
 const TURN_BYTES = 512 * 1024
 
@@ -44,7 +46,11 @@ export function receive(request: FastifyRequest, bodies: Bodies, body: Body, max
     let length = 0
     const refuse = (refusal: Refusal): null => {
       bodies.resize(body, 0)
-      reject(refusal)
+      const timer = setTimeout(() => reject(refusal), DISCARD_MS).unref()
+      raw.once('end', () => {
+        clearTimeout(timer)
+        reject(refusal)
+      })
       return null
     }
     const withRoom = (old: Buffer, bytes: number): Buffer | null => {

@@ -49,8 +49,13 @@ const WAITING_OF_USER_MAX = 64
 const BODY_BYTES_IN_THREAD = 4 * 1024 * 1024
 /** Requests with smaller bodies never wait for those with large bodies. */
 const QUICK_BODY_BYTES = 16 * 1024
+/** A request that reads records holds whole batches in memory. Live views are not counted: they share their reads. */
+const READS_IN_THREAD = 4
+const RECORDS_PATH = /^[^?]*\/records(\?|$|\/\d)/
 /** How often the logins and the rights behind running replays are checked. */
 const REPLAY_CHECK_MS = 250
+
+const readsRecords = ({ method, url }: ApiRequest): boolean => method !== 'POST' && RECORDS_PATH.test(url)
 
 export class ConsoleThread {
   readonly #options: () => ConsoleOptions
@@ -111,13 +116,18 @@ export class ConsoleThread {
   }
 
   #sendWhatFits(): void {
-    let sentBytes = 0
-    for (const [id, { request }] of this.#waiting) if (!this.#unsent.has(id)) sentBytes += request.body?.length ?? 0
+    let [sentBytes, reads] = [0, 0]
+    const count = (request: ApiRequest): void => {
+      sentBytes += request.body?.length ?? 0
+      if (readsRecords(request)) reads++
+    }
+    for (const [id, { request }] of this.#waiting) if (!this.#unsent.has(id)) count(request)
     for (const id of this.#unsent) {
       const { request } = this.#waiting.get(id) as Waiting
       const bytes = request.body?.length ?? 0
       if (bytes > QUICK_BODY_BYTES && sentBytes >= BODY_BYTES_IN_THREAD) continue
-      sentBytes += bytes
+      if (reads >= READS_IN_THREAD && readsRecords(request)) continue
+      count(request)
       this.#unsent.delete(id)
       this.start().postMessage({ ...request, id } satisfies ToThread)
     }
