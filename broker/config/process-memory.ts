@@ -55,6 +55,7 @@ export function withDefaultsFor(memory: ProcessMemory, given: ReadonlyMap<string
   const { heapBytes, totalBytes } = memory
   const fitting: readonly (readonly [BrokerKey, number])[] = [
     ['moldau.memory.bytes', totalBytes / 4],
+    ['socket.request.max.bytes', totalBytes / 4],
     ['moldau.tail.cache.bytes', totalBytes / 16],
     ['log.cleaner.dedupe.buffer.size', totalBytes / 16],
     ['moldau.decompressed.batch.max.bytes', Math.max(MIB, totalBytes / 16)],

@@ -16,7 +16,7 @@ import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
 import { ANONYMOUS, type Caller } from './request-context.ts'
 import { type Answer, abandon, DeferredRequest, DONE, memoryOf, type Response, type Slot } from './slot.ts'
-import { REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
+import { GREEDY_BYTES_MAX, REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
 
 /** The API key of Produce. Produce frames are received into pooled memory, which is not reused while the log still
  *  needs the batches in it. */
@@ -242,6 +242,8 @@ export class Connection {
 
   #stopTaking(): void {
     this.#draining = true
+    this.#reader.close()
+    this.#lateFrame = null
     this.#memory.passed()
     this.#memory.buffered(false)
     // Keep reading and discard the data, because a paused socket would not notice that its peer has closed.
@@ -272,27 +274,33 @@ export class Connection {
         }
         this.#take(frame, describes)
         isOver = !turnWork.spend(REQUEST_COST_BYTES)
-        if (this.#slots.length > USUAL_IN_FLIGHT) this.#usualLeft = USUAL_REQUESTS
-        else if (this.#usualLeft > 0) this.#usualLeft--
-        if (this.#usualLeft > 0 && !greedyWork.spend(REQUEST_COST_BYTES)) isOver = true
+        if (!this.#isGreedy(frame) || greedyWork.spend(REQUEST_COST_BYTES)) continue
+        isOver = true
+        this.#postpone(greedyWork)
       }
       this.#reader.keep()
     } catch (error) {
-      this.#reader.close()
       // The frame is invalid. Earlier requests still get their responses.
       this.#slots.push({ ...DONE, failure: error as Error })
       this.#stopTaking()
       this.#releaseInOrder()
       return
     }
-    if (isOver || (receivedBytes > 0 && !turnWork.spend(receivedBytes))) this.#postpone()
+    if (isOver || (receivedBytes > 0 && !turnWork.spend(receivedBytes))) this.#postpone(turnWork)
     this.#pauseOrResume()
   }
 
-  #postpone(): void {
+  /** Called for each request that was taken. */
+  #isGreedy(frame: Buffer): boolean {
+    if (this.#slots.length > USUAL_IN_FLIGHT) this.#usualLeft = USUAL_REQUESTS
+    else if (this.#usualLeft > 0) this.#usualLeft--
+    return this.#usualLeft > 0 && frame.length <= GREEDY_BYTES_MAX
+  }
+
+  #postpone(work: TurnWork): void {
     if (this.#isLate) return
     this.#isLate = true
-    this.#options.turnWork.later(this.#goOn)
+    work.later(this.#goOn)
   }
 
   readonly #goOn = (): void => {

@@ -5,9 +5,6 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 export const HANDSHAKE_MS = 30_000
 /** Maximum number of unfinished handshakes. Each may hold about 100 KiB. */
 export const HANDSHAKES_MAX = 2048
-/** Maximum number of TLS handshakes per turn of the event loop. Each needs a signature, which blocks the loop for up to
- *  a few milliseconds. */
-const SIGNATURES_IN_TURN = 2
 
 interface Handshake {
   readonly timer: Timer
@@ -46,7 +43,8 @@ export class Handshakes {
     return end
   }
 
-  /** Resolves when the next TLS handshake may be computed. */
+  /** Resolves when the next TLS handshake may be computed. A turn of the event loop has two, because each needs a
+   *  signature, which blocks the loop for up to a few milliseconds. */
   turn(): Promise<void> {
     return new Promise(resolve => {
       if (this.#waiting.push(resolve) === 1) this.#nextTurn()
@@ -56,7 +54,8 @@ export class Handshakes {
   /** Uses setImmediate, because Clock.endOfTurn runs several rounds of callbacks without reading sockets in between. */
   #nextTurn(): void {
     setImmediate(() => {
-      for (const resolve of this.#waiting.splice(0, SIGNATURES_IN_TURN)) resolve()
+      // The newest handshake has a turn too, so that a new client does not wait for a whole crowd that came before it.
+      for (const resolve of [this.#waiting.shift(), this.#waiting.pop()]) resolve?.()
       if (this.#waiting.length > 0) this.#nextTurn()
     })
   }

@@ -113,7 +113,7 @@ export class Listeners {
     this.#quiet = new QuietPeriods(options.clock)
     this.#bursts = new AcceptBursts(options.clock)
     this.#turnWork = new TurnWork(options.clock, TAKEN_BYTES, this.#bursts)
-    this.#greedyWork = new TurnWork(options.clock, GREEDY_REQUESTS * REQUEST_COST_BYTES)
+    this.#greedyWork = new TurnWork(options.clock, GREEDY_REQUESTS * REQUEST_COST_BYTES, this.#bursts, true)
     this.#sendWork = new TurnWork(options.clock, SENT_BYTES, this.#bursts)
     this.#describeTurns = new DescribeTurns(options.clock, this.#bursts)
   }
@@ -380,15 +380,19 @@ function isUnavailable(error: unknown): boolean {
 
 function isOrdinaryEnd(error: Error): boolean {
   const code = systemCode(error)
-  return code === 'ECONNRESET' || code === 'EPIPE' || code === 'ETIMEDOUT'
+  return ['ECONNRESET', 'EPIPE', 'ETIMEDOUT', 'ECONNABORTED', 'ENOTCONN'].includes(code ?? '')
 }
 
 function listenFailure(error: unknown, { name, host, port }: Endpoint): MoldauError {
   const where = `${name}://${host}:${port}`
   const code = systemCode(error)
+  const advice = `choose another port with --set listeners=${name}://${host}:PORT`
   const reasons: Record<string, string> = {
-    EADDRINUSE: `the port is in use by another process; stop it, or choose another port with --set listeners=${name}://${host}:PORT`,
-    EACCES: 'this user is not allowed to listen on the port',
+    EADDRINUSE: `the port is in use by another process; stop it, or ${advice}`,
+    EACCES:
+      process.platform === 'win32'
+        ? `Windows has reserved the port, or another program holds it exclusively; ${advice}`
+        : 'this user is not allowed to listen on the port',
     EADDRNOTAVAIL: 'this machine has no such address',
     ENOTFOUND: 'the host name is not known'
   }

@@ -15,6 +15,8 @@ export const USUAL_IN_FLIGHT = 5
 /** Limit on the requests per turn of all greedy connections, which have more than USUAL_IN_FLIGHT requests in progress.
  *  Beyond it, each of them gets one request in a turn. They still get many requests in progress, but turns stay short. */
 export const GREEDY_REQUESTS = 12
+/** Larger requests do not count as greedy, because TAKEN_BYTES allows only a few of them in a turn. */
+export const GREEDY_BYTES_MAX = 12 * 1024
 /** The fixed overhead of one request, expressed as an equivalent number of bytes. */
 export const REQUEST_COST_BYTES = 4 * 1024
 /** Maximum number of postponed connections that resume in one turn. Each may have up to 256 KiB to handle. */
@@ -24,13 +26,16 @@ export class TurnWork {
   readonly #clock: Clock
   readonly #turnBytes: number
   readonly #bursts: Pick<AcceptBursts, 'isHurried'>
+  readonly #waitsForReads: boolean
   #leftBytes = 0
   /** True while a callback for the end of the current turn is registered. */
   #isWatched = false
-  #isGoingOn = false
   #late: (() => void)[] = []
 
-  constructor(clock: Clock, turnBytes: number, bursts = { isHurried: false }) {
+  /** `waitsForReads`: postponed work goes on only after all sockets were read again. That keeps turns shortest, but costs
+   *  a further turn and two system calls for each pause, which would slow down large requests. */
+  constructor(clock: Clock, turnBytes: number, bursts = { isHurried: false }, waitsForReads = false) {
+    this.#waitsForReads = waitsForReads
     this.#bursts = bursts
     this.#clock = clock
     this.#turnBytes = turnBytes
@@ -56,18 +61,19 @@ export class TurnWork {
     return true
   }
 
-  /** Calls `goOn` in a later turn, after the data that has arrived by then was handled. */
+  /** Calls `goOn` when the writes and responses of this turn are done. */
   later(goOn: () => void): void {
-    this.#late.push(goOn)
-    if (this.#isGoingOn) return
-    this.#isGoingOn = true
-    this.#clock.endOfTurn(() => inNextTurn(this.#clock, this.#goOn))
+    if (this.#late.push(goOn) === 1) this.#schedule()
+  }
+
+  #schedule(): void {
+    const clock = this.#clock
+    clock.endOfTurn(() => (this.#waitsForReads ? inNextTurn(clock, this.#goOn) : clock.endOfTurn(this.#goOn)))
   }
 
   readonly #goOn = (): void => {
     const some = this.#late.splice(0, this.#bursts.isHurried ? 0 : GOING_ON_MAX)
+    if (this.#late.length > 0) this.#schedule()
     for (const each of some) each()
-    this.#isGoingOn = this.#late.length > 0
-    if (this.#isGoingOn) inNextTurn(this.#clock, this.#goOn)
   }
 }

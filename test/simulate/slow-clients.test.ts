@@ -63,6 +63,7 @@ for (const { name, count, manner, doneSeconds } of CROWDS) {
     if (doneSeconds !== undefined) {
       t.strictSame([crowd.filter(each => each.responses === 1).length, memory.abandoned], [count, 0])
     }
+    checkMemory(memory, true)
     t.strictSame(epochs(), before, 'leaders and in-sync sets are unchanged')
     t.ok((world.heard.get('slow-client-closed') ?? 0) <= 3, 'closed connections are logged together')
     t.equal(world.heard.has('slow-client-closed'), memory.abandoned > 0)

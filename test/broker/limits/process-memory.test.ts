@@ -59,3 +59,9 @@ test('docs/limits.md has a row for every limit', async t => {
   const rows = [...readFileSync('docs/limits.md', 'utf8').matchAll(/^\| `([a-z-]+)` \|/gm)].map(row => row[1])
   t.strictSame(rows.sort(), Object.keys(limits).sort())
 })
+
+test('by default, one request takes at most a quarter of a small container', async t => {
+  const largest = (mib: number): number =>
+    loadConfig({}, { ...LARGE, controlGroupBytes: mib * MIB }).config.get('socket.request.max.bytes') / MIB
+  t.strictSame([128, 512].map(largest), [32, 100])
+})

@@ -91,7 +91,7 @@ export const CROWDS: readonly Crowd[] = [
   { name: 'clients that do not read large descriptions', count: 40, manner: () => ({ bytes: times(50, settings()) }) },
   {
     name: 'clients that ask for large descriptions behind a waiting fetch',
-    count: 40,
+    count: 300,
     manner: () => ({ bytes: Buffer.concat([parked(), times(50, settings())]) })
   },
   { name: 'large fetches that wait', count: 40, manner: () => ({ bytes: parked(LONG_NAMES), readsPerSecond: MB }) },
@@ -134,6 +134,6 @@ export const ERRANDS: Readonly<Record<string, (client: Connection) => Promise<un
   Metadata: client => client.send(metadata, 12, { topics: [{ name: 'orders' }] }),
   'a small Produce': client => write(client, 'orders', 10),
   'a small Fetch': client => read(client, 'orders', 10),
-  'a large Produce': client => write(client, 'uploads', 0.9 * MB),
+  'a large Produce': client => write(client, 'uploads', 1.1 * MB),
   'a large Fetch': client => read(client, 'scans', SCAN_BYTES, 1)
 }
