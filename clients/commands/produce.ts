@@ -33,6 +33,8 @@ type LineParser = (line: Buffer) => OutgoingRecord
 /** In a Windows console, Node.js knows no key that ends the input. */
 const FINISH_KEY = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
 
+const [SPACE, TAB] = Buffer.from(' \t')
+
 const HELP = `
 Each line of standard input is the value of a record. With --key-separator ':' a
 line is KEY:VALUE. With --json it is an object, as 'moldau consume -o json' writes
@@ -132,7 +134,7 @@ async function writeLines(
     for await (const lines of linesOf(input, signal)) {
       for (const line of lines) {
         number++
-        if (flags.json && line.length === 0) continue
+        if (flags.json && line.every(byte => byte === SPACE || byte === TAB)) continue
         await writer.write({ ...parse(line), origin: number })
       }
     }

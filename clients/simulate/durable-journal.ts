@@ -1,7 +1,7 @@
 // Finds the batches that would survive a power failure because the journal of their log directory holds them. Only the
 // durable bytes of the journal files are read, so the checkers do not depend on what the broker claims.
 import path from 'node:path'
-import type { MemoryFiles } from '../../storage/files/files-memory.ts'
+import { type MemoryFiles, unixPath } from '../../storage/files/files-memory.ts'
 import { type Entry, liveEntries } from '../../storage/journal/format.ts'
 import { JOURNAL_FILES } from '../../storage/journal/journal-directory.ts'
 import { parseFileName } from '../../storage/log/file-names.ts'
@@ -52,5 +52,5 @@ export class DurableJournals {
 }
 
 function isJournal(file: string): boolean {
-  return JOURNAL_FILES.some(name => file.endsWith(name))
+  return JOURNAL_FILES.some(name => file.endsWith(unixPath(name)))
 }

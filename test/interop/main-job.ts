@@ -128,6 +128,18 @@ async function oneBroker(programs: Programs, checks: Checks): Promise<void> {
     assert.match(await (await fetch(`http://${http}/api/topics`)).text(), /"orders"/)
   })
   await checkDeletions(kafka, directory, moldau, checks)
+  await checks.check('a long topic name works, and a name that the disk cannot keep is refused', async () => {
+    const long = 'x'.repeat(249)
+    for (const name of [long, 'Orders', 'con', 'nul.x', 'dot.']) {
+      const { code, stderr } = await programs.start('topic', 'create', name, '-b', bootstrap).ended
+      if (code !== 0 && name !== long) {
+        assert.match(stderr, /case|Windows/)
+        continue
+      }
+      await send(kafka, name, messagesOf([name]))
+      assert.deepEqual(await valuesIn(kafka, name, 1), [name])
+    }
+  })
   await checks.check('a second broker on the directory is refused', async () => {
     const { code, stderr } = await programs.broker(directory, {}).ended
     assert.equal(code, 1)

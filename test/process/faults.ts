@@ -2,6 +2,7 @@
 // variable MOLDAU_FAULT names a file. While that file exists, it contains a `Fault` as JSON: the operation fails for
 // all files whose path contains `path`.
 import fs from 'node:fs'
+import { withSlashes } from '../systems.ts'
 
 export interface Fault {
   readonly operation: 'write' | 'fdatasync' | 'read'
@@ -29,7 +30,7 @@ function inject(faultFile: string): void {
     }) as F
   fs.openSync = (path, ...rest) => {
     const fd = openSync(path, ...rest)
-    names.set(fd, String(path))
+    names.set(fd, withSlashes(String(path)))
     return fd
   }
   fs.writeSync = guard('write', writeSync)

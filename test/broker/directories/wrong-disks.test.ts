@@ -47,7 +47,9 @@ test('the only directory is refused without its metadata log', async t => {
   const node = await nodeWithTopics(t, IN_FIRST, 'log.dirs=/a')
   await node.stop()
   await node.files.removeDirectory('/a/__cluster_metadata-0')
-  await t.rejects(node.start(), { message: /^log directory \/a: it has no readable metadata, but it holds partitions/ })
+  await t.rejects(node.start(), {
+    message: /^log directory \S*a: it has no readable metadata, but it holds partitions/
+  })
 })
 
 test('a replica does not move onto the directory of a topic that differs in case', async t => {

@@ -59,7 +59,7 @@ test('consume -o json piped to produce --json copies all records; --same-partiti
   await writer.flush()
   const lines = await run(broker, ['consume', 'source', '--exit', '-o', 'json'])
   t.match(lines, { code: 0, err: '' })
-  const written = await run(broker, ['produce', 'copy', '--json', '--same-partitions'], lines.out)
+  const written = await run(broker, ['produce', 'copy', '--json', '--same-partitions'], `${lines.out}\n \t\r\n`)
   t.match(written, { code: 0, err: '3,000 records acknowledged\n' })
   const ends = [1000, 1000, 1000]
   const [before, after] = [await readAll(remote, 'source', ends), await readAll(remote, 'copy', ends)]
