@@ -46,8 +46,8 @@ export function settledHere(
   services: Needs
 ): Outcome | null | Promise<Outcome | null> {
   const { resourceType, resourceName, configs } = resource
-  const names = configs.map(each => each.name)
-  const twice = names.find((name, index) => names.indexOf(name) !== index)
+  const names = new Set<string>()
+  const twice = configs.find(({ name }) => names.size === names.add(name).size)?.name
   if (twice !== undefined) return invalid(`${twice} is repeated`)
   const empty = configs.find(each => each.value === null && each.configOperation !== ConfigOperation.DELETE)
   if (empty !== undefined) return invalid(`${empty.name} needs a value`)

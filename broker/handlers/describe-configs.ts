@@ -30,8 +30,8 @@ interface Refusal {
 }
 
 const NO_SYNONYMS: DescribedConfig['synonyms'] = []
-/** A setting of a broker or a group takes longer to describe than one of a topic, and shares nothing. */
-const OTHER_ENTRIES = 4
+/** A setting with its documentation, or of a broker or a group, takes this much longer to describe or to encode. */
+const LONG_ENTRIES = 4
 
 export const onDescribeConfigs = handler(describeConfigs, (request, _context, services: Needs) => {
   const entries = new ResponseEntries(services.limits, 'at once')
@@ -39,7 +39,8 @@ export const onDescribeConfigs = handler(describeConfigs, (request, _context, se
   const find = (resource: Resource): DescribedConfig[] | Refusal => {
     const found = configsOf(resource, describeTopic, services)
     if (!Array.isArray(found)) return found
-    return entries.take(found.length * (resource.resourceType === ResourceType.TOPIC ? 1 : OTHER_ENTRIES)) ?? found
+    const isShort = resource.resourceType === ResourceType.TOPIC && !request.includeDocumentation
+    return entries.take(found.length * (isShort ? 1 : LONG_ENTRIES)) ?? found
   }
   return {
     results: request.resources.map(resource => {

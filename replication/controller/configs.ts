@@ -159,9 +159,7 @@ function incremental(image: MetadataImage, resource: ConfigAlteration, rules: Ru
     }
     const before = partsOf(image.configs(resourceType, resourceName).get(name) ?? fallback)
     const parts = partsOf(value)
-    const after = isAppend
-      ? [...before, ...parts.filter((part, index) => !before.includes(part) && parts.indexOf(part) === index)]
-      : before.filter(part => !parts.includes(part))
+    const after = isAppend ? [...before, ...without([...new Set(parts)], before)] : without(before, parts)
     changes.set(name, after.join(','))
   }
   return changes
@@ -196,4 +194,9 @@ function existenceFault(image: MetadataImage, resourceType: number, resourceName
 
 function partsOf(list: string): string[] {
   return list.split(',').filter(part => part !== '')
+}
+
+function without(list: readonly string[], removed: readonly string[]): string[] {
+  const set = new Set(removed)
+  return list.filter(each => !set.has(each))
 }

@@ -7,8 +7,9 @@ import { rulesOf } from '../../../broker/controller/rules.ts'
 import { onDescribeConfigs } from '../../../broker/handlers/describe-configs.ts'
 import { onIncrementalAlterConfigs } from '../../../broker/handlers/incremental-alter-configs.ts'
 import type { Services } from '../../../broker/handlers/services.ts'
+import { limitsOf } from '../../../broker/limits/limits.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
-import { systemRandom } from '../../../broker/runtime/clock.ts'
+import { systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { decideAlterConfigs, decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
 import type { Decision } from '../../../replication/controller/decision.ts'
@@ -54,6 +55,7 @@ export function worldOf(...set: string[]) {
     controller,
     channel,
     logger,
+    limits: limitsOf({ config, clock: systemClock, logger }),
     nodeId: 1,
     random: systemRandom
   } as unknown as Services

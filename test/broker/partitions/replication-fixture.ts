@@ -2,6 +2,7 @@
 // The disks are in memory, and the links between brokers can be cut. The controller's decisions are the real ones too,
 // but its metadata is only in memory. The test decides when each broker receives new metadata. The clock advances by a
 // millisecond in each turn of the event loop.
+
 import assert from 'node:assert/strict'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type BrokerConfig, loadConfig } from '../../../broker/config/config.ts'
@@ -16,6 +17,7 @@ import { onListOffsets } from '../../../broker/handlers/list-offsets.ts'
 import { onOffsetForLeaderEpoch } from '../../../broker/handlers/offset-for-leader-epoch.ts'
 import { onProduce } from '../../../broker/handlers/produce.ts'
 import type { Services } from '../../../broker/handlers/services.ts'
+import { limitsOf } from '../../../broker/limits/limits.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import type { ReplicaLink } from '../../../broker/partitions/leader-link.ts'
 import type { Partition } from '../../../broker/partitions/partition.ts'
@@ -146,7 +148,12 @@ export class Node {
       leaderThrottle: new ReplicationThrottle('leader', throttled),
       wokenFetches
     }
-    this.services = { ...parts, measures: new Measures(), authorizer: new Authorizer(parts) } as unknown as Services
+    this.services = {
+      ...parts,
+      limits: limitsOf(parts),
+      measures: new Measures(),
+      authorizer: new Authorizer(parts)
+    } as unknown as Services
     this.isUp = true
     this.hear()
     await this.partitions.settled()
