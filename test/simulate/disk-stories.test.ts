@@ -44,5 +44,12 @@ test('metadata that has not caught up does not set aside the log of a later topi
 test('of two topics that differ in case, a disk that ignores case holds one, and the other after its deletion', async t => {
   t.strictSame(await stories.pairMeetsFoldedCase(), { before: [1, 0], taken: 1, after: 2 })
   const planted = await withBug(t, one('storage/catalog/catalog.js', 'found.ignoresCase', 'false'))
-  t.notSame((await planted.pairMeetsFoldedCase()).before, [1, 0])
+  // Depending on the order of events, the second log takes the directory or ends the broker.
+  t.notSame(
+    await planted.pairMeetsFoldedCase().then(
+      ({ before }) => before,
+      () => 'failed'
+    ),
+    [1, 0]
+  )
 })
