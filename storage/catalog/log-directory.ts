@@ -175,11 +175,12 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
 }
 
 function removedAtClose(store: KeyStore, files: Files, directory: string): KeyStore {
-  const close = async (): Promise<void> => {
-    // Ignore errors: on a failed disk the lock directory is left behind, which is harmless.
-    await files.removeDirectory(directory).catch(() => {})
-    await store.close()
-  }
+  // Ignore errors: on a failed disk the lock directory is left behind, which is harmless.
+  const remove = (): Promise<void> => files.removeDirectory(directory).catch(() => {})
+  // Unix removes the directory under the lock, because it could otherwise remove that of the next process. Windows
+  // deletes no file that a store has open, neither this one nor the next.
+  const close = (): Promise<void> =>
+    process.platform === 'win32' ? store.close().then(remove) : remove().then(() => store.close())
   return { ...store, close }
 }
 

@@ -9,6 +9,7 @@ import { reserveRange } from '../../clients/dev/layout.ts'
 import { startBroker, startCluster } from '../../clients/entry.ts'
 import { freePort } from '../../clients/free-ports.ts'
 import { CODECS } from '../../protocol/records/batch.ts'
+import { LOCK_DIRECTORY } from '../../storage/catalog/partition-names.ts'
 import { BrokerProcess, CLI } from '../process/broker-process.ts'
 import { kafkaOf, read, send } from './kafkajs-client.ts'
 import { type Checks, until } from './suite.ts'
@@ -299,6 +300,14 @@ async function otherCommands(programs: Programs, checks: Checks): Promise<void> 
     const { code, stderr } = await machine.stop()
     assert.equal(code, 0)
     assert.equal(stderr.match(/"broker-stopped"/g)?.length, 2, stderr)
+  })
+  await checks.check('a broker with two directories releases both at a clean stop', async () => {
+    const [first, second] = [join(programs.folder, 'first'), join(programs.folder, 'second')]
+    const broker = programs.broker(`${first},${second}`, {})
+    await broker.ready()
+    assert.equal(existsSync(join(second, LOCK_DIRECTORY)), true)
+    assert.equal((await broker.stop()).code, 0)
+    assert.equal(existsSync(join(second, LOCK_DIRECTORY)), false)
   })
   await checks.check('moldau dev --secure writes files with which the administrator logs in', async () => {
     const dev = programs.start('dev', '--secure', '--brokers', '1', '--port', String(await reserveRange(1)))
