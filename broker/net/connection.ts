@@ -16,7 +16,7 @@ import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
 import { ANONYMOUS, type Caller } from './request-context.ts'
 import { type Answer, abandon, DeferredRequest, DONE, memoryOf, type Response, type Slot } from './slot.ts'
-import { GREEDY_BYTES_MAX, REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
+import { GREEDY_BYTES_MAX, type GreedyWork, REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
 
 /** The API key of Produce. Produce frames are received into pooled memory, which is not reused while the log still
  *  needs the batches in it. */
@@ -44,7 +44,7 @@ export interface ConnectionOptions {
   readonly budget: MemoryBudget
   /** Limits what all connections together receive and send in one turn of the event loop. */
   readonly turnWork: TurnWork
-  readonly greedyWork: TurnWork
+  readonly greedyWork: GreedyWork
   readonly sendWork: TurnWork
   readonly describeTurns: DescribeTurns
   readonly onFrame: OnFrame
@@ -274,7 +274,7 @@ export class Connection {
         }
         this.#take(frame, describes)
         isOver = !turnWork.spend(REQUEST_COST_BYTES)
-        if (!this.#isGreedy(frame) || greedyWork.spend(REQUEST_COST_BYTES)) continue
+        if (greedyWork.took(this.#isGreedy(frame))) continue
         isOver = true
         this.#postpone(greedyWork)
       }

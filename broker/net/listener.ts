@@ -16,7 +16,7 @@ import { Handshakes } from './handshakes.ts'
 import { type ByteStream, type Listening, type Network, plainAddress, systemCode } from './network.ts'
 import { ANONYMOUS } from './request-context.ts'
 import { acceptTls, type ServerTls } from './tls.ts'
-import { GREEDY_REQUESTS, REQUEST_COST_BYTES, SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
+import { GreedyWork, SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
 
 export interface Endpoint {
   /** Name of the listener: PLAINTEXT, INTERNAL, ... */
@@ -93,7 +93,7 @@ export class Listeners {
   readonly #perListener = new Map<string, number>()
   readonly #perAddress = new Map<string, number>()
   readonly #turnWork: TurnWork
-  readonly #greedyWork: TurnWork
+  readonly #greedyWork: GreedyWork
   readonly #sendWork: TurnWork
   readonly #describeTurns: DescribeTurns
   readonly #bursts: AcceptBursts
@@ -113,7 +113,7 @@ export class Listeners {
     this.#quiet = new QuietPeriods(options.clock)
     this.#bursts = new AcceptBursts(options.clock)
     this.#turnWork = new TurnWork(options.clock, TAKEN_BYTES, this.#bursts)
-    this.#greedyWork = new TurnWork(options.clock, GREEDY_REQUESTS * REQUEST_COST_BYTES, this.#bursts, true)
+    this.#greedyWork = new GreedyWork(options.clock, this.#bursts)
     this.#sendWork = new TurnWork(options.clock, SENT_BYTES, this.#bursts)
     this.#describeTurns = new DescribeTurns(options.clock, this.#bursts)
   }

@@ -17,6 +17,8 @@ export const USUAL_IN_FLIGHT = 5
 export const GREEDY_REQUESTS = 12
 /** Larger requests do not count as greedy, because TAKEN_BYTES allows only a few of them in a turn. */
 export const GREEDY_BYTES_MAX = 12 * 1024
+/** Short turns cost throughput. After this many greedy requests in a row, no other client is active that gains by them. */
+export const GREEDY_ALONE = 2000
 /** The fixed overhead of one request, expressed as an equivalent number of bytes. */
 export const REQUEST_COST_BYTES = 4 * 1024
 /** Maximum number of postponed connections that resume in one turn. Each may have up to 256 KiB to handle. */
@@ -75,5 +77,20 @@ export class TurnWork {
     const some = this.#late.splice(0, this.#bursts.isHurried ? 0 : GOING_ON_MAX)
     if (this.#late.length > 0) this.#schedule()
     for (const each of some) each()
+  }
+}
+
+/** The limit for greedy connections. */
+export class GreedyWork extends TurnWork {
+  #inRow = 0
+
+  constructor(clock: Clock, bursts: AcceptBursts) {
+    super(clock, GREEDY_REQUESTS * REQUEST_COST_BYTES, bursts, true)
+  }
+
+  /** Counts a request of any connection. Returns false if that connection has to wait for the next turn. */
+  took(isGreedy: boolean): boolean {
+    this.#inRow = isGreedy ? Math.min(this.#inRow + 1, GREEDY_ALONE) : 0
+    return !isGreedy || this.#inRow === GREEDY_ALONE || this.spend(REQUEST_COST_BYTES)
   }
 }

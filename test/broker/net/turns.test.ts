@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { AcceptBursts } from '../../../broker/net/accept-bursts.ts'
 import { Handshakes } from '../../../broker/net/handshakes.ts'
-import { GREEDY_REQUESTS, USUAL_IN_FLIGHT } from '../../../broker/net/turn-work.ts'
+import { GREEDY_ALONE, GREEDY_REQUESTS, GreedyWork, USUAL_IN_FLIGHT } from '../../../broker/net/turn-work.ts'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { until } from '../broker-fixture.ts'
@@ -43,6 +43,13 @@ test('connections with many requests in progress get only a few more in each tur
   t.ok(most <= 2 * (USUAL_IN_FLIGHT + GREEDY_REQUESTS + 2), `${most} requests in a turn`)
   for (const each of sockets) each.resetAndDestroy()
   await listeners.close()
+})
+
+test('greedy connections are limited only while another client is active', async t => {
+  const work = new GreedyWork(systemClock, new AcceptBursts(systemClock))
+  const goesOn = Array.from({ length: GREEDY_ALONE }, () => work.took(true))
+  t.strictSame(goesOn.slice(-2), [false, true])
+  t.strictSame([work.took(false), work.took(true)], [true, false])
 })
 
 test('large descriptions are built one in each turn, and a new client does not wait for all of them', async t => {
