@@ -268,9 +268,10 @@ async function localCluster(programs: Programs, checks: Checks): Promise<void> {
     await typeInto(dev, 'resume 2', /node 2: all its replicas are in sync/)
     assert.deepEqual((await brokerIds()).sort(), [1, 2, 3])
   })
-  await check('a killed broker is found dead, and returns after start', async () => {
+  await check('a killed broker is fenced, and returns after start', async () => {
     await typeInto(dev, 'kill 3', /node 3 was killed/)
-    await dev.logs(/broker-gone brokerId=3/)
+    // Wine sometimes does not report that the connections of a killed process have ended. Its session then expires.
+    await dev.logs(/broker-(gone|session-expired) brokerId=3/)
     assert.deepEqual(await valuesIn(kafka, 'orders', ORDERS.length), ORDERS)
     await typeInto(dev, 'start 3', /node 3: all its replicas are in sync/)
   })
