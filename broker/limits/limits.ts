@@ -27,6 +27,7 @@ function maxBytesOf(heap: number, total: number) {
     'response-entries': Math.min(heap / 8, 384 * MIB),
     metadata: heap / 5,
     groups: heap / 6,
+    segments: heap / 8,
     producers: heap / 12,
     'packed-producers': Math.min(heap / 2, total / 8),
     'fetch-sessions': heap / 16,

@@ -1,5 +1,7 @@
 // Options of the catalog: the log directory and its identity, settings, and callbacks for events.
+
 import type { MoldauError } from '../../protocol/failure.ts'
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { CleanerEvent, CleanerSettings } from '../cleaner/cleaner.ts'
 import { shareDescriptors } from '../files/descriptors.ts'
@@ -76,6 +78,8 @@ export interface CatalogOptions {
   readonly tailCacheBytes: number
   /** Absent: producer states have no limit. */
   readonly producerLimits?: ProducerLimits
+  /** Absent: the number of segments has no limit. */
+  readonly segmentLimit?: MemoryLimit
   /** moldau.log.journal.bytes; 0 or absent: no journal is written. */
   readonly journalBytes?: number
   readonly openFilesMax?: number
@@ -98,13 +102,16 @@ export interface Caches {
   readonly openFiles: OpenFiles
   readonly tailCache: TailCache
   readonly producerMemory: ProducerMemory
+  readonly segmentLimit: MemoryLimit | undefined
 }
 
-export function cachesOf({ files, clock, openFilesMax, tailCacheBytes, producerLimits }: CatalogOptions): Caches {
+export function cachesOf(o: CatalogOptions): Caches {
+  const { files, clock, openFilesMax, tailCacheBytes, producerLimits, segmentLimit } = o
   const limit = openFilesMax ?? shareDescriptors(files.descriptorsMax ?? Number.POSITIVE_INFINITY).logFiles
   return {
     openFiles: new OpenFiles(files, limit),
     tailCache: new TailCache(tailCacheBytes),
-    producerMemory: new ProducerMemory(clock, producerLimits)
+    producerMemory: new ProducerMemory(clock, producerLimits),
+    segmentLimit
   }
 }

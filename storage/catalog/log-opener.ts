@@ -97,6 +97,8 @@ export class LogOpener {
       openFiles,
       tailCache,
       producerMemory: storage.producerMemory,
+      // Snapshots bound the metadata log, which can delete only whole segments.
+      segmentLimit: isMetadata ? undefined : storage.segmentLimit,
       clock,
       random,
       diskSpace,

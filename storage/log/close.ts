@@ -21,6 +21,7 @@ export async function discard(log: LogState): Promise<void> {
   await log.writer.stop(new MoldauError('ERR_CLOSED', 'the log is closed'))
   log.tail.clear()
   log.producers.release()
+  log.segments.release()
   for (const segment of log.segments) log.options.openFiles.close(segment.file)
 }
 

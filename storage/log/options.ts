@@ -1,6 +1,7 @@
 // Options for opening a log: its directory and settings, its state according to the checkpoint files, and the
 // components that all logs share.
 import type { MoldauError } from '../../protocol/failure.ts'
+import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
@@ -17,6 +18,8 @@ export interface SharedStorage {
   readonly openFiles: OpenFiles
   readonly tailCache: TailCache
   readonly producerMemory?: ProducerMemory | undefined
+  /** Absent: the number of segments has no limit. */
+  readonly segmentLimit?: MemoryLimit | undefined
   readonly clock: StorageClock
   readonly random: { below(limit: number): number }
   readonly policy: FlushPolicy

@@ -10,7 +10,10 @@ import type { LogState } from './state.ts'
 /** Starts a new segment if the active one is too full or too old for this batch. */
 export function rollFor(log: LogState, batch: NextBatch): void {
   orOffline(log, () => {
-    if (log.segments.active.shouldRoll(batch, log.config)) startSegment(log, batch.nowMs)
+    const { segments } = log
+    if (segments.active.shouldRoll(batch, log.config) && !segments.postponesRoll(batch.last)) {
+      startSegment(log, batch.nowMs)
+    }
     log.segments.active.writtenMs = batch.nowMs
   })
 }

@@ -83,7 +83,7 @@ export class LogState {
     this.logStartOffset = recovered.logStartOffset
     this.logEndOffset = recovered.endOffset
     this.recoveryPoint = recovered.recoveryPoint
-    this.segments = new Segments(recovered.segments)
+    this.segments = new Segments(recovered.segments, o.segmentLimit)
     this.epochs = recovered.epochs
     this.producers = recovered.producers
     this.snapshots = recovered.snapshots
