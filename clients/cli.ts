@@ -2,12 +2,12 @@
 // commands for a running cluster are in commands/. The exit code is 2 for wrong usage and 1 for a failed operation. In
 // both cases one line is printed on standard error. Results go to standard output.
 import { CommanderError, InvalidArgumentError, Option } from 'commander'
-import { readSettingsFile, type SettingsFile } from '../broker/config/file-text.ts'
+import { readSettingsFile, type SettingsFile } from '../broker/config/sources/file-text.ts'
 import { VERSION } from '../broker/version.ts'
 import { isFailure } from '../protocol/failure.ts'
 import { addCommands } from './commands/index.ts'
+import { CommandWithUsage } from './commands/usage.ts'
 import { readInputFile } from './input-file.ts'
-import { CommandWithUsage } from './usage.ts'
 
 /** Ends the command. Prints one line for an expected failure, and the stack for a bug. */
 function endWith(error: unknown): void {
@@ -93,8 +93,8 @@ program
   )
   .addOption(new Option('--with-parent', 'stop when the parent process ends (needs an IPC channel)').hideHelp())
   .action(async (file: string | undefined, options: StartOptions) => {
-    if (options.withParent) (await import('./dev/process-control.ts')).acceptControlMessages()
-    const { startMachine, startUnderParent } = await import('./machine/start.ts')
+    if (options.withParent) (await import('./launch/processes/process-control.ts')).acceptControlMessages()
+    const { startMachine, startUnderParent } = await import('./launch/machine/start.ts')
     const { serveConsole } = await import('./console/serve.ts')
     const topics = options.topic.length === 0 ? [] : [`moldau.topics=${options.topic.join(',')}`]
     const brokers = options.brokers === undefined ? [] : [`moldau.brokers=${options.brokers}`]
@@ -130,7 +130,7 @@ program
   )
   .option('--secure', 'enable TLS, logins and ACLs, as moldau secure does')
   .action(async (options: { brokers: number; data: string; port?: number; set: readonly string[]; secure?: true }) => {
-    const { dev } = await import('./dev/dev.ts')
+    const { dev } = await import('./launch/dev/dev.ts')
     const command = [process.execPath, ...process.execArgv, process.argv[1] as string]
     await dev({ ...options, port: options.port ?? null, command })
   })
@@ -170,7 +170,7 @@ program
   .argument('[FILE]', "the node's settings (server.properties)")
   .option('--set <key=value>', 'a setting, as for start; may be repeated', assignment, [])
   .action(async (file: string | undefined, { set }: Pick<StartOptions, 'set'>) => {
-    const { describeData } = await import('../broker/startup/moving-in.ts')
+    const { describeData } = await import('../broker/startup/check-data.ts')
     const sources = { file: file === undefined ? undefined : settingsFile(file), set, env: process.env }
     process.stdout.write(`${await describeData(sources)}\n`)
   })

@@ -14,7 +14,7 @@ import type { Row } from './bench/workload.ts'
 
 if (process.argv[2] === 'cluster') {
   // The imported program runs the cluster benchmark, and then ends this process.
-  await import('./bench-cluster.ts')
+  await import('./bench/cluster/main.ts')
 }
 
 const { values, positionals } = parseArgs({

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
 import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
-import { Cluster } from './bench/cluster.ts'
+import { Cluster } from './bench/preparation.ts'
 import { untilAccepted } from './bench/produce.ts'
 import { batchOf, produceFrame } from './bench/request.ts'
 

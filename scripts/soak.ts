@@ -1,15 +1,15 @@
 // `npm run soak`: runs until Ctrl-C and sums the results. With `--sim` (the default) it runs simulated clusters, one
 // seed after the other, in one process per core. `--save FILE` appends the result of each run to a file, so that the
-// hours of several days can be summed (soak-sum.ts). With `--real` it runs real processes with real faults
-// (soak-real.ts).
+// hours of several days can be summed (soak/sum.ts). With `--real` it runs real processes with real faults
+// (soak/real.ts).
 import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { optionsFrom, type SimOptions, simulateSeeds } from '../clients/simulate/command.ts'
-import { countFrom, readOptions } from './soak-options.ts'
-import { addRun, type SavedRun, type Settings, type SoakSum, soakReport, sumOf } from './soak-sum.ts'
+import { countFrom, readOptions } from './soak/options.ts'
+import { addRun, type SavedRun, type Settings, type SoakSum, soakReport, sumOf } from './soak/sum.ts'
 
 const OPTIONS = {
   options: {
@@ -32,7 +32,7 @@ const OPTIONS = {
     stride: { type: 'string' },
     help: { type: 'boolean', short: 'h', default: false }
   },
-  // soak-real.ts has further options, and parses them itself.
+  // soak/real.ts has further options, and parses them itself.
   strict: !process.argv.includes('--real')
 } as const
 const { values } = readOptions(() => parseArgs(OPTIONS))
@@ -43,7 +43,7 @@ if (values.help) {
                 [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C ends with the sum.
                 Without --seed it goes on behind the last seed of FILE; in the sum a run counts once, and only if it kept every
                 promise, had these options, and worked under load
-npm run soak -- --real [--faults N] [--seed N] [--brokers 1]  real processes under faults; soak-real.ts has its options`)
+npm run soak -- --real [--faults N] [--seed N] [--brokers 1]  real processes under faults; soak/real.ts has its options`)
   process.exit(0)
 }
 
@@ -154,8 +154,8 @@ async function endOf(started: ChildProcess, name: string, stop: () => void): Pro
 }
 
 if (values.real === true) {
-  // soak-real.ts is a program that starts when it is imported.
-  const script = './soak-real.js'
+  // soak/real.ts is a program that starts when it is imported.
+  const script = './soak/real.js'
   await import(script)
 } else if (typeof values.stride === 'string') await child(Number(values.stride))
 else await parent()

@@ -8,7 +8,7 @@ import { UNHOOKED } from './process/broker-process.ts'
 test('the README shows the actual output of the example', async t => {
   const readme = readFileSync('README.md', 'utf8')
   const shown = /<!-- example -->\n```\n([\s\S]*?)```\n<!-- \/example -->/.exec(readme)?.[1]
-  const program = fileURLToPath(new URL('../scripts/example.js', import.meta.url))
+  const program = fileURLToPath(new URL('../scripts/examples/orders.js', import.meta.url))
   const [command, ...hooked] = UNHOOKED
   const child = spawn(command, [...hooked, program], { stdio: ['ignore', 'pipe', 'inherit'] })
   let printed = ''

@@ -17,7 +17,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   // clients may import storage, because they start brokers on disks of their own, in this process and in the simulator.
   clients: ['protocol', 'storage', 'broker'],
   test: FOLDERS,
-  scripts: FOLDERS
+  scripts: ['protocol', 'storage', 'replication', 'broker', 'clients']
 }
 
 /** Packages and Node modules that only some folders may import. An entry is a path, or the beginning of one. */
@@ -82,52 +82,64 @@ const layers: Rule = tree =>
         .map(to => `${path} imports ${to}/`)
     )
 
-/** The folders in storage/, lowest first. Each folder may only import itself and the folders before it. */
-const STORAGE_PARTS = ['files', 'journal', 'log', 'cleaner', 'catalog']
-const BROKER_PARTS = [
-  ...[
-    'version.ts',
-    'runtime',
-    'memory',
-    'net',
-    'config',
-    'limits',
-    'security',
-    'quotas',
-    'quorum',
-    'partitions',
-    'membership'
+/** The parts of each folder, lowest first. A part may import only itself and the parts before it. */
+const ORDERS: Record<string, readonly string[]> = {
+  storage: ['files', 'journal', 'log', 'cleaner', 'catalog'],
+  broker: [
+    ...['version.ts', 'runtime', 'net', 'config', 'limits', 'security', 'quotas', 'quorum', 'partitions', 'controller'],
+    ...['coordination', 'fetch', 'shares', 'groups', 'transactions', 'handlers', 'startup', 'broker.ts', 'metrics'],
+    ...['http', 'start.ts']
   ],
-  ...['controller', 'coordination', 'share-state', 'groups', 'transactions', 'transaction-writes', 'fetch', 'shares'],
-  ...['handlers', 'startup', 'broker.ts', 'http', 'start.ts']
-]
+  // dev comes last, so that production code does not import it.
+  'clients/launch': ['processes', 'in-process', 'machine', 'dev']
+}
 
-function ordered(folder: string, parts: readonly string[]): Rule {
-  const levelOf = (path: string): number => parts.indexOf(path.split('/')[1] ?? '')
-  return tree =>
-    sources(tree)
-      .filter(([path]) => folderOf(path) === folder)
+const orders: Rule = tree =>
+  Object.entries(ORDERS).flatMap(([folder, parts]) => {
+    const isInside = (path: string): boolean => path.startsWith(`${folder}/`)
+    const levelOf = (path: string): number => parts.indexOf(folderOf(path.slice(folder.length + 1)))
+    return sources(tree)
+      .filter(([path]) => isInside(path))
       .flatMap(([path, text]) => {
         if (levelOf(path) < 0) return [`${path} is in no part of ${folder}/ that has a level`]
         return localImports(path, text)
-          .filter(to => folderOf(to) === folder && levelOf(to) > levelOf(path))
+          .filter(to => isInside(to) && levelOf(to) > levelOf(path))
           .map(to => `${path} imports ${to}`)
       })
-}
+  })
+
+/** Only the command line starts the development cluster. */
+const development: Rule = tree =>
+  sources(tree)
+    .filter(([path]) => isProduct(path) && path !== COMMAND_LINE && !path.startsWith('clients/launch/dev/'))
+    .flatMap(([path, text]) =>
+      localImports(path, text)
+        .filter(to => to.startsWith('clients/launch/dev/'))
+        .map(to => `${path} imports ${to}`)
+    )
 
 const localImports = (path: string, text: string): string[] =>
   importsOf(text)
     .filter(each => each.from.startsWith('.'))
     .map(each => resolveFrom(path, each.from))
 
-/** No file may import itself, directly or through other files. Imports of types count too, because a reader of a file
+/** The two entries of one folder that contain the two files. */
+function entriesOf(from: string, to: string): [string, string] {
+  const [one, other] = [from.split('/'), to.split('/')]
+  const shared = one.slice(0, -1).findIndex((name, index) => name !== other[index])
+  const length = shared < 0 ? one.length : shared + 1
+  return [one.slice(0, length).join('/'), other.slice(0, length).join('/')]
+}
+
+/** No file or folder may import itself through its neighbours. Imports of types count too, because a reader of a file
  *  also has to read the files with its types. */
 const cycles: Rule = tree => {
-  const imports = new Map(
-    sources(tree)
-      .filter(([path]) => folderOf(path) !== 'test')
-      .map(([path, text]) => [path, localImports(path, text)] as const)
-  )
+  const imports = new Map<string, Set<string>>()
+  for (const [path, text] of sources(tree).filter(([path]) => folderOf(path) !== 'test')) {
+    for (const [from, to] of localImports(path, text).map(each => entriesOf(path, each))) {
+      imports.set(from, (imports.get(from) ?? new Set<string>()).add(to))
+    }
+  }
   const reaches = (start: string): boolean => {
     const seen = new Set<string>()
     const open = [...(imports.get(start) ?? [])]
@@ -139,7 +151,7 @@ const cycles: Rule = tree => {
     }
     return false
   }
-  return [...imports.keys()].filter(reaches).map(path => `${path} imports itself, directly or through other files`)
+  return [...imports.keys()].filter(reaches).map(path => `${path} imports itself, directly or through others`)
 }
 
 const rooms: Rule = tree =>
@@ -160,7 +172,8 @@ const pureMachines: Rule = tree =>
   sources(tree)
     .filter(
       ([path]) =>
-        /^broker\/(groups|transactions|shares\/window)\//.test(path) && !/\/(shard|coordinator|setup)\.ts$/.test(path)
+        /^broker\/(groups|transactions(?!\/writes)|shares\/window)\//.test(path) &&
+        !/\/(shard|coordinator|setup)\.ts$/.test(path)
     )
     .flatMap(([path, text]) =>
       importsOf(text)
@@ -174,7 +187,7 @@ const noHiddenTime: Rule = tree =>
   sources(tree)
     .filter(
       ([path]) =>
-        /^(protocol|storage|replication|broker\/(coordination|groups|transactions|share-state|shares))\//.test(path) &&
+        /^(protocol|storage|replication|broker\/(coordination|groups|transactions|shares))\//.test(path) &&
         path !== 'storage/files/files-node.ts'
     )
     .flatMap(([path, text]) =>
@@ -182,7 +195,7 @@ const noHiddenTime: Rule = tree =>
         .split('\n')
         .map((line, index) => [line.replace(/\/\/.*|^\s*\*.*/g, ''), index + 1] as const)
         .filter(([line]) =>
-          /\b(Date\.now|Math\.random|performance\.now|setTimeout|setInterval)\b|new Date\(\)/.test(line)
+          /\b(Date\.now|Math\.random|performance\.now|setTimeout|setInterval|setImmediate)\b|new Date\(\)/.test(line)
         )
         .map(([, number]) => `${path}:${number} takes time or chance from the process`)
     )
@@ -240,8 +253,8 @@ const codeOnlyInFolders: Rule = tree =>
 
 const RULES: Record<string, Rule> = {
   layers,
-  storageLayers: ordered('storage', STORAGE_PARTS),
-  brokerLayers: ordered('broker', BROKER_PARTS),
+  orders,
+  development,
   cycles,
   rooms,
   pureMachines,
@@ -258,8 +271,8 @@ const RULES: Record<string, Rule> = {
 /** For each rule, a file that violates it. The rule must report this file. */
 const OFFENCES: Record<string, [string, string]> = {
   layers: ['storage/x.ts', "// x\nimport { a } from '../broker/broker.ts'\n"],
-  storageLayers: ['storage/log/x.ts', "// x\nimport type { A } from '../catalog/a.ts'\n"],
-  brokerLayers: ['broker/net/x.ts', "// x\nimport type { A } from '../handlers/a.ts'\n"],
+  orders: ['broker/net/x.ts', "// x\nimport type { A } from '../handlers/a.ts'\n"],
+  development: ['clients/x.ts', "// x\nimport { a } from './launch/dev/a.ts'\n"],
   cycles: ['storage/log/x.ts', "// x\nimport type { A } from './x.ts'\n"],
   rooms: ['broker/handlers/x.ts', "// x\nimport { readFileSync } from 'node:fs'\n"],
   pureMachines: ['broker/groups/x.ts', "// x\nimport { a } from '../machine.ts'\n"],

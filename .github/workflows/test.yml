@@ -32,5 +32,5 @@ jobs:
       - run: npm run lint
       - run: npm run build
       - name: One broker, the package's functions, and three brokers
-        run: node build/scripts/main-job.js
+        run: node build/test/interop/main-job-here.js
       - run: npm test

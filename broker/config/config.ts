@@ -4,16 +4,17 @@
 // the default. A change applies at once, and then the callbacks of `onChange` are called.
 
 import { MoldauError } from '../../protocol/failure.ts'
-import type { LogConfig } from '../../storage/log/config.ts'
+import type { LogConfig } from '../../storage/log/segments/config.ts'
 import type { Address } from '../net/network.ts'
 import { checkTogether } from './consistency.ts'
 import { directoriesOf } from './directories.ts'
 import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } from './endpoints.ts'
 import { groupComplaint } from './group-bounds.ts'
 import { logConfigOf, topicComplaint } from './log-settings.ts'
-import { differsByListener, namesFor } from './of-listener.ts'
 import { type MemoryFacts, memoryFacts, type ProcessMemory, processMemory, withDefaultsFor } from './process-memory.ts'
-import { canonicalText, parseSetting } from './setting.ts'
+import { differsByListener, namesFor } from './settings/of-listener.ts'
+import { canonicalText, parseSetting } from './settings/setting.ts'
+import { type BrokerKey, brokerSettings, settingOf, type ValueOf } from './settings/table.ts'
 import {
   BUILT_IN,
   type Gathered,
@@ -24,12 +25,11 @@ import {
   underlyingKey,
   unknownReason,
   withoutSingleNodeDefaults
-} from './sources.ts'
-import { type BrokerKey, brokerSettings, settingOf, type ValueOf } from './table.ts'
+} from './sources/sources.ts'
 import { bootstrapServersOf, checkVoters, namesOtherNodes, type VoterAddress, votersOf } from './voters.ts'
 
 export type { AdvertisedListener, Listener, SecurityProtocol } from './endpoints.ts'
-export type { BrokerKey, ValueOf } from './table.ts'
+export type { BrokerKey, ValueOf } from './settings/table.ts'
 export type { VoterAddress } from './voters.ts'
 
 /** The possible sources of a value. An earlier one takes precedence over a later one. */

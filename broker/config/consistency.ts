@@ -2,8 +2,8 @@
 // (KafkaConfig.scala, validateValues).
 import { MoldauError } from '../../protocol/failure.ts'
 import { parseFirstTopics } from './first-topics.ts'
-import { STANDARD_AUTHORIZER } from './security.ts'
-import type { BrokerKey, ValueOf } from './table.ts'
+import { STANDARD_AUTHORIZER } from './settings/security.ts'
+import type { BrokerKey, ValueOf } from './settings/table.ts'
 
 export interface Settings {
   get<K extends BrokerKey>(key: K): ValueOf<K>

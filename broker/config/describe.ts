@@ -2,11 +2,11 @@
 // have a value (KIP-226, KIP-569; core/.../ConfigHelper.scala).
 import type { BrokerConfig, Origin } from './config.ts'
 import { inheritedText, synonymsOf } from './log-settings.ts'
-import { GROUP_SYNONYMS } from './resources.ts'
-import { canonicalText, type Setting, type SettingType } from './setting.ts'
-import { keyOfListener } from './sources.ts'
-import { SCOPES, type Scope, settingOf } from './table.ts'
-import { TOPIC_SYNONYMS, type TopicKey } from './topics.ts'
+import { GROUP_SYNONYMS } from './settings/resources.ts'
+import { canonicalText, type Setting, type SettingType } from './settings/setting.ts'
+import { SCOPES, type Scope, settingOf } from './settings/table.ts'
+import { TOPIC_SYNONYMS, type TopicKey } from './settings/topics.ts'
+import { keyOfListener } from './sources/sources.ts'
 
 /** DescribeConfigsResponse.ConfigSource */
 export const ConfigSource = {

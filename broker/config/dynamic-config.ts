@@ -1,6 +1,6 @@
 // Applies dynamic broker settings as soon as they are committed to the metadata log (KIP-226). The dynamic settings of
 // topics are applied in broker/partitions.
-import { ResourceType } from '../../replication/metadata/delta.ts'
+import { ResourceType } from '../../protocol/constants.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { BrokerConfig } from './config.ts'

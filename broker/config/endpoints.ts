@@ -1,7 +1,7 @@
 // Listeners and advertised addresses. The settings are lists of `NAME://host:port`, as in Kafka (EndPoint,
 // ListenerName). Listener names are case-insensitive.
 import { MoldauError } from '../../protocol/failure.ts'
-import { isPlaceholder } from './placeholders.ts'
+import { isPlaceholder } from './sources/placeholders.ts'
 
 export type SecurityProtocol = 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL'
 

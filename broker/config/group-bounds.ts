@@ -1,8 +1,8 @@
 // Checks the settings of a group against the broker's bounds (GroupConfig.java, validate), for example
 // consumer.session.timeout.ms against group.consumer.min.session.timeout.ms and group.consumer.max.session.timeout.ms.
 import type { BrokerTexts } from './log-settings.ts'
-import { readList } from './setting.ts'
-import { complaintAbout, settingOf } from './table.ts'
+import { readList } from './settings/setting.ts'
+import { complaintAbout, settingOf } from './settings/table.ts'
 
 /** For most settings, the name of the upper bound follows from the name of the setting. This table lists the
  *  exceptions. */

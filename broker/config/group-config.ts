@@ -1,12 +1,12 @@
 // The settings that apply to one group: the group's own value if it has one, otherwise the broker's value, otherwise
 // the default.
-import { ResourceType } from '../../replication/metadata/delta.ts'
+import { ResourceType } from '../../protocol/constants.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from './config.ts'
 import { withinBounds } from './group-bounds.ts'
-import { GROUP_SYNONYMS, groupSettings } from './resources.ts'
-import type { Setting } from './setting.ts'
-import { complaintAbout } from './table.ts'
+import { GROUP_SYNONYMS, groupSettings } from './settings/resources.ts'
+import type { Setting } from './settings/setting.ts'
+import { complaintAbout } from './settings/table.ts'
 
 export type GroupKey = keyof typeof groupSettings
 type GroupValue<K extends GroupKey> = (typeof groupSettings)[K] extends Setting<infer V> ? V : never

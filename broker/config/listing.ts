@@ -1,8 +1,8 @@
 // Formats the table of all settings, for the command `moldau config` and for docs/SETTINGS.md.
 
-import type { Setting } from './setting.ts'
-import { WHERE_ALONE, WITHOUT_FILE } from './sources.ts'
-import { AREAS, SCOPES, type Scope, settingOf } from './table.ts'
+import type { Setting } from './settings/setting.ts'
+import { AREAS, SCOPES, type Scope, settingOf } from './settings/table.ts'
+import { WHERE_ALONE, WITHOUT_FILE } from './sources/sources.ts'
 
 interface Row {
   readonly name: string

@@ -1,9 +1,9 @@
 // Computes the settings of a log. The topic's own value is used first, then the broker's value, then the default.
 // Numbers beyond 2^53 become Infinity.
-import type { CompressionType, LogConfig } from '../../storage/log/config.ts'
-import { parseSetting } from './setting.ts'
-import { complaintAbout } from './table.ts'
-import { TOPIC_SYNONYMS, type TopicKey, topicSettings } from './topics.ts'
+import type { CompressionType, LogConfig } from '../../storage/log/segments/config.ts'
+import { parseSetting } from './settings/setting.ts'
+import { complaintAbout } from './settings/table.ts'
+import { TOPIC_SYNONYMS, type TopicKey, topicSettings } from './settings/topics.ts'
 
 /**
  * Returns the current text of a broker setting. This can be the setting's default. Null if the setting has no value.

@@ -1,7 +1,7 @@
 // The memory that this process can use, and the defaults that are lower in a process with little memory.
 import { availableParallelism, totalmem } from 'node:os'
-import { BUILT_IN, type Given } from './sources.ts'
-import { type BrokerKey, brokerSettings } from './table.ts'
+import { type BrokerKey, brokerSettings } from './settings/table.ts'
+import { BUILT_IN, type Given } from './sources/sources.ts'
 
 export interface ProcessMemory {
   /** The limit of the old generation of the JavaScript heap. */

@@ -5,8 +5,8 @@ import path from 'node:path'
 import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/checkpoints.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type LoadedConfig, loadConfig } from './config.ts'
-import { clusterIdVariable, withoutClusterId } from './environment.ts'
-import type { Sources } from './sources.ts'
+import { clusterIdVariable, withoutClusterId } from './sources/environment.ts'
+import type { Sources } from './sources/sources.ts'
 
 const KEY = 'moldau.cluster.id'
 

@@ -7,7 +7,7 @@ import { hostname } from 'node:os'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Address } from '../net/network.ts'
 import { type AdvertisedListener, isEveryAddress, type Listener } from './endpoints.ts'
-import { isPlaceholder } from './placeholders.ts'
+import { isPlaceholder } from './sources/placeholders.ts'
 
 export interface VoterAddress {
   readonly nodeId: number

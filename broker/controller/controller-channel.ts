@@ -3,8 +3,8 @@ import type { allocateProducerIds } from '../../protocol/messages/allocate-produ
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { Api, RequestDraft, ResponseDraft, ResponseOf } from '../../protocol/schema.ts'
-import type { RegistrationChannel } from '../membership/registration.ts'
 import type { RequestContext } from '../net/request-context.ts'
+import type { RegistrationChannel } from './registration.ts'
 
 /** Requests to the active controller, which runs on this node or on another node. The promises reject with ERR_TIMEOUT
  *  if no controller responds in time, and with ERR_CLOSED when the broker stops. */

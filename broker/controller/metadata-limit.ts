@@ -1,10 +1,10 @@
 // Refuses decisions of the active controller that would make the metadata too large for this node or for a broker.
 // Brokers report their limits in their heartbeats.
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { growthOf, type MetadataUsage, usageOf } from '../../replication/controller/metadata-memory.ts'
-import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 

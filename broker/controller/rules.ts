@@ -1,11 +1,11 @@
 // The node settings that the controller's decisions depend on. The settings are read again for each decision, because
 // most of them can change at any time.
 
+import { ResourceType } from '../../protocol/constants.ts'
 import type { Rules } from '../../replication/controller/decision.ts'
-import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { dynamicFault } from '../config/sources.ts'
-import { complaintAbout, type Scope, settingOf } from '../config/table.ts'
+import { complaintAbout, type Scope, settingOf } from '../config/settings/table.ts'
+import { dynamicFault } from '../config/sources/sources.ts'
 import type { Random } from '../runtime/clock.ts'
 
 const SCOPE_OF: Readonly<Record<number, Scope>> = {

@@ -2,7 +2,7 @@
 // has more to read. A follower's fetch is retried after every append. A consumer's fetch is retried when the high
 // watermark (or, with read_committed, the last stable offset) has advanced.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { bytesBetween, isSegmentBehind } from '../../storage/log/reader.ts'
+import { bytesBetween, isSegmentBehind } from '../../storage/log/read/reader.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
 import { Later } from '../runtime/later.ts'
 import { type PacedWaiters, type Waiters, type Waiting, waitersFor } from '../runtime/waiters.ts'

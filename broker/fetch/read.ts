@@ -2,16 +2,20 @@
 // disk. Followers can read up to the log end offset, consumers up to the high watermark, or with read_committed up to
 // the last stable offset. A follower's fetch offset also confirms that the follower has synced all earlier records.
 // Followers serve only consumers in their rack (nearest-replica.ts) and debugging consumers (replica id -2).
+import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Holds } from '../../protocol/memory-pool.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { isAwaited, isOfEarlierLife } from '../../replication/leader.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { abortedIn } from '../../storage/log/committed-read.ts'
-import { readForConsumer } from '../../storage/log/consumer-read.ts'
 import type { ReadResult } from '../../storage/log/log.ts'
-import type { ResponseMemory } from '../memory/responses.ts'
+import { abortedIn } from '../../storage/log/read/committed-read.ts'
+import { isLargeRead, readBatchSpan, readSpan, type SpanRead } from '../../storage/log/read/span-read.ts'
+import { readForConsumer } from '../../storage/log/state/consumer-read.ts'
+import type { LogState } from '../../storage/log/state/state.ts'
+import { type ResponseMemory, SMALL_ANSWER_BYTES, SPAN_BYTES_PER_BYTE } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../partitions/local-replica.ts'
@@ -24,10 +28,70 @@ import type { IdleTargets } from './idle-targets.ts'
 import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
 import { failed, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
-import { FirstBatch, readAsSpan } from './spans.ts'
 import type { SharedRead, WokenFetches } from './woken.ts'
 
-export const READ_COMMITTED = 1
+// Reads large ranges for consumers as spans of a segment file, which sendfile(2) sends without a copy in this process.
+// When memory is short, a large batch is sent from its file in any case, so that a consumer that does not read holds none.
+
+interface SpanPlan {
+  readonly context: { readonly holds?: Holds | undefined }
+  readonly responseMemory: ResponseMemory
+}
+
+interface BatchPlan extends SpanPlan {
+  readonly replicaId: number
+  readonly sendsFiles: boolean
+}
+
+/** Decides about a first batch that is larger than the memory reserved for its read. */
+export class FirstBatch {
+  reservedBytes: number
+  /** Set if the batch is sent from its file. */
+  span: SpanRead | null = null
+  readonly #plan: BatchPlan
+  readonly #log: LogState
+  readonly #from: Offset
+
+  constructor(plan: BatchPlan, log: LogState, from: Offset, reservedBytes: number) {
+    this.#plan = plan
+    this.#log = log
+    this.#from = from
+    this.reservedBytes = reservedBytes
+  }
+
+  /** Returns true if the batch may be read into memory. */
+  readonly mayExceed = (bytes: number): boolean => {
+    if (bytes <= this.reservedBytes) return true
+    const { context, responseMemory, replicaId, sendsFiles } = this.#plan
+    // Followers also read records that are not in the file yet.
+    if (replicaId < 0 && context.holds && !responseMemory.isPlenty(bytes)) {
+      this.span ??= readBatchSpan(this.#log, this.#from, { holds: context.holds, isDirect: sendsFiles })
+      // The file has another batch there if the read has skipped compacted batches.
+      if (this.span?.sizeInBytes === bytes && bytes > SMALL_ANSWER_BYTES) return false
+      this.span = null
+    }
+    if (!responseMemory.exceed(this.reservedBytes, bytes)) return false
+    this.reservedBytes = bytes
+    return true
+  }
+}
+
+/** Returns null if the records have to be read into memory. */
+export function readAsSpan(
+  { context: { holds }, responseMemory }: SpanPlan,
+  log: LogState,
+  o: { readonly from: Offset; readonly upto: Offset; readonly wanted: number; readonly isReadCommitted: boolean }
+): SpanRead | null {
+  const { from, upto, wanted, isReadCommitted } = o
+  if (!holds || !isLargeRead(log, from, upto, wanted)) return null
+  const asked = responseMemory.ask(Math.ceil(wanted / SPAN_BYTES_PER_BYTE), false)
+  if (asked === 0) return null
+  const maxBytes = Math.min(wanted, asked * SPAN_BYTES_PER_BYTE)
+  const read = readSpan(log, from, { upto, maxBytes, holds, isReadCommitted })
+  responseMemory.settle(asked, Math.ceil((read?.sizeInBytes ?? 0) / SPAN_BYTES_PER_BYTE))
+  return read
+}
+
 /** The first version of the request with which clients may read from followers (KIP-392; FetchParams.java,
  *  fetchOnlyLeader). */
 const REPLICAS_SINCE = 11

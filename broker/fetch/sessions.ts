@@ -43,7 +43,7 @@ export interface FetchedPartition {
   readonly lastStableOffset: number
   readonly logStartOffset: number
   /** The bytes that count towards fetch.min.bytes. Can be 0 even if there are records
-   *  (storage/log/consumer-read.ts). */
+   *  (storage/log/state/consumer-read.ts). */
   readonly sizeInBytes: number
   readonly records?: readonly Buffer[]
   /** Null or absent if the log of the fetching client does not diverge from the leader's. */

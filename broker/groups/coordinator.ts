@@ -12,7 +12,6 @@ import { Refusal, type Result, responseOf } from './assigned/context.ts'
 import { type AssignedGroup, CommittingGroup, type GroupClass } from './assigned/group.ts'
 import type { Operation, Surroundings } from './assigned/groups.ts'
 import { leaveGroup } from './assigned/members.ts'
-import type { Producer } from './changes.ts'
 import { NO_ASSIGNMENT, type Token } from './classic/group.ts'
 import {
   type Client,
@@ -30,18 +29,12 @@ import {
 import { classicHeartbeat, classicJoin, classicSync } from './consumer/classic-members.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
-import type { Cause } from './history.ts'
-import type {
-  CommitRequest,
-  DeletedTopic,
-  DeletedTopicId,
-  DeleteRequest,
-  FetchedTopic,
-  FetchRequest,
-  TopicCodes
-} from './offsets.ts'
-import type { GroupSettings } from './settings.ts'
+import type { DeletedTopic, DeletedTopicId, DeleteRequest, FetchedTopic, TopicCodes } from './offsets.ts'
 import { GroupShard } from './shard.ts'
+import type { Producer } from './state/changes.ts'
+import type { Cause } from './state/history.ts'
+import type { CommitRequest, FetchRequest } from './state/offset-requests.ts'
+import type { GroupSettings } from './state/settings.ts'
 
 export interface CoordinatorParts {
   readonly settings: GroupSettings

@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AssignedGroup } from './assigned/group.ts'
 import { type ClassicGroup, metadataOf, NO_ASSIGNMENT } from './classic/group.ts'
-import type { GroupsState } from './state.ts'
+import type { GroupsState } from './state/state.ts'
 
 export interface DescribedGroup {
   errorCode: number

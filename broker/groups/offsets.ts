@@ -1,41 +1,21 @@
 // Decides how to answer requests that commit, fetch or delete offsets, and which offsets have expired. These functions
 // change no state; they return records and a response. The rules and error codes follow OffsetMetadataManager.java and
 // ClassicGroup.validateOffsetCommit.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { CommittingGroup } from './assigned/group.ts'
 import { type ClassicGroup, isSubscribedTo } from './classic/group.ts'
 import { checkMember } from './classic/join.ts'
-import type { CommittedOffset, GroupMetadata, GroupRecord } from './records.ts'
-import type { GroupsState, OffsetsByTopic } from './state.ts'
+import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
+import type { CommittedOffset, GroupMetadata, GroupRecord } from './state/records.ts'
+import type { GroupsState, OffsetsByTopic } from './state/state.ts'
 
 type AnyGroup = ClassicGroup | CommittingGroup
 
 export interface Decision<T> {
   readonly records: readonly GroupRecord[]
   readonly response: T
-}
-
-/** An OffsetCommit request from which unknown topics have been removed. Each topic has both its name and its id. */
-export interface CommitRequest {
-  readonly groupId: string
-  readonly generationIdOrMemberEpoch: number
-  readonly memberId: string
-  readonly groupInstanceId: string | null
-  /** Only versions 2 to 4 contain this value. In other versions of the request, the value is -1. */
-  readonly retentionTimeMs: number
-  /** This field exists only in moldau: see protocol/messages/offset-commit.ts. */
-  readonly removeMembers?: boolean
-  readonly topics: readonly {
-    readonly name: string
-    readonly topicId: Uuid
-    readonly partitions: readonly {
-      readonly partitionIndex: number
-      readonly committedOffset: Offset
-      readonly committedLeaderEpoch: number
-      readonly committedMetadata: string | null
-    }[]
-  }[]
 }
 
 export interface TopicCodes {
@@ -102,11 +82,6 @@ export function isSeek(group: ClassicGroup, request: CommitRequest, stored: Grou
   return request.removeMembers === true && isFromOutside(request) && hasMembers
 }
 
-/** Whether the request comes from outside the group, which means that the request names no member. */
-export function isFromOutside({ generationIdOrMemberEpoch, memberId, groupInstanceId }: CommitRequest): boolean {
-  return generationIdOrMemberEpoch < 0 && memberId === '' && groupInstanceId === null
-}
-
 export function decideCommit(request: CommitRequest, nowMs: TimestampMs, metadataMax: number): Decision<TopicCodes[]> {
   const records: GroupRecord[] = []
   const expireTimestamp = request.retentionTimeMs === -1 ? -1 : nowMs + request.retentionTimeMs
@@ -130,18 +105,6 @@ export function decideCommit(request: CommitRequest, nowMs: TimestampMs, metadat
     })
   }))
   return { records, response }
-}
-
-export interface FetchRequest {
-  readonly groupId: string
-  /** Null means all topics for which the group has offsets. */
-  readonly topics:
-    | readonly { readonly name: string; readonly topicId: Uuid; readonly partitionIndexes: readonly number[] }[]
-    | null
-  readonly requireStable: boolean
-  /** Only members of consumer and streams groups send a member id and a member epoch. */
-  readonly memberId?: string | null
-  readonly memberEpoch?: number
 }
 
 export interface FetchedTopic {

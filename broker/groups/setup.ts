@@ -1,6 +1,6 @@
 // Creates the group coordinator of this broker, and gives it the logs of the `__consumer_offsets` partitions that the
 // broker leads or follows.
-import { CONSUMER_OFFSETS } from '../../replication/controller/topic-names.ts'
+import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { SnapshotCache } from '../../storage/catalog/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -10,10 +10,10 @@ import type { Limits } from '../limits/limits.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
-import type { Persister } from '../share-state/persister.ts'
+import type { Persister } from '../shares/state/persister.ts'
 import type { Topics } from './assigned/context.ts'
 import { GroupCoordinator } from './coordinator.ts'
-import { groupSettings } from './settings.ts'
+import { groupSettings } from './state/settings.ts'
 
 export interface GroupParts {
   readonly config: BrokerConfig

@@ -10,16 +10,13 @@ import { checkMemberCommit, checkMemberFetch, checkMemberTransaction, seek } fro
 import { Refusal } from './assigned/context.ts'
 import { CommittingGroup } from './assigned/group.ts'
 import { AssignedGroups, type Surroundings } from './assigned/groups.ts'
-import { batchOf, type GroupChange, inTransaction, type Producer } from './changes.ts'
 import { AfterSeek, type AfterSeekParts } from './classic/after-seek.ts'
 import { type ClassicGroup, hasPendingSeek, type Now, type Token } from './classic/group.ts'
 import { LiveGroups } from './classic/live-groups.ts'
 import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
-import { EXCESS, GroupMemory, pendingBytes } from './memory.ts'
 import {
-  type CommitRequest,
   checkCommit,
   checkTransactionalCommit,
   type Decision,
@@ -30,19 +27,20 @@ import {
   decideDelete,
   expiredOffsets,
   type FetchedTopic,
-  type FetchRequest,
   fetchOffsets,
-  isFromOutside,
   isSeek,
   offsetsOfDeleted,
   offsetTombstone,
   type TopicCodes
 } from './offsets.ts'
-import { type GroupRecord, groupTypeOf } from './records.ts'
-import type { GroupSettings } from './settings.ts'
 import { ShareGroup } from './share/group.ts'
-import { GroupsState } from './state.ts'
-import { storedGroups } from './stored-state.ts'
+import { batchOf, type GroupChange, inTransaction, type Producer } from './state/changes.ts'
+import { EXCESS, GroupMemory, pendingBytes } from './state/memory.ts'
+import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
+import { type GroupRecord, groupTypeOf } from './state/records.ts'
+import type { GroupSettings } from './state/settings.ts'
+import { GroupsState } from './state/state.ts'
+import { storedGroups } from './state/stored-state.ts'
 import { StreamsGroup } from './streams/group.ts'
 
 export interface GroupShardParts extends ShardParts, AfterSeekParts {

@@ -10,7 +10,7 @@ import { decodeRequest, encodeResponse, parseRequestHeader } from '../../protoco
 import { envelope } from '../../protocol/messages/envelope.ts'
 import type { Connection } from '../net/connection.ts'
 import { clientHostIn, principalIn } from '../net/envelopes.ts'
-import type { Services } from './services.ts'
+import type { Services } from './base/services.ts'
 
 export function isEnvelope(frame: Buffer): boolean {
   return frame[1] === envelope.key && frame[0] === 0

@@ -10,8 +10,8 @@ import { produce } from '../../protocol/messages/produce.ts'
 import type { Api, RequestOf } from '../../protocol/schema.ts'
 import { FEATURES } from '../../replication/controller/features.ts'
 import { KRAFT_VERSION } from '../../replication/quorum/voters.ts'
-import { handler } from './handler.ts'
-import type { Services } from './services.ts'
+import { handler } from './base/handler.ts'
+import type { Services } from './base/services.ts'
 
 /** Allowed names and versions of client software (ApiVersionsRequest.java). */
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/

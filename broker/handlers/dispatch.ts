@@ -13,18 +13,18 @@ import {
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { Api, Listener, RequestOf } from '../../protocol/schema.ts'
 import { UNCOUNTED_ELEMENTS } from '../limits/waiting-requests.ts'
-import type { PeerKind, ResponseMemory } from '../memory/responses.ts'
 import type { Connection } from '../net/connection.ts'
 import { errorCodeOf } from '../net/error-code.ts'
+import type { PeerKind, ResponseMemory } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { type Answer, DeferredRequest, type Response } from '../net/slot.ts'
 import { isExempt } from '../quotas/exemptions.ts'
 import { MeteredRequest } from '../quotas/metered-request.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { RequestTimer, type RequestTimes } from '../runtime/measures.ts'
-import type { Handler } from './handler.ts'
+import type { Handler } from './base/handler.ts'
+import type { Services } from './base/services.ts'
 import { bodyOf, encodeWithinLimit, refuseUndecoded, whileWaiting } from './request-limits.ts'
-import type { Services } from './services.ts'
 
 const FETCH = 1
 const API_VERSIONS = 18

@@ -9,9 +9,9 @@ import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { clientHostIn, principalIn } from '../net/envelopes.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
-import { type Handler, handler } from './handler.ts'
+import { type Handler, handler } from './base/handler.ts'
+import type { Services } from './base/services.ts'
 import { bodyOf } from './request-limits.ts'
-import type { Services } from './services.ts'
 
 type Answer = ResponseDraft<typeof envelope>
 

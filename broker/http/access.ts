@@ -11,9 +11,9 @@ import { ANONYMOUS, type Caller } from '../net/request-context.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
-import { type Credentials, cookieIn, parseAuthorization } from './credentials.ts'
+import { type Credentials, cookieIn, parseAuthorization } from '../security/http/credentials.ts'
+import { type Login, Logins } from '../security/http/logins.ts'
 import type { Https } from './https.ts'
-import { type Login, Logins } from './logins.ts'
 import { SESSION_MS, Sessions } from './sessions.ts'
 
 export interface HttpCaller extends Caller {

@@ -1,6 +1,6 @@
 // The IPC requests between a broker and its parent process (moldau.brokers). A broker responds with its own state, and
 // the parent responds with the state of all brokers. So the first broker's HTTP server can report on the whole machine.
-import type { Sources } from '../config/sources.ts'
+import type { Sources } from '../config/sources/sources.ts'
 import type { ProcessLink } from '../runtime/process-link.ts'
 
 export type ParentLink = ProcessLink<{

@@ -1,7 +1,7 @@
 // The sessions of browsers that have logged in to the console. The sessions exist only in the memory of this broker.
 import { createHash, randomBytes } from 'node:crypto'
 import type { Clock } from '../runtime/clock.ts'
-import type { Login } from './logins.ts'
+import type { Login } from '../security/http/logins.ts'
 
 export const SESSION_MS = 12 * 3_600_000
 export const SESSIONS_MAX = 1000

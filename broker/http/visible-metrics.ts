@@ -1,8 +1,9 @@
 // Removes the lines of /metrics whose topic or group the caller may not describe. The filter runs on the finished text,
 // so that all callers share one text, and every metric with one of these labels is covered.
+
+import { unescaped } from '../metrics/exposition.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
-import { unescaped } from './exposition.ts'
 
 type Piece = string | Buffer
 type Resource = readonly [type: 'TOPIC' | 'GROUP', name: string]

@@ -3,15 +3,15 @@
 // responses or exceeds its share of the memory, the broker stops reading from this peer until the peer has caught up.
 // Other connections are not affected.
 import { MoldauError } from '../../protocol/failure.ts'
-import type { MemoryBudget } from '../memory/budget.ts'
-import { ConnectionMemory } from '../memory/connection-memory.ts'
-import { SMALL_ANSWER_BYTES } from '../memory/responses.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { waitersFor } from '../runtime/waiters.ts'
 import { DeferredQueue } from './deferred-queue.ts'
 import { type DescribeTurns, isDescribing, NONE_YET } from './describe-turns.ts'
 import { FrameReader } from './frames.ts'
+import type { MemoryBudget } from './memory/budget.ts'
+import { ConnectionMemory } from './memory/connection-memory.ts'
+import { SMALL_ANSWER_BYTES } from './memory/responses.ts'
 import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
 import { ANONYMOUS, type Caller } from './request-context.ts'

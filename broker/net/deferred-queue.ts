@@ -1,6 +1,6 @@
 // A connection's queue of requests that may have large responses (Fetch). The requests run one at a time.
-import type { MemoryBudget } from '../memory/budget.ts'
-import { ResponseReservation } from '../memory/responses.ts'
+import type { MemoryBudget } from './memory/budget.ts'
+import { ResponseReservation } from './memory/responses.ts'
 import type { Answer, DeferredRequest, Slot } from './slot.ts'
 
 interface Waiting {

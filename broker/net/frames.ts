@@ -3,7 +3,7 @@
 // buffers. A large frame gets more memory as its bytes arrive, so a peer cannot claim memory by only announcing a size.
 import { MoldauError } from '../../protocol/failure.ts'
 import { memoryPool } from '../../protocol/memory-pool.ts'
-import { FIRST_BYTES } from '../memory/connection-memory.ts'
+import { FIRST_BYTES } from './memory/connection-memory.ts'
 
 const SIZE_BYTES = 4
 /** The 4-byte size field plus the 2-byte API key. */

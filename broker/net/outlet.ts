@@ -4,8 +4,8 @@
 // loop. The memory of a response is released when the operating system has accepted the whole write or the connection
 // has ended. A large response can contain spans of files between its buffers.
 import type { Holds } from '../../protocol/memory-pool.ts'
-import { FileSpan } from '../../storage/log/file-span.ts'
-import { SMALL_ANSWER_BYTES } from '../memory/responses.ts'
+import { FileSpan } from '../../storage/log/read/file-span.ts'
+import { SMALL_ANSWER_BYTES } from './memory/responses.ts'
 import { type ByteStream, isLocal } from './network.ts'
 import type { TurnWork } from './turn-work.ts'
 

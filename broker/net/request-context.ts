@@ -1,7 +1,7 @@
 // What a handler knows about the request besides its body.
 import type { Holds } from '../../protocol/memory-pool.ts'
 import type { Listener } from '../../protocol/schema.ts'
-import type { ResponseMemory } from '../memory/responses.ts'
+import type { ResponseMemory } from './memory/responses.ts'
 
 /** The principal of a connection without a login and without a client certificate. */
 export const ANONYMOUS = 'User:ANONYMOUS'

@@ -1,10 +1,10 @@
 // The state of one request of a connection: its response or deferred work, and its memory. Responses are sent in the
 // order of their slots.
 import type { Holds } from '../../protocol/memory-pool.ts'
-import { FileSpan } from '../../storage/log/file-span.ts'
-import type { RequestReservation } from '../memory/requests.ts'
-import type { PeerKind, ResponseMemory, ResponseReservation } from '../memory/responses.ts'
+import { FileSpan } from '../../storage/log/read/file-span.ts'
 import type { Later, Releasable } from '../runtime/later.ts'
+import type { RequestReservation } from './memory/requests.ts'
+import type { PeerKind, ResponseMemory, ResponseReservation } from './memory/responses.ts'
 
 export type Response = readonly Buffer[] | null
 

@@ -3,7 +3,7 @@
 // that a producer's batches stay in order.
 import { MoldauError } from '../../protocol/failure.ts'
 import type { AppendResult } from '../../storage/log/log.ts'
-import { validateQuickly } from '../../storage/log/validate.ts'
+import { validateQuickly } from '../../storage/log/write/validate.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Partition } from './partition.ts'
 import { validateInThread } from './validation-thread.ts'

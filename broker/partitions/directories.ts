@@ -1,10 +1,11 @@
 // Tracks the log directory of each replica of this broker. Applies the decisions of planDirectory
 // (replication/metadata/replica-directory.ts): chooses directories for new replicas and reports them to the controller.
+import { LOST_DIRECTORY } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
+import { directoryOf, NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import {
   type DirectoryPlan,
   isMissing,

@@ -4,12 +4,12 @@
 // received. After the end of the epoch, this object does not change the log, except that it finishes a truncation that
 // has begun.
 
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { isBug, isFailure } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
 import { BATCH_HEADER_BYTES, baseOffset } from '../../protocol/records/batch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
-import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
 import {
   askOf,
   type Effect,

@@ -1,5 +1,6 @@
 // The connection of a replica fetcher to a leader: sends the requests and enforces their timeouts. If the fetcher gets
 // new partitions while a fetch waits at the leader, the fetch is interrupted.
+import { EARLIEST, LATEST } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
@@ -39,8 +40,6 @@ export interface LogBounds {
 
 const FETCH_VERSION = 18
 const LIST_OFFSETS_VERSION = 11
-const LATEST = -1
-const EARLIEST = -2
 /** The maximum wait time of a fetch that omits partitions whose logs are being synced or truncated. The wait is short,
  *  so that the next fetch can soon include those partitions. */
 export const SHORT_WAIT_MS = 20

@@ -16,8 +16,8 @@ import {
   lowWatermark,
   step
 } from '../../replication/leader.ts'
-import { lastStableOffset } from '../../storage/log/committed-read.ts'
 import type { AppendResult, Log } from '../../storage/log/log.ts'
+import { lastStableOffset } from '../../storage/log/read/committed-read.ts'
 import { advanceLogStartOffset } from '../../storage/log/retention.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Traffic } from '../runtime/load.ts'

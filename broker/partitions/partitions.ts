@@ -1,8 +1,8 @@
 // All partitions of this broker. Follows the committed metadata: creates logs, begins and ends leaderships, deletes
 // topics. Changes are applied in order. A topic is ready once its logs on this broker are open.
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
-import { INTERNAL_TOPICS } from '../../replication/controller/topic-names.ts'
+import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -18,7 +18,6 @@ import { ReplicaDirectories } from './directories.ts'
 import { DirectoryMoves } from './directory-moves.ts'
 import type { DirectoryChannel } from './directory-reports.ts'
 import { IsrUpdates } from './isr-updates.ts'
-import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
 import type { Partition } from './partition.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './replica-fetchers.ts'
@@ -28,8 +27,6 @@ import { eligibleBrokers, leaderRole } from './roles.ts'
 export function isInternalTopic(topic: string): boolean {
   return INTERNAL_TOPICS.has(topic)
 }
-
-export type { Located }
 
 /** How long a response about a new topic waits until the controller has recorded the directories of its replicas. */
 const ASSIGNED_MS = 1000
@@ -410,3 +407,23 @@ function* allPartitions(image: MetadataImage): Generator<[Topic, number]> {
     for (const index of topic.partitions.keys()) yield [topic, index]
   }
 }
+
+// The result of looking up a partition for a request.
+
+/** If this broker leads the partition, errorCode is NONE. Otherwise errorCode is
+ *  the error for the client. */
+export type Located =
+  | {
+      readonly errorCode: 0
+      readonly topic: string
+      readonly partition: Partition
+      readonly leaderId: number
+      readonly leaderEpoch: LeaderEpoch
+    }
+  | {
+      readonly errorCode: number
+      readonly partition: null
+      readonly topic: string
+      readonly leaderId: number
+      readonly leaderEpoch: LeaderEpoch
+    }

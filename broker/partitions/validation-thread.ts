@@ -1,8 +1,8 @@
 // The thread that validates large compressed batches. The thread starts on first use and ends after some idle time. It
 // validates one batch at a time, so that only one decompressed batch is in memory.
 import { Worker } from 'node:worker_threads'
-import type { LogConfig } from '../../storage/log/config.ts'
-import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/validate.ts'
+import type { LogConfig } from '../../storage/log/segments/config.ts'
+import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/write/validate.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { ToValidate, Validated } from './validation-worker.ts'
 

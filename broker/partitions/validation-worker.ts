@@ -1,8 +1,8 @@
 // The program of the thread that validates client batches which take long to decompress (client-appends.ts).
 import { parentPort } from 'node:worker_threads'
 import { prepareCompression } from '../../protocol/records/compression.ts'
-import type { LogConfig } from '../../storage/log/config.ts'
-import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/validate.ts'
+import type { LogConfig } from '../../storage/log/segments/config.ts'
+import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/write/validate.ts'
 
 export interface ToValidate {
   readonly records: Uint8Array

@@ -2,13 +2,13 @@
 // when the quorum returns a response. The quorum returns a response only after this node's vote and epoch are on the
 // disk.
 
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoch.ts'
 import type { endQuorumEpoch } from '../../protocol/messages/end-quorum-epoch.ts'
 import type { vote } from '../../protocol/messages/vote.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import type { Effect, Input } from '../../replication/quorum/inputs.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'

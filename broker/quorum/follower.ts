@@ -3,13 +3,13 @@
 // one request is in flight at a time.
 // Invariant: the log changes only in a job of the quorum's runner, and only while the quorum follows this leader in
 // this epoch. Otherwise this node could append records of its earlier leader after it has voted for another node.
-
+import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
+import { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
-import { METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import { metadataBatches, type SnapshotId, snapshotName, snapshotRecords } from '../../replication/metadata/batches.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import type { Input } from '../../replication/quorum/inputs.ts'
@@ -21,8 +21,57 @@ import type { QuorumAddresses } from './addresses.ts'
 import type { QuorumPeers } from './peers.ts'
 import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
-import { downloadSnapshot } from './snapshot-download.ts'
 import type { Uncommitted } from './uncommitted.ts'
+
+// Fetches a snapshot from the leader in parts (KIP-630), until all bytes that the leader announced have arrived. The
+// caller checks the whole snapshot before creating the file.
+
+const FETCH_SNAPSHOT_VERSION = 1
+
+export interface SnapshotDownload {
+  readonly peers: QuorumPeers
+  readonly quorum: Quorum
+  readonly logger: Logger
+  readonly clusterId: () => Uuid | null
+  readonly snapshotMaxBytes: () => number
+}
+
+/** Returns null if the leader does not have the snapshot, or is not the leader any more. In both cases the response to
+ *  the next fetch tells this node what to do. Rejects with the errors of the link. `onPiece` returns false to stop the
+ *  download. */
+export async function downloadSnapshot(
+  snapshotId: SnapshotId,
+  { leaderId, epoch }: { readonly leaderId: number; readonly epoch: number },
+  { peers, quorum, logger, clusterId, snapshotMaxBytes }: SnapshotDownload,
+  onPiece: () => boolean
+): Promise<Buffer | null> {
+  const link = peers.fetching(leaderId)
+  const pieces: Buffer[] = []
+  let position = 0
+  for (;;) {
+    const partition = {
+      partition: 0,
+      currentLeaderEpoch: epoch,
+      snapshotId,
+      position,
+      replicaDirectoryId: fetchingDirectory(quorum)
+    }
+    const topics = [{ name: METADATA_TOPIC, partitions: [partition] }]
+    const request = { clusterId: clusterId(), replicaId: quorum.nodeId, maxBytes: snapshotMaxBytes(), topics }
+    const response = await link?.send(fetchSnapshot, FETCH_SNAPSHOT_VERSION, request)
+    const answer = response?.topics[0]?.partitions[0]
+    const errorCode = response?.errorCode || answer?.errorCode
+    const piece = answer?.unalignedRecords
+    if (errorCode !== ErrorCode.NONE || answer?.position !== position || !piece?.length) {
+      logger.warn({ leader: leaderId, ...snapshotId, error: errorName(errorCode ?? -1) }, 'metadata-snapshot-refused')
+      return null
+    }
+    if (!onPiece()) return null
+    pieces.push(Buffer.from(piece))
+    position += piece.length
+    if (position >= answer.size) return position === answer.size ? Buffer.concat(pieces) : null
+  }
+}
 
 export const FETCH_VERSION = 18
 /** How long the leader may delay an empty response. */

@@ -2,12 +2,12 @@
 // set. Sends a Fetch request to every known controller, because each response names the leader. The requests run in
 // parallel, so that an unresponsive controller does not delay the search.
 
+import { METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch } from '../../protocol/types.ts'
-import { METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import { addressText } from '../config/endpoints.ts'
 import type { Address } from '../net/network.ts'

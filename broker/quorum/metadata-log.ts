@@ -12,16 +12,19 @@ import { leaderChangeBatch, metadataBatch, votersBatch } from '../../replication
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
-import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
+import { OBSERVER_SESSION_MS } from '../../replication/quorum/leader.ts'
+import { leaderHighWatermark, type Quorum, type QuorumTimeouts, type Replica } from '../../replication/quorum/state.ts'
 import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
+import type { Network } from '../net/network.ts'
+import type { Clock, Random } from '../runtime/clock.ts'
 import type { MachineLog } from '../runtime/machine.ts'
+import type { Stalls } from '../runtime/stalls.ts'
 import type { QuorumAddresses } from './addresses.ts'
-import { describeReplicas, type ReplicaView } from './describe.ts'
 import type { QuorumFacts } from './facts.ts'
 import type { FetchedSnapshot } from './follower.ts'
 import { KnownOffsets } from './known-offsets.ts'
 import { type LoadedMetadata, loadBootstrap, loadMetadata } from './load.ts'
-import type { MetadataLogOptions, QuorumListener } from './metadata-log-options.ts'
+import type { LoadOptions } from './load-voters.ts'
 import { MetadataSnapshots } from './metadata-snapshots.ts'
 import { Participant } from './participant.ts'
 import { QuorumLog } from './quorum-log.ts'
@@ -391,4 +394,85 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#known.look()
     for (const { reject } of this.#caughtUpWaiters.splice(0)) reject(reason)
   }
+}
+
+// What the metadata log needs from the rest of the node, and what it tells the controller.
+
+/** `log` is the log of `__cluster_metadata-0`. It always uses group commit, and its syncs run before those of other
+ *  logs. */
+export interface MetadataLogOptions extends LoadOptions {
+  readonly nodeId: BrokerId
+  readonly timeouts: QuorumTimeouts
+  readonly requestTimeoutMs: () => number
+  readonly fetchMaxBytes: () => number
+  readonly snapshotMaxBytes: () => number
+  /** The cluster id in the directory; null if it has none. */
+  readonly clusterId: () => Uuid | null
+  /** The configured id for a new cluster (moldau.cluster.id), or null. */
+  readonly configuredClusterId: Uuid | null
+  /** Stores the cluster id durably. Rejects if the directory belongs to another cluster. */
+  readonly adoptClusterId: (clusterId: Uuid) => Promise<void>
+  readonly network: Network
+  readonly clock: Clock
+  readonly stalls: Stalls
+  readonly random: Random
+  readonly snapshotBytesMax: () => number
+  readonly snapshotIntervalMs: () => number
+  /** Called when this node cannot continue. */
+  readonly onFatal: (reason: MoldauError) => void
+}
+
+/** The controller implements this interface, so that it learns whether this node leads the quorum. The calls are
+ *  synchronous. */
+export interface QuorumListener {
+  /** Called when this node is the leader and the cache contains everything before its leader epoch. The listener may
+   *  append during this call. */
+  lead(): void
+  /** Called when this node is no longer the leader or the log has failed. The listener must not append any more. */
+  resign(): void
+  /** Called when the high watermark has advanced while this node leads. The cache contains the committed records. */
+  committed(): void
+}
+
+// The replicas in a DescribeQuorum response, as the leader knows them (raft/.../LeaderState.java, KIP-836). Converts
+// the quorum's monotonic times to wall-clock times.
+
+export interface ReplicaView {
+  readonly replicaId: BrokerId
+  readonly replicaDirectoryId: Uuid
+  readonly logEndOffset: Offset
+  /** -1 means never. */
+  readonly lastFetchTimestamp: TimestampMs
+  readonly lastCaughtUpTimestamp: TimestampMs
+}
+
+/** Null if this node is not the leader. */
+export function describeReplicas(
+  { nodeId, directoryId, role, voterSet: { voters } }: Quorum,
+  logEndOffset: Offset,
+  clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
+): { readonly currentVoters: ReplicaView[]; readonly observers: ReplicaView[] } | null {
+  if (role.kind !== 'leader') return null
+  const nowMs = clock.nowMs()
+  const monotonicMs = clock.monotonicMs()
+  const at = (ms: number): TimestampMs => (ms < 0 ? -1 : Math.round(nowMs - (monotonicMs - ms)))
+  const view = ({ nodeId, directoryId, logEndOffset, lastFetchMs, lastCaughtUpMs }: Replica): ReplicaView => ({
+    replicaId: nodeId,
+    replicaDirectoryId: directoryId,
+    logEndOffset,
+    lastFetchTimestamp: at(lastFetchMs),
+    lastCaughtUpTimestamp: at(lastCaughtUpMs)
+  })
+  // The leader never has a lag.
+  const self = { replicaId: nodeId, logEndOffset, lastFetchTimestamp: nowMs, lastCaughtUpTimestamp: nowMs }
+  const currentVoters = voters.map(voter => {
+    const replica = role.replicas.get(voter.nodeId)
+    // As in Kafka, a static voter is shown without a directory.
+    return { ...(replica ? view(replica) : self), replicaDirectoryId: voter.directoryId }
+  })
+  const observers = [...role.observers.values()]
+    .filter(each => monotonicMs - each.lastFetchMs < OBSERVER_SESSION_MS)
+    .map(view)
+  if (!voters.some(voter => voter.nodeId === nodeId)) observers.push({ ...self, replicaDirectoryId: directoryId })
+  return { currentVoters, observers }
 }

@@ -3,13 +3,13 @@
 // observer removes any voter that has the observer's node id but an earlier directory id, and then adds itself. A
 // process joins only once, so that the node does not rejoin after an operator has removed it from the voters.
 
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
 import { describeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { updateRaftVoter } from '../../protocol/messages/update-raft-voter.ts'
-import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
 import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
 import { findEntry, isSameEntry, type VoterSet } from '../../replication/quorum/voters.ts'
 import type { PeerLink } from '../net/peers.ts'

@@ -1,15 +1,16 @@
 // Connections to the other controllers. Each address has one connection for fetches, whose responses may be delayed,
 // and another connection for requests that must not wait for fetches. Responses become inputs of the quorum. If a
 // request gets no response, the quorum decides whether to repeat the request.
-
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
+import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoch.ts'
 import { endQuorumEpoch } from '../../protocol/messages/end-quorum-epoch.ts'
 import { vote } from '../../protocol/messages/vote.ts'
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { type Outcome, refused } from '../../replication/controller/decision.ts'
-import { METADATA_TOPIC } from '../../replication/controller/topic-names.ts'
+import { METADATA_VERSION } from '../../replication/controller/features.ts'
 import type { Effect, Input } from '../../replication/quorum/inputs.ts'
 import { others } from '../../replication/quorum/roles.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
@@ -19,9 +20,36 @@ import { type Address, type Network, systemCode } from '../net/network.ts'
 import { PeerLink, probe } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { VERSION } from '../version.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
-import { VoterLevels } from './voter-levels.ts'
+
+// Asks the other voters for the highest metadata.version that each of them supports. A new cluster needs these versions
+// before it writes its first record, because a voter of an earlier release could not read a higher version.
+
+const API_VERSIONS_VERSION = 3
+const SELF = { clientSoftwareName: 'moldau', clientSoftwareVersion: VERSION }
+
+export class VoterLevels {
+  readonly #levels = new Map<BrokerId, number>()
+
+  /** The highest version that this node and all voters support. Voters that have not responded yet are ignored. */
+  get common(): number {
+    return Math.min(METADATA_VERSION, ...this.#levels.values())
+  }
+
+  /** Asks each voter once. If a voter does not respond, it is asked again when the next vote is requested. */
+  async ask(voter: BrokerId, link: Pick<PeerLink, 'send'>): Promise<void> {
+    if (this.#levels.has(voter)) return
+    try {
+      const { supportedFeatures } = await link.send(apiVersions, API_VERSIONS_VERSION, SELF)
+      const found = supportedFeatures.find(({ name }) => name === 'metadata.version')
+      if (found) this.#levels.set(voter, found.maxVersion)
+    } catch (error) {
+      if (!isFailure(error)) throw error
+    }
+  }
+}
 
 const VOTE_VERSION = 2
 const BEGIN_QUORUM_EPOCH_VERSION = 1

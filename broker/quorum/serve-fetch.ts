@@ -3,13 +3,13 @@
 // replica's progress to the quorum. An empty response is delayed until there are records, the high watermark moves, or
 // the leadership ends.
 
+import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
-import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../replication/controller/topic-names.ts'
 import { type Quorum, toldHighWatermark } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'

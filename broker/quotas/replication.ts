@@ -6,7 +6,7 @@
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { readList } from '../config/setting.ts'
+import { readList } from '../config/settings/setting.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { TokenBucket } from './rates.ts'
 

@@ -1,8 +1,8 @@
 // Node's diagnostic reports (--report-uncaught-exception and others) contain the command line and the environment. The
 // reports are switched off if the command line or the environment contains a secret setting.
 import type { BrokerConfig } from '../config/config.ts'
-import { mayBeSecret } from '../config/sources.ts'
-import { brokerSettings } from '../config/table.ts'
+import { brokerSettings } from '../config/settings/table.ts'
+import { mayBeSecret } from '../config/sources/sources.ts'
 import type { Logger } from '../runtime/logger.ts'
 
 export function keepSecretsOutOfReports(config: BrokerConfig, logger: Logger): void {

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { credentialOf, isScram, MIN_ITERATIONS, SCRAM, SCRAM_MECHANISMS, saltPassword } from '../../protocol/scram.ts'
 import { credentialFault } from '../../replication/controller/scram-users.ts'
 import type { DraftOfType } from '../../replication/metadata/records.ts'
-import { failSetting } from './properties.ts'
+import { failSetting } from '../config/security-properties.ts'
 
 export type FirstUser = DraftOfType<'UserScramCredentialRecord'>
 

@@ -3,7 +3,7 @@ import { lastOffset } from '../../protocol/records/batch.ts'
 import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
 import { decodeRecords, isBadBatch, type LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
-import { positionsIn } from '../../storage/log/scan.ts'
+import { positionsIn } from '../../storage/log/segments/scan.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Archiving } from './window/status.ts'
 

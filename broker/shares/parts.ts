@@ -8,7 +8,7 @@ import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Measures } from '../runtime/measures.ts'
-import type { Persister } from '../share-state/persister.ts'
+import type { Persister } from './state/persister.ts'
 
 export interface ShareParts {
   readonly config: BrokerConfig

@@ -1,10 +1,9 @@
 // Loads the share partitions of groups with dead letters when this broker becomes their leader. Otherwise a dead letter
 // that the previous leader has not written would wait for the next fetch, and the workers may be gone.
+import { INTERNAL_TOPICS, ResourceType, SHARE_GROUP_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
 import { DONE } from '../../replication/controller/decision.ts'
-import { INTERNAL_TOPICS, SHARE_GROUP_STATE } from '../../replication/controller/topic-names.ts'
-import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'

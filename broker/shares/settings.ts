@@ -1,6 +1,6 @@
 // The share group settings that a partition leader applies, and the offset at which a new group starts.
 import type { Offset } from '../../protocol/types.ts'
-import { offsetForTimestamp } from '../../storage/log/reader.ts'
+import { offsetForTimestamp } from '../../storage/log/read/reader.ts'
 import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
 import { whenAcknowledgedIsCommitted } from '../partitions/acknowledged.ts'
 import type { Partition } from '../partitions/partition.ts'

@@ -2,8 +2,8 @@
 // log.dir.failure.timeout.ms, the broker shuts down, because otherwise no other broker would take over the offline
 // partitions.
 import { MoldauError } from '../../protocol/failure.ts'
-import type { Services } from '../handlers/services.ts'
-import type { Registration } from '../membership/registration.ts'
+import type { Registration } from '../controller/registration.ts'
+import type { Services } from '../handlers/base/services.ts'
 
 export function reportFailedDirectories(
   { nodeId, catalog, metadata, config, clock }: Services,

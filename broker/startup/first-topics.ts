@@ -1,13 +1,13 @@
 // Creates the topics of `moldau.topics` and `moldau.topics.file` when a broker has started. A topic that exists is not
 // changed; if the topic differs from its entry in the setting, the differences are logged.
+import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { readSettingsFile } from '../config/file-text.ts'
 import { type FirstTopic, parseFirstTopics } from '../config/first-topics.ts'
+import { readSettingsFile } from '../config/sources/file-text.ts'
 import type { ControllerChannel } from '../controller/controller-channel.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'

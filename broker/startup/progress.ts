@@ -1,8 +1,8 @@
 // The state of a broker, for probes, metrics and the messages during the start. Reading the state changes nothing.
 
 import type { Quorum } from '../../replication/quorum/state.ts'
-import type { Services } from '../handlers/services.ts'
-import type { Registration } from '../membership/registration.ts'
+import type { Registration } from '../controller/registration.ts'
+import type { Services } from '../handlers/base/services.ts'
 import type { QuorumFacts } from '../quorum/facts.ts'
 import { type Stage, waitingFor } from './waiting.ts'
 

@@ -1,6 +1,6 @@
 // Keeps the reserve files of the log directories as large as a start on a full disk needs them. That depends on all
 // partitions of the cluster, also on those without a log here, because a start adds metadata for each.
-import type { Services } from '../handlers/services.ts'
+import type { Services } from '../handlers/base/services.ts'
 
 /** The partitions are counted at most this often. */
 const COUNT_MS = 200

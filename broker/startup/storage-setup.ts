@@ -38,7 +38,7 @@ export async function openCatalog({
   // isFromKafka relies on the lock file, which only the on-disk key store creates.
   const isMovingIn = openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))
   if (isMovingIn) {
-    const { checkData } = await import('./moving-in.ts')
+    const { checkData } = await import('./check-data.ts')
     for (const note of (await checkData(config, files)).notes) logger.warn({ note }, 'data-check')
   }
   return await Catalogs.open({

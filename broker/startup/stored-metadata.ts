@@ -12,8 +12,8 @@ import { MetadataImage } from '../../replication/metadata/image.ts'
 import { METADATA_LOG } from '../../storage/catalog/directory-set.ts'
 import { BOOTSTRAP_CHECKPOINT } from '../../storage/catalog/log-directory.ts'
 import type { Files } from '../../storage/files/files.ts'
-import { parseFileName } from '../../storage/log/file-names.ts'
-import { wholeBytes } from '../../storage/log/scan.ts'
+import { parseFileName } from '../../storage/log/segments/file-names.ts'
+import { wholeBytes } from '../../storage/log/segments/scan.ts'
 
 /** Larger than the largest batch of metadata, which has 8 MiB. */
 const READ_BYTES = 16 * 1024 * 1024

@@ -1,5 +1,6 @@
 // The state of one partition of __transaction_state: the newest value of each transactional id. Changes that are not
 // committed yet can be reverted.
+import { TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { isControl } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
@@ -14,7 +15,7 @@ const SNAPSHOT_LEVEL = 1
 type Packed = readonly [key: Buffer, value: Buffer | null]
 
 export class TransactionsState implements StoredState {
-  readonly topic = '__transaction_state'
+  readonly topic = TRANSACTION_STATE
   readonly snapshotName = 'transactions'
   readonly #all = new Map<string, Transaction>()
   readonly #open = new Map<string, Transaction>()

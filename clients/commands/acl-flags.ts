@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { AclOperation, CLUSTER_NAME, OPERATIONS_OF, type ResourceKind, WILDCARD } from '../../protocol/acls.ts'
 import { rangeOf } from '../../protocol/address-ranges.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { ROLES } from '../operations/acl-roles.ts'
+import { ROLES } from '../admin/acl-roles.ts'
 import { type NamedAcl, principalOf, resourceText } from '../remote/acls.ts'
 
 type Operation = NamedAcl['operation']

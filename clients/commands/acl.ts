@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import { EVERY_USER, OPERATIONS_OF, WILDCARD } from '../../protocol/acls.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { type AccessQuestion, checkAccess } from '../operations/access-check.ts'
+import { type AccessQuestion, checkAccess } from '../admin/access-check.ts'
 import {
   type AclSelection,
   aclText,

@@ -1,8 +1,8 @@
 // Prints the plan of moldau cluster balance, drain and replace.
 import type { BrokerId } from '../../protocol/types.ts'
-import { addedBy, bytesToCopy, type Move, nameOf, namesText, type PartitionFacts } from '../balance/layout.ts'
-import type { Plan } from '../balance/run.ts'
-import { ageText, bytesText, plural } from '../operations/quantities.ts'
+import { addedBy, bytesToCopy, type Move, nameOf, namesText, type PartitionFacts } from '../admin/balance/layout.ts'
+import type { Plan } from '../admin/balance/run.ts'
+import { ageText, bytesText, plural } from '../admin/quantities.ts'
 import { groupedBy } from '../remote/grouped.ts'
 import { note, printable, printLine, printTable } from './print.ts'
 

@@ -1,7 +1,7 @@
 // moldau cluster: the brokers, the controller, and partitions that need attention.
 import type { Command } from 'commander'
-import { clusterState } from '../operations/brokers.ts'
-import { bytesText, plural } from '../operations/quantities.ts'
+import { clusterState } from '../admin/brokers.ts'
+import { bytesText, plural } from '../admin/quantities.ts'
 import { defineMoves } from './cluster-moves.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { printJson, printLine, printTable } from './print.ts'

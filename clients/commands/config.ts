@@ -1,9 +1,9 @@
 // moldau config get, set and delete: settings of topics, brokers and groups of a running cluster.
 import { type Command, InvalidArgumentError } from 'commander'
-import { underlyingKey } from '../../broker/config/sources.ts'
-import { settingOf } from '../../broker/config/table.ts'
+import { settingOf } from '../../broker/config/settings/table.ts'
+import { underlyingKey } from '../../broker/config/sources/sources.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { checkResource, checkSettingNames } from '../operations/settings.ts'
+import { checkResource, checkSettingNames } from '../admin/settings.ts'
 import { alterSettings, type Resource, settingsOf, titleOf } from '../remote/configs.ts'
 import { hintFor } from '../remote/topics.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'

@@ -1,7 +1,7 @@
 // moldau group configure: settings of one group, with short options for the settings of a queue.
 import type { Command } from 'commander'
-import { DEAD_LETTER_TOPIC } from '../operations/dead-letters.ts'
-import { configureGroup } from '../operations/group-changes.ts'
+import { DEAD_LETTER_TOPIC } from '../admin/dead-letters.ts'
+import { configureGroup } from '../admin/group-changes.ts'
 import { type ConnectionFlags, withConnection, withRemote } from './connection-flags.ts'
 import { printLine } from './print.ts'
 import { collectSettings, type TypedSetting } from './settings-text.ts'

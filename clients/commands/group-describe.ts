@@ -1,9 +1,9 @@
 // moldau group describe: the positions of a group, or the state of a queue, and the causes of rebalances.
 import type { Command } from 'commander'
-import { type DeadLetterStatus, isProgressGroup } from '../operations/dead-letters.ts'
-import { type GroupReport, groupReport, type QueueReport } from '../operations/group-report.ts'
-import { ageText, plural } from '../operations/quantities.ts'
-import type { QueueRange } from '../operations/queue-status.ts'
+import { type DeadLetterStatus, isProgressGroup } from '../admin/dead-letters.ts'
+import { type GroupReport, groupReport, type QueueReport } from '../admin/group-report.ts'
+import { ageText, plural } from '../admin/quantities.ts'
+import type { QueueRange } from '../admin/queue-status.ts'
 import type { GroupMember } from '../remote/group-types.ts'
 import { keyOf } from '../remote/topics.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'

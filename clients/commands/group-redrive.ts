@@ -1,7 +1,7 @@
 // moldau group redrive: sends the dead letters of a queue back to their topics.
 import type { Command } from 'commander'
-import { plural } from '../operations/quantities.ts'
-import { type RedriveResult, redrive } from '../operations/redrive.ts'
+import { plural } from '../admin/quantities.ts'
+import { type RedriveResult, redrive } from '../admin/redrive.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { interrupts } from './interrupt.ts'
 import { note, printable, printJson, printLine, printTable } from './print.ts'

@@ -9,7 +9,7 @@ import {
   planSeek,
   type Shift,
   type TopicChoice
-} from '../operations/group-seek.ts'
+} from '../admin/group-seek.ts'
 import { knownGroup } from '../remote/groups.ts'
 import type { Place } from '../remote/places.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'

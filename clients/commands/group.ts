@@ -1,7 +1,7 @@
 // moldau group: list and delete. The other subcommands have files of their own.
 import { type Command, Option } from 'commander'
-import { deleteGroup } from '../operations/group-changes.ts'
-import { endsOf } from '../operations/group-positions.ts'
+import { deleteGroup } from '../admin/group-changes.ts'
+import { endsOf } from '../admin/group-positions.ts'
 import { GROUP_TYPES, type GroupInfo, type GroupType } from '../remote/group-types.ts'
 import { knownGroup, lagOf, listedGroups } from '../remote/groups.ts'
 import { keyOf } from '../remote/topics.ts'

@@ -4,7 +4,7 @@
 
 import type { Command } from 'commander'
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
-import { readSettingsFile } from '../../broker/config/file-text.ts'
+import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { loadStartSettings } from '../../broker/config/start-settings.ts'
 import type { Address, Network } from '../../broker/net/network.ts'
 import { clientNetwork } from '../../broker/security/client-network.ts'

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { MoldauError } from '../../protocol/failure.ts'
-import { bytesText, plainBytes } from '../operations/quantities.ts'
+import { bytesText, plainBytes } from '../admin/quantities.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../remote/quotas.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
 import { printJson, printLine, printTable } from './print.ts'

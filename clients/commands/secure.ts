@@ -2,11 +2,11 @@
 // because the output of an installation often ends up in a log.
 import { isIP } from 'node:net'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { AUTHORITY_DAYS, CERTIFICATE_DAYS } from '../secure/authority.ts'
-import { javaSettings, kafkajsCode, type Login, librdkafkaSettings } from '../secure/client-settings.ts'
-import { endpointText, storeSettings } from '../secure/node-settings.ts'
-import { propertiesText } from '../secure/properties-edit.ts'
-import { type Administrator, NODE_SUBJECT } from '../secure/secrets.ts'
+import { AUTHORITY_DAYS, CERTIFICATE_DAYS } from '../admin/secure/authority.ts'
+import { javaSettings, kafkajsCode, type Login, librdkafkaSettings } from '../admin/secure/client-settings.ts'
+import { endpointText, storeSettings } from '../admin/secure/node-settings.ts'
+import { propertiesText } from '../admin/secure/properties-edit.ts'
+import { type Administrator, NODE_SUBJECT } from '../admin/secure/secrets.ts'
 import {
   type Certified,
   DEFAULT_DIRECTORY,
@@ -16,7 +16,7 @@ import {
   type Secured,
   type SecureOptions,
   secure
-} from '../secure/secure.ts'
+} from '../admin/secure/secure.ts'
 import { endWithReader, note, pathText, printLine } from './print.ts'
 import { numberBetween } from './settings-text.ts'
 

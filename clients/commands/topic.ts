@@ -2,9 +2,9 @@
 
 import { type Command, InvalidArgumentError } from 'commander'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { plural } from '../operations/quantities.ts'
-import { checkSettingNames } from '../operations/settings.ts'
-import { addPartitions, createEach, deleteEach } from '../operations/topics.ts'
+import { plural } from '../admin/quantities.ts'
+import { checkSettingNames } from '../admin/settings.ts'
+import { addPartitions, createEach, deleteEach } from '../admin/topics.ts'
 import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'

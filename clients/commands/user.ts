@@ -3,14 +3,14 @@ import { rmSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { MoldauError } from '../../protocol/failure.ts'
 import { isScram, MAX_ITERATIONS, MIN_ITERATIONS, SCRAM_MECHANISMS, type ScramMechanism } from '../../protocol/scram.ts'
-import { plural } from '../operations/quantities.ts'
+import { plural } from '../admin/quantities.ts'
+import { MECHANISM, scramJaas } from '../admin/secure/client-settings.ts'
+import { createFile } from '../admin/secure/private-files.ts'
+import { propertiesText } from '../admin/secure/properties-edit.ts'
 import { listAcls } from '../remote/acls.ts'
 import { addressText } from '../remote/addresses.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { deleteUser, generatePassword, listUsers, setPassword } from '../remote/users.ts'
-import { MECHANISM, scramJaas } from '../secure/client-settings.ts'
-import { createFile } from '../secure/private-files.ts'
-import { propertiesText } from '../secure/properties-edit.ts'
 import {
   type ClientProperties,
   type ConnectionFlags,

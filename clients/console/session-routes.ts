@@ -1,9 +1,9 @@
 // /api/session: returns the caller, logs in, and logs out. The broker's own thread answers these requests, so a
 // caller without a login never starts the thread of the console.
 import type { FastifyInstance } from 'fastify'
-import type { Credentials } from '../../broker/http/credentials.ts'
 import type { HttpContext } from '../../broker/http/server.ts'
-import type { Session } from './security-contract.ts'
+import type { Credentials } from '../../broker/security/http/credentials.ts'
+import type { Session } from './contract/security.ts'
 
 const PATH = '/api/session'
 const BODY_BYTES = 16 * 1024

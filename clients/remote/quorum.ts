@@ -2,6 +2,7 @@
 // DescribeCluster responses is ignored, because Apache Kafka names a random broker there.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
@@ -40,7 +41,7 @@ export interface QuorumDescription {
   readonly controllers: readonly BrokerId[]
 }
 
-const REQUEST = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
+const REQUEST = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] }
 const TIMEOUT_MS = 20_000
 /** A voter that does not fetch for this long counts as stopped. A running voter fetches several times in this
  *  period. */

@@ -1,5 +1,7 @@
 // The partitions of topics, their leaders, and the offsets for timestamps.
-import { editDistance } from '../../broker/config/edit-distance.ts'
+
+import { editDistance } from '../../broker/config/settings/edit-distance.ts'
+import { CONSUMER_OFFSETS, METADATA_TOPIC, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
@@ -25,7 +27,7 @@ export interface TopicInfo {
 
 export type Isolation = 'read_committed' | 'read_uncommitted'
 
-const INTERNAL = new Set(['__consumer_offsets', '__transaction_state', '__share_group_state', '__cluster_metadata'])
+const INTERNAL = new Set([CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE, METADATA_TOPIC])
 /** The maximum number of partitions in one ListOffsets request. A broker handles a request in one turn of its event
  *  loop, so larger requests would delay other clients. */
 const ASKED_MAX = 250

@@ -3,11 +3,18 @@
 // the violation occurs again.
 import { MoldauError } from '../../protocol/failure.ts'
 import { explain } from './explanation.ts'
-import { FAULT_KINDS, type FaultKind, GENERAL_KINDS, LEAST_FOR_LOSS, NEEDS_COPIES, parseKinds } from './faults.ts'
-import { FEATURES, type Feature, type LayoutOptions } from './layout.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
-import { CLIENT_KINDS, type ClientKind } from './run-settings.ts'
-import { addUp, inFull, inOneLine, noStatistics, type Statistics } from './statistics.ts'
+import { CLIENT_KINDS, type ClientKind } from './workloads/run-settings.ts'
+import {
+  FAULT_KINDS,
+  type FaultKind,
+  GENERAL_KINDS,
+  LEAST_FOR_LOSS,
+  NEEDS_COPIES,
+  parseKinds
+} from './world/fault-kinds.ts'
+import { FEATURES, type Feature, type LayoutOptions } from './world/layout.ts'
+import { addUp, inFull, inOneLine, noStatistics, type Statistics } from './world/statistics.ts'
 
 export interface SimOptions extends LayoutOptions {
   readonly seed: number

@@ -1,12 +1,13 @@
 // Explains a violation. Prints the invariant, the time, the faults, the newest log lines, and the command with which
 // the violation occurs again.
-import { FAULT_KINDS, type Fault, GENERAL_KINDS, shownFault } from './faults.ts'
-import { layoutOf } from './layout.ts'
-import type { LogLine } from './node.ts'
+
+import { shrink } from './faults/shrink.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
-import { CLIENT_KINDS } from './run-settings.ts'
-import { shrink } from './shrink.ts'
-import type { Struck } from './statistics.ts'
+import { CLIENT_KINDS } from './workloads/run-settings.ts'
+import { FAULT_KINDS, type Fault, GENERAL_KINDS, shownFault } from './world/fault-kinds.ts'
+import { layoutOf } from './world/layout.ts'
+import type { LogLine } from './world/node.ts'
+import type { Struck } from './world/statistics.ts'
 
 const LINES_SHOWN = 15
 

@@ -1,26 +1,27 @@
 // One simulated run: a cluster, clients and faults, all determined by one seed. Checks run after every event. While
 // there are faults, no invariant may be violated. Then all faults are healed, and all work must finish. Two runs with
 // the same options have exactly the same events.
+import { METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { scheduleFault } from './at-commit.ts'
 import { Availability, type PartitionState } from './checkers/availability.ts'
 import { checkEndings } from './checkers/endings.ts'
+import { History } from './checkers/history.ts'
 import { checkPlacement, type Placed } from './checkers/placement.ts'
-import { Violation } from './checkers/violation.ts'
-import { drawFaults, type Fault, type FaultKind, LEAST_FOR_LOSS, LOSES_A_COPY } from './faults.ts'
-import { History } from './history.ts'
-import { Injector } from './injector.ts'
-import { type LayoutOptions, layoutOf } from './layout.ts'
+import { Watch } from './checkers/watch.ts'
+import { WatchedNode } from './checkers/watched-node.ts'
+import { lackOf } from './checkers/whole.ts'
+import { scheduleFault } from './faults/at-commit.ts'
+import { Injector } from './faults/injector.ts'
+import { WorldArena } from './faults/world-arena.ts'
 import { PAIRS_TOPIC } from './models/replica-adder.ts'
-import type { LogLine } from './node.ts'
-import { CLIENT_KINDS, type ClientKind, copiesFor, kindsFor, SKEW_MS, settingsFor } from './run-settings.ts'
-import { addUnderLoad, countFaults, noStatistics, type Statistics, type Struck } from './statistics.ts'
-import { Watch } from './watch.ts'
-import { WatchedNode } from './watched-node.ts'
-import { lackOf } from './whole.ts'
-import { TOPIC, UNWATCHED, Workload } from './workload.ts'
-import { World } from './world.ts'
-import { WorldArena } from './world-arena.ts'
+import { CLIENT_KINDS, type ClientKind, copiesFor, kindsFor, SKEW_MS, settingsFor } from './workloads/run-settings.ts'
+import { TOPIC, UNWATCHED, Workload } from './workloads/workload.ts'
+import { drawFaults, type Fault, type FaultKind, LEAST_FOR_LOSS, LOSES_A_COPY } from './world/fault-kinds.ts'
+import { type LayoutOptions, layoutOf } from './world/layout.ts'
+import type { LogLine } from './world/node.ts'
+import { addUnderLoad, countFaults, noStatistics, type Statistics, type Struck } from './world/statistics.ts'
+import { Violation } from './world/violation.ts'
+import { World } from './world/world.ts'
 
 export interface RunOptions extends LayoutOptions {
   readonly seed: number
@@ -64,8 +65,6 @@ const HEAL_LIMIT_MS = 180_000
  *  because balancing also considers load. */
 const BALANCED_SPREAD = 2
 const TICK_MS = 500
-/** ResourceType of topics in configuration records. */
-const TOPIC_RESOURCE = 2
 /** If two acknowledgements are further apart than this, the time between them does not count as time under load. */
 const ACK_GAP_MS = 5000
 
@@ -265,7 +264,9 @@ class Run {
     await this.#await('the clients have made their last checks', verified)
     for (const { broker } of this.#world.nodes) {
       const image = broker?.services.metadata.image
-      workload.operations.check(name => (image?.topicsByName.has(name) ? image.configs(TOPIC_RESOURCE, name) : null))
+      workload.operations.check(name =>
+        image?.topicsByName.has(name) ? image.configs(ResourceType.TOPIC, name) : null
+      )
     }
   }
 
@@ -327,7 +328,7 @@ class Run {
     s.unknownAttempts = attempts.unknown
     for (const ledger of this.#watch.ledgers.values()) {
       s.committedBatches += ledger.rows.length
-      if (ledger.topic === '__cluster_metadata') s.quorumEpochs += ledger.leaders.size
+      if (ledger.topic === METADATA_TOPIC) s.quorumEpochs += ledger.leaders.size
       else s.elections += ledger.leaders.size
     }
     s.snapshotsWritten = this.#world.heard.get('metadata-snapshot-written') ?? 0

@@ -1,11 +1,11 @@
 // The records that a controller writes when it becomes active (metadata/.../ActivationRecordsGenerator.java): the first
 // records and the id of a new cluster, and the controller's own registration with its addresses and supported features
 // (KIP-919).
+import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
-import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'

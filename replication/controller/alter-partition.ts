@@ -3,6 +3,7 @@
 // current epoch and contain the current partition epoch. The request must also contain the current broker epoch of each
 // replica. A reassignment is complete when all its new replicas are in sync. Completing a reassignment may remove the
 // replica of the leader that sent the request.
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
@@ -12,7 +13,6 @@ import { changed, isDirectoryOnline, type Partition, RECOVERED, RECOVERING, type
 import type { MetadataRecord } from '../metadata/records.ts'
 import { brokerEpochFault, type Decision, isActive, type Rules } from './decision.ts'
 import { partitionChange } from './partition-change.ts'
-import { INTERNAL_TOPICS } from './topic-names.ts'
 
 type Request = RequestOf<typeof alterPartition>
 type Asked = Request['topics'][number]['partitions'][number]

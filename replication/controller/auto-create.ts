@@ -2,11 +2,11 @@
 // topics. The replication factor of internal topics is at most the number of machines in the cluster, so that a small
 // cluster can use consumer groups. Kafka does not create the internal topics in a cluster that is too small, and
 // consumers then wait forever (core/.../AutoTopicCreationManager.scala).
+import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { RequestDraft } from '../../protocol/schema.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { machineCount } from './placement.ts'
-import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from './topic-names.ts'
 
 /** The settings of `__consumer_offsets`, `__transaction_state` and `__share_group_state`. */
 export interface AutoCreation {

@@ -3,21 +3,14 @@
 // registration, and fenced again when it stops or sends no heartbeats. When a new process of a broker registers, the
 // broker first loses all leaderships. So the leader epoch of a partition increases before the broker leads that
 // partition again. As a result, two different records never have both the same leader epoch and the same offset.
+import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
-import {
-  directoryOf,
-  isDirectoryOnline,
-  LOST_DIRECTORY,
-  NO_LEADER,
-  type Partition,
-  type Topic,
-  UNASSIGNED_DIRECTORY
-} from '../metadata/partition.ts'
+import { directoryOf, isDirectoryOnline, NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import {
   brokerEpochFault,

@@ -1,8 +1,8 @@
 // Changes of dynamic settings (metadata/.../ConfigurationControlManager.java). A request either changes some settings
 // of a resource (KIP-339) or, in its legacy form, replaces all of them. The change of each resource succeeds or fails
 // independently. All new settings of a resource are validated together.
+import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { CLUSTER_ID } from './activation.ts'

@@ -1,10 +1,11 @@
 // The common parts of all controller decisions. A decision takes the newest image, a request and the settings of the
 // cluster. It returns records and a response. The records are appended as one atomic batch, and the response is sent
 // once the records are committed.
+import { UNASSIGNED_DIRECTORY } from '../../protocol/constants.ts'
 import { ErrorCode, errorMessage as messageOf } from '../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
-import { type Partition, UNASSIGNED_DIRECTORY } from '../metadata/partition.ts'
+import type { Partition } from '../metadata/partition.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 
 export interface Decision<T> {

@@ -1,16 +1,15 @@
 // Leader elections that a client requests (ElectLeaders, KIP-183 and KIP-460), and the allocation of producer id blocks
 // (KIP-730).
+import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { electLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { NO_LEADER, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { brokerEpochFault, type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
 import { partitionChange } from './partition-change.ts'
-import { INTERNAL_TOPICS } from './topic-names.ts'
 
 /** ElectionType.java */
 const PREFERRED = 0

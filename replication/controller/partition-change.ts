@@ -1,17 +1,10 @@
 // Creates the record for a desired change of a partition. Determines from the current state of the cluster which
 // brokers may lead, the effective min.insync.replicas, whether unclean elections are allowed, and the directories of
 // new replicas.
+import { LOST_DIRECTORY, ResourceType } from '../../protocol/constants.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import {
-  directoryOf,
-  isDirectoryOnline,
-  LOST_DIRECTORY,
-  type Partition,
-  RECOVERING,
-  type Topic
-} from '../metadata/partition.ts'
+import { directoryOf, isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from './decision.ts'
 import { changePartition, type Wish } from './election.ts'

@@ -1,11 +1,12 @@
 // AssignReplicasToDirs (KIP-858): stores which log directory holds each replica of a broker. A replica in an offline or
 // lost directory leaves the in-sync set and does not lead.
+import { LOST_DIRECTORY } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { assignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../metadata/image.ts'
-import { directoryOf, LOST_DIRECTORY, NO_LEADER, type Partition } from '../metadata/partition.ts'
+import { directoryOf, NO_LEADER, type Partition } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isUnassigned } from '../metadata/replica-directory.ts'
 import { brokerEpochFault, type Decision, isActive, RECORDS_MAX, type Rules } from './decision.ts'

@@ -2,6 +2,7 @@
 // disk is full or its log is unreadable. Other replicas take over, if enough healthy replicas remain. No state is kept,
 // because every heartbeat repeats the report. If too few replicas are in sync for a takeover now, a later heartbeat
 // triggers the takeover.
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
@@ -11,7 +12,6 @@ import type { MetadataRecord } from '../metadata/records.ts'
 import { isActive, type Rules } from './decision.ts'
 import type { Wish } from './election.ts'
 import { effectiveMinIsr, partitionChange } from './partition-change.ts'
-import { INTERNAL_TOPICS } from './topic-names.ts'
 
 type Report = Pick<RequestOf<typeof brokerHeartbeat>, 'fullLogDirs' | 'unreadableReplicas'>
 

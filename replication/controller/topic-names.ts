@@ -1,24 +1,12 @@
 // Valid topic names (clients/.../internals/Topic.java). A name is used for directories and metrics, so it is short and
 // has no special characters. Two names must not differ only in '.' and '_', because metrics cannot distinguish these
 // characters. The file systems of the brokers may forbid more.
+import { INTERNAL_TOPICS, METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isDeviceName, NameRule } from '../../protocol/file-names.ts'
-import type { Uuid } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 
 const LONGEST_NAME = 249
 const LEGAL = /^[a-zA-Z0-9._-]+$/
-
-/** The topic with groups and their offsets. */
-export const CONSUMER_OFFSETS = '__consumer_offsets'
-/** The topic with the state of each transactional id. */
-export const TRANSACTION_STATE = '__transaction_state'
-export const SHARE_GROUP_STATE = '__share_group_state'
-/** Topics that the broker writes. Clients may read them, and only admin tools may change them. */
-export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE])
-/** The name of the metadata log. No topic may have this name. */
-export const METADATA_TOPIC = '__cluster_metadata'
-/** Uuid.METADATA_TOPIC_ID: the 128-bit number 1. */
-export const METADATA_TOPIC_ID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
 /** Null for a valid name, otherwise the error. */
 export function topicNameFault(name: string): string | null {

@@ -1,13 +1,13 @@
 // Creates and deletes topics, and adds partitions to them. The checks have Kafka's order and error codes
 // (metadata/.../ReplicationControlManager.java). A request is one atomic batch; each topic in it succeeds or fails
 // independently.
+import { METADATA_TOPIC, ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { createPartitions } from '../../protocol/messages/create-partitions.ts'
 import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
-import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
@@ -27,7 +27,7 @@ import {
 } from './decision.ts'
 import { newPartition } from './election.ts'
 import { machineCount, Placement, replicasFault } from './placement.ts'
-import { collisionKey, DirectoryNames, METADATA_TOPIC, mayCollide, topicNameFault } from './topic-names.ts'
+import { collisionKey, DirectoryNames, mayCollide, topicNameFault } from './topic-names.ts'
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
 

@@ -2,11 +2,11 @@
 // metadata/.../FeatureControlManager.java). All updates of a request are made, or none. A level is accepted only if
 // every registered broker and every voter supports it, and the levels are compatible with each other.
 
+import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { UPGRADE_WITH_DEAD_VOTERS, type updateFeatures } from '../../protocol/messages/update-features.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { ResourceType } from '../metadata/delta.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { KRAFT_VERSION } from '../quorum/voters.ts'

@@ -3,9 +3,6 @@
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Topic } from './partition.ts'
 
-/** ConfigResource.Type: the meaning of resourceType in a config record. */
-export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
-
 export interface ConfigResource {
   readonly resourceType: number
   readonly resourceName: string

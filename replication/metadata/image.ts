@@ -1,9 +1,10 @@
 // The state of the cluster that results from its metadata records. An image can be converted back to records, for a
 // snapshot. A controller has two images. The first contains all appended records and is used only for the controller's
 // decisions. The second contains only committed records and is used for everything else.
+import { ResourceType } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
-import { type ConfigResource, type MetadataDelta, ResourceType, UnheardDelta } from './delta.ts'
+import { type ConfigResource, type MetadataDelta, UnheardDelta } from './delta.ts'
 import { changed, type Partition, partitionOf, recordFieldsOf, type Topic, withoutElr } from './partition.ts'
 import { type MetadataRecord, type RecordOfType, recordAt } from './records.ts'
 

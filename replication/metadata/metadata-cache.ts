@@ -1,7 +1,8 @@
 // The state of the cluster according to the committed metadata records, used by handlers and partitions. Uncommitted
 // records, which might be reverted, are never visible here.
+import { ResourceType } from '../../protocol/constants.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { MetadataDelta, ResourceType } from './delta.ts'
+import { MetadataDelta } from './delta.ts'
 import { deltaBetween } from './difference.ts'
 import { MetadataImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'

@@ -1,5 +1,6 @@
 // The metadata of a topic and its partitions (metadata/.../PartitionRegistration.java). A partition is immutable:
 // applying a PartitionChangeRecord creates a new value, so a reference always describes one point in time.
+import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { RecordOfType } from './records.ts'
@@ -38,11 +39,6 @@ export interface Topic {
   /** The index is the partition id. While the records of a new topic are being applied, partitions can be missing. */
   readonly partitions: Partition[]
 }
-
-/** Special directory ids (DirectoryId.java): the 128-bit numbers 1 and 2. The first hundred ids are reserved and never
- *  generated. */
-export const UNASSIGNED_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
-export const LOST_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'
 
 export function directoryOf(partition: Partition, brokerId: BrokerId): Uuid {
   return partition.directories[partition.replicas.indexOf(brokerId)] ?? UNASSIGNED_DIRECTORY

@@ -3,8 +3,8 @@
 // the assigned directory is online and no directory has files of the replica, the replica is known to be empty. If the
 // assigned directory is missing, the records may be lost, and the broker does not open an empty log until the
 // controller has withdrawn the replica's right to lead.
+import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../protocol/constants.ts'
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
-import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from './partition.ts'
 
 export interface ReplicaFacts {
   /** The directory of the replica according to the metadata. */

@@ -3,8 +3,8 @@
 // together with a directory id. So a node with a new disk counts as a different node, and is no longer a voter.
 // Invariant: a voter set takes effect when it is appended, not when it is committed, and the previous set applies again
 // if a truncation removes the new set.
+import { LOST_DIRECTORY } from '../../protocol/constants.ts'
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
-import { LOST_DIRECTORY } from '../metadata/partition.ts'
 
 export const KRAFT_VERSION = 'kraft.version'
 export const KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 }

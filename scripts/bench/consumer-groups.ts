@@ -1,9 +1,9 @@
 // Benchmark rows about consumer groups (KIP-848), with each broker's default intervals.
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
-import { ask, Cluster, pause, type Topic, untilDone } from './cluster.ts'
 import { Consumer } from './consumer.ts'
 import { fetchFrame, recordBytesOf } from './fetch.ts'
 import { Pipe } from './pipe.ts'
+import { ask, Cluster, pause, type Topic, untilDone } from './preparation.ts'
 import { untilAccepted } from './produce.ts'
 import { batchOf, produceFrame } from './request.ts'
 import { setUpSmall } from './small.ts'

@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { consumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
 import type { RequestDraft } from '../../protocol/schema.ts'
-import { ask, COORDINATOR_ERRORS, untilDone } from './cluster.ts'
 import type { Pipe } from './pipe.ts'
+import { ask, COORDINATOR_ERRORS, untilDone } from './preparation.ts'
 
 type Request = RequestDraft<typeof consumerGroupHeartbeat>
 

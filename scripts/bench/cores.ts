@@ -1,11 +1,11 @@
 // Benchmark rows that compare a single broker with one broker per core (moldau.brokers). The load generator runs on the
 // same cores, which limits the speedup.
 import { join } from 'node:path'
-import { usableCores } from '../../clients/machine/host.ts'
+import { usableCores } from '../../clients/launch/machine/host.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { prepareCompression } from '../../protocol/records/compression.ts'
-import { ask, untilDone } from './cluster.ts'
 import { Pipe } from './pipe.ts'
+import { ask, untilDone } from './preparation.ts'
 import { in64k, type ProduceShape, setUpProduce, single } from './produce.ts'
 import type { LifeScene, Outcome, Row } from './workload.ts'
 

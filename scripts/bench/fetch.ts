@@ -2,9 +2,9 @@
 // or find no records.
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
-import { Cluster } from './cluster.ts'
 import { type Lane, saturate, type Tally } from './pace.ts'
 import { Pipe } from './pipe.ts'
+import { Cluster } from './preparation.ts'
 import { checkProduced, in64k, untilAccepted } from './produce.ts'
 import { batchOf, produceFrame, Slot } from './request.ts'
 import type { Scene, Stage } from './workload.ts'

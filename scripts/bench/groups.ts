@@ -1,8 +1,9 @@
 // Measures how long 100 consumers take to form one group. The time begins with the first JoinGroup request. It ends
 // when all consumers are members of the same generation.
-import { Cluster, pause } from './cluster.ts'
+
 import { isStable, type Joined, join } from './member.ts'
 import { Pipe } from './pipe.ts'
+import { Cluster, pause } from './preparation.ts'
 import type { Outcome, Scene, Stage } from './workload.ts'
 
 /** The interval between two heartbeats. A heartbeat tells a member that it has to join again. */

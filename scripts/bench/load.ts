@@ -2,7 +2,7 @@
 // benchmark row and the broker to measure. It reads how much CPU time, memory and disk the broker has used, at the
 // beginning and at the end of a measurement.
 
-import { freePort } from '../../clients/free-ports.ts'
+import { freePort } from '../../clients/launch/processes/free-ports.ts'
 import { prepareCompression } from '../../protocol/records/compression.ts'
 import { accountsOf, forgetPeaks } from './accounts.ts'
 import { Histogram } from './histogram.ts'

@@ -3,8 +3,8 @@
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../protocol/messages/join-group.ts'
 import { syncGroup } from '../../protocol/messages/sync-group.ts'
-import { ask, untilDone } from './cluster.ts'
 import type { Pipe } from './pipe.ts'
+import { ask, untilDone } from './preparation.ts'
 
 const ILLEGAL_GENERATION = 22
 const REBALANCE_IN_PROGRESS = 27

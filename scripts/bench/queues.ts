@@ -5,10 +5,10 @@ import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-grou
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
-import { ask, Cluster, tearDown, untilDone } from './cluster.ts'
 import { fill } from './fetch.ts'
 import { Histogram } from './histogram.ts'
 import { Pipe } from './pipe.ts'
+import { ask, Cluster, tearDown, untilDone } from './preparation.ts'
 import { batchOf } from './request.ts'
 import { inBothDurabilities, type Outcome, type Row, type Scene, type Stage } from './workload.ts'
 

@@ -8,8 +8,8 @@ import { describeUserScramCredentials } from '../../protocol/messages/describe-u
 import { saslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../protocol/messages/sasl-handshake.ts'
 import { clientKeyOf, MIN_ITERATIONS, SCRAM, saltPassword, scramHmac, storedKeyOf } from '../../protocol/scram.ts'
-import { ask, pause, untilDone } from './cluster.ts'
 import { Pipe } from './pipe.ts'
+import { ask, pause, untilDone } from './preparation.ts'
 import type { SecuredBroker } from './workload.ts'
 
 export const CIPHER = 'TLS_AES_256_GCM_SHA384'

@@ -2,8 +2,8 @@
 // for every security protocol; the PLAINTEXT listener is used to set up a row.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePorts } from '../../clients/free-ports.ts'
-import { createAuthority, issue } from '../../clients/secure/authority.ts'
+import { createAuthority, issue } from '../../clients/admin/secure/authority.ts'
+import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { ended, freshDirectory, KafkaHome, type Launch, said, spawnMoldau } from './launch.ts'
 import { CIPHER, MECHANISM } from './secure-client.ts'
 import type { SecuredBroker, SecuredKind } from './workload.ts'

@@ -8,8 +8,8 @@ import { produce } from '../../protocol/messages/produce.ts'
 import { txnOffsetCommit } from '../../protocol/messages/txn-offset-commit.ts'
 import { type BatchFrame, RecordsWriter, sealBatch } from '../../protocol/records/builder.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { ask, type Cluster, untilDone } from './cluster.ts'
 import { Pipe } from './pipe.ts'
+import { ask, type Cluster, untilDone } from './preparation.ts'
 import { CannotRun } from './workload.ts'
 
 export const RECORD_BYTES = 100

@@ -1,12 +1,13 @@
 // Benchmark rows with transactions. One transaction counts as one request.
 
+import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { batchesOf, isControl, lastOffset } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { ask, Cluster, pause, tearDown, untilDone } from './cluster.ts'
 import { Histogram } from './histogram.ts'
 import { Pipe } from './pipe.ts'
+import { ask, Cluster, pause, tearDown, untilDone } from './preparation.ts'
 import { batchOf } from './request.ts'
 import { RECORD_BYTES, succeeded, TransactionalProducer } from './transactional-producer.ts'
 import { type Goal, inBothDurabilities, type Outcome, type Row, type Scene, type Stage } from './workload.ts'
@@ -17,7 +18,6 @@ interface CommitShape {
   readonly recordsPerBatch: number
 }
 
-const READ_COMMITTED = 1
 /** The pause between two input records in the read-process-write row. It is long enough for the previous transaction to
  *  complete, on either of the compared brokers. */
 const INPUT_PAUSE_MS = 2

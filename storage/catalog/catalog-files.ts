@@ -5,12 +5,14 @@
 //
 // Kafka keeps all of these files up to date, except the synced ends. An entry of that file without an active segment
 // marks a foreign log: one that another program may have written last, and that moldau has not checked since.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
 import type { Log } from '../log/log.ts'
-import type { LogOptions } from '../log/options.ts'
+import type { LogOptions } from '../log/state/options.ts'
 import {
   CLEANER_POINTS,
   HIGH_WATERMARKS,
@@ -20,7 +22,7 @@ import {
   SYNCED_ENDS
 } from './checkpoints.ts'
 import { OffsetCheckpoint } from './offset-checkpoint.ts'
-import { METADATA_TOPIC, parseDirectoryName, partitionName } from './partition-names.ts'
+import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 type Logs = ReadonlyMap<string, Log>
 

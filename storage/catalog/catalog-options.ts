@@ -8,9 +8,9 @@ import { shareDescriptors } from '../files/descriptors.ts'
 import type { Files } from '../files/files.ts'
 import { OpenFiles } from '../files/open-files.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
-import { type ProducerLimits, ProducerMemory } from '../log/producer-memory.ts'
-import { TailCache } from '../log/tail-cache.ts'
-import type { FlushPolicy } from '../log/writer.ts'
+import { type ProducerLimits, ProducerMemory } from '../log/producers/producer-memory.ts'
+import { TailCache } from '../log/state/tail-cache.ts'
+import type { FlushPolicy } from '../log/write/writer.ts'
 import type { OpenKeyStore } from './snapshot-cache.ts'
 
 /** The catalog reads each setting again at every use. Pass getters for settings that may change while the broker

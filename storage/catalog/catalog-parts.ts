@@ -1,9 +1,11 @@
 // Creates and connects the components of one log directory. catalog.ts and future-log.ts use these components.
 import path from 'node:path'
+import type { MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
-import type { DiskSpace } from '../files/disk-space.ts'
+import { DiskSpace } from '../files/disk-space.ts'
 import type { Files } from '../files/files.ts'
 import type { ReserveFile } from '../files/reserve-file.ts'
+import type { StorageClock } from '../files/storage-clock.ts'
 import { Journal } from '../journal/journal.ts'
 import type { Log } from '../log/log.ts'
 import type { CatalogFiles } from './catalog-files.ts'
@@ -12,10 +14,10 @@ import { Deletions } from './deletions.ts'
 import { asFailure, DirectoryFailure } from './directory-failure.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { LogOpener } from './log-opener.ts'
-import { LogReports } from './log-reports.ts'
+import { parseDirectoryName } from './partition-names.ts'
 import type { Suspects } from './suspects.ts'
+import { TopicCounts } from './topic-counts.ts'
 import { UnreadableLogs } from './unreadable-logs.ts'
-import { watchedDisk } from './watched-disk.ts'
 
 export interface LoadedDirectory {
   readonly directory: string
@@ -88,4 +90,74 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory): Catalo
   })
   const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
   return { ...loaded, files, logs, opener, failure, deletions, housekeeping, reports, unreadable, diskSpace, journal }
+}
+
+// Watches the free space of a log directory, using the catalog's settings, and reports changes to the logger.
+
+export function watchedDisk(
+  { files, clock, settings, onEvent }: Pick<CatalogOptions, 'files' | 'clock' | 'settings' | 'onEvent'>,
+  directory: string,
+  reserveFile: ReserveFile | null
+): DiskSpace {
+  return new DiskSpace({
+    files,
+    directory,
+    clock,
+    reserveFile,
+    reserveBytes: () => (settings.diskReserveBytes < 0 ? null : settings.diskReserveBytes),
+    onFilling: usage => onEvent('warn', 'disk-filling', { directory, ...usage }),
+    onChange: (isLow, usage) =>
+      onEvent(isLow ? 'error' : 'info', isLow ? 'disk-low' : 'disk-recovered', { directory, ...usage })
+  })
+}
+
+// Logs events about single partitions without flooding the log output. Consumers may read a damaged partition again and
+// again, and a deleted topic may have thousands of partitions.
+
+const READ_FAILURE_PAUSE_MS = 60_000
+
+export class LogReports {
+  readonly #clock: StorageClock
+  readonly #onEvent: CatalogOptions['onEvent']
+  /** Time of the last logged read failure of each log. */
+  readonly #readFailures = new Map<string, number>()
+  readonly #deleted: TopicCounts
+  readonly #notDeleted: TopicCounts
+  readonly #setAside: TopicCounts
+
+  constructor({ clock, onEvent }: Pick<CatalogOptions, 'clock' | 'onEvent'>) {
+    this.#clock = clock
+    this.#onEvent = onEvent
+    this.#deleted = new TopicCounts(clock, data => onEvent('info', 'log-deleted', data))
+    this.#notDeleted = new TopicCounts(clock, data => onEvent('warn', 'log-delete-failed', data))
+    this.#setAside = new TopicCounts(clock, data => onEvent('warn', 'log-set-aside', data))
+  }
+
+  /** Logged at most once a minute for each partition. */
+  readFailed(directory: string, error: MoldauError): void {
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs - (this.#readFailures.get(directory) ?? Number.NEGATIVE_INFINITY) < READ_FAILURE_PAUSE_MS) return
+    this.#readFailures.set(directory, nowMs)
+    this.#onEvent('error', 'log-read-failed', { directory, err: error })
+  }
+
+  /** Called when the files of a partition were deleted, or could not be deleted. */
+  deleted(directory: string, error: unknown): void {
+    if (error) this.#notDeleted.add(topicOf(directory), { directory, err: error })
+    else this.#deleted.add(topicOf(directory))
+  }
+
+  /** Called when the directory of a topic that is not in the metadata was renamed and kept. */
+  setAside(directory: string): void {
+    this.#setAside.add(topicOf(directory), { directory })
+  }
+
+  flush(): void {
+    for (const each of [this.#deleted, this.#notDeleted, this.#setAside]) each.flush()
+  }
+}
+
+function topicOf(directory: string): string {
+  const name = path.basename(directory)
+  return parseDirectoryName(name)?.topic ?? name
 }

@@ -2,7 +2,9 @@
 // (catalog-files.ts). Invariants: in these files, the recovery point and the synced end of a log are never ahead of the
 // log; the offsets of a removed log are deleted before a new log gets the same name. The first failed write or sync
 // takes the whole directory offline.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Cleaner } from '../cleaner/cleaner.ts'
@@ -11,8 +13,8 @@ import { isOutOfSpace } from '../files/files.ts'
 import { Slots, Turns } from '../files/slots.ts'
 import { isWrittenDown } from '../log/checkpoint.ts'
 import { discard, remove } from '../log/close.ts'
-import type { LogConfig } from '../log/config.ts'
 import type { Log } from '../log/log.ts'
+import type { LogConfig } from '../log/segments/config.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { readTopicId } from './checkpoints.ts'
@@ -20,14 +22,7 @@ import { asFailure } from './directory-failure.ts'
 import { type FoundDirectory, loadDirectory } from './directory-loading.ts'
 import { endUse } from './in-use.ts'
 import { type LogDirectory, markCleanShutdown } from './log-directory.ts'
-import {
-  type DirectoryFate,
-  fateName,
-  METADATA_TOPIC,
-  parseDirectoryName,
-  partitionName,
-  takeStock
-} from './partition-names.ts'
+import { type DirectoryFate, fateName, parseDirectoryName, partitionName, takeStock } from './partition-names.ts'
 import type { ShortLogs } from './short-logs.ts'
 import { SnapshotCache } from './snapshot-cache.ts'
 import { Spellings } from './spellings.ts'

@@ -5,7 +5,7 @@ import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
-import type { ActiveSegment } from '../log/options.ts'
+import type { ActiveSegment } from '../log/state/options.ts'
 
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
 export const LOG_START_OFFSETS = 'log-start-offset-checkpoint'

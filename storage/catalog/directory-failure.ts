@@ -5,7 +5,7 @@
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { isOutOfSpace } from '../files/files.ts'
-import type { LogFailure } from '../log/options.ts'
+import type { LogFailure } from '../log/state/options.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { partitionName } from './partition-names.ts'
 import type { Suspects } from './suspects.ts'

@@ -1,6 +1,8 @@
 // The steps of a start in one log directory, before any log is opened: takes the lock, decides how far moldau's own
 // files can be believed, marks the directory as in use, and replays the journal.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ignoresCase } from '../files/name-rules.ts'
 import type { ReserveFile } from '../files/reserve-file.ts'
 import { ReservingFiles } from '../files/reserving-files.ts'
@@ -10,7 +12,7 @@ import type { CatalogOptions } from './catalog-options.ts'
 import { beginUse, wasLeftInUse } from './in-use.ts'
 import { replayJournal } from './journal-replay.ts'
 import { explained, holdsNoLog, type LogDirectory, openLogDirectory, readCleanShutdown } from './log-directory.ts'
-import { METADATA_TOPIC, takeStock } from './partition-names.ts'
+import { takeStock } from './partition-names.ts'
 import { ShortLogs } from './short-logs.ts'
 import { type OpenKeyStore, openLevelStore } from './snapshot-cache.ts'
 import { Suspects } from './suspects.ts'

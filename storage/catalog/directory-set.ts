@@ -1,11 +1,13 @@
 // Checks, without writing, that the directories of a node belong to the same node and cluster. Also formats them.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Files } from '../files/files.ts'
 import { IN_USE_DIRECTORY } from '../journal/journal-directory.ts'
 import { CLEAN_SHUTDOWN, type MetaProperties, RECOVERY_POINTS } from './checkpoints.ts'
 import { formatAhead, type Owner, readMeta, refuseForeignOwner } from './log-directory.ts'
-import { METADATA_TOPIC, takeStock } from './partition-names.ts'
+import { takeStock } from './partition-names.ts'
 
 export interface DirectorySet extends Owner {
   readonly files: Files

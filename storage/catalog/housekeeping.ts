@@ -1,6 +1,7 @@
 // The periodic work of a log directory. Each task loops over all logs, so that no partition needs its own timer, and
 // yields to the event loop regularly. Intervals and the initial delay are Kafka's (LogManager.startup).
 
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { Cleaner, type CleanerOptions } from '../cleaner/cleaner.ts'
 import { checkAges } from '../cleaner/trusted-timestamp.ts'
 import type { OpenFiles } from '../files/open-files.ts'
@@ -8,11 +9,11 @@ import { Periodic } from '../files/periodic.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import { checkpoint } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
-import { CHEAP_TO_WALK_BYTES } from '../log/recovery.ts'
 import { deleteOldSegments } from '../log/retention.ts'
+import { CHEAP_TO_WALK_BYTES } from '../log/state/recovery.ts'
 import type { CatalogFiles } from './catalog-files.ts'
 import type { CatalogSettings } from './catalog-options.ts'
-import { METADATA_TOPIC, partitionName } from './partition-names.ts'
+import { partitionName } from './partition-names.ts'
 
 /** If a log advances its recovery point between two periodic checkpoints, the recovery points are written to their file
  *  after this delay. */

@@ -3,7 +3,9 @@
 // preceded it when it was appended, and never over another valid batch. So a journal that is out of date, because
 // another program has used the directory since, destroys no data. If an entry cannot be restored, that is logged, and
 // the journal is set aside.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { BATCH_HEADER_BYTES, baseOffset, crc, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
@@ -11,15 +13,15 @@ import type { Files } from '../files/files.ts'
 import { Slots } from '../files/slots.ts'
 import { type Entry, isDamaged, liveEntries, type Place } from '../journal/format.ts'
 import { deleteJournal, type FoundFile, findJournal } from '../journal/journal-directory.ts'
-import { filePath } from '../log/file-names.ts'
-import { positionsIn } from '../log/scan.ts'
-import { replaceByCopy } from '../log/segment-files.ts'
-import { setAsidePath } from '../log/set-aside.ts'
-import { isValidBatch } from '../log/walk.ts'
+import { filePath } from '../log/segments/file-names.ts'
+import { positionsIn } from '../log/segments/scan.ts'
+import { replaceByCopy } from '../log/segments/segment-files.ts'
+import { setAsidePath } from '../log/state/set-aside.ts'
+import { isValidBatch } from '../log/state/walk.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { readTopicId } from './checkpoints.ts'
 import { asFailure } from './directory-failure.ts'
-import { METADATA_TOPIC, parseDirectoryName, takeStock } from './partition-names.ts'
+import { parseDirectoryName, takeStock } from './partition-names.ts'
 import type { Suspects } from './suspects.ts'
 
 /** Number of logs that are restored concurrently. */

@@ -4,9 +4,9 @@ import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
-import { EPOCHS_FILE, fileName, parseFileName } from '../log/file-names.ts'
-import type { Segment } from '../log/segment.ts'
-import type { LogState } from '../log/state.ts'
+import { EPOCHS_FILE, fileName, parseFileName } from '../log/segments/file-names.ts'
+import type { Segment } from '../log/segments/segment.ts'
+import type { LogState } from '../log/state/state.ts'
 import { PARTITION_METADATA } from './checkpoints.ts'
 
 const CHUNK_BYTES = 1024 * 1024

@@ -1,7 +1,9 @@
 // Creates, locks and identifies a log directory, and refuses one that belongs to another node or cluster. All checks
 // are made before any partition is opened, and each refusal is a MoldauError with a one-line message. If several nodes
 // form a cluster, a new directory is formatted only when the cluster id is known.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
@@ -14,7 +16,7 @@ import {
   parseCleanShutdown,
   parseMetaProperties
 } from './checkpoints.ts'
-import { LOCK_DIRECTORY, METADATA_TOPIC, parseDirectoryName, takeStock } from './partition-names.ts'
+import { LOCK_DIRECTORY, parseDirectoryName, takeStock } from './partition-names.ts'
 import type { KeyStore, OpenKeyStore } from './snapshot-cache.ts'
 
 /** The first records of a new cluster: a snapshot of the metadata up to offset 0 (KIP-1170). */

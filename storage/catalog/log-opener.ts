@@ -2,17 +2,19 @@
 // log from the checkpoint files, and callbacks for failures. A log without data on the disk is opened without disk
 // access. Its directory and partition.metadata are created durably before the first batch is written (LogOptions.make).
 // If no batch is ever written, the directory is never created.
+
 import path from 'node:path'
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import { Slots } from '../files/slots.ts'
-import type { LogConfig } from '../log/config.ts'
-import { fileName } from '../log/file-names.ts'
 import { Log, type LogFailure, type SharedStorage } from '../log/log.ts'
-import type { LogOptions } from '../log/options.ts'
+import type { LogConfig } from '../log/segments/config.ts'
+import { fileName } from '../log/segments/file-names.ts'
+import type { LogOptions } from '../log/state/options.ts'
 import type { CatalogFiles } from './catalog-files.ts'
 import { writeTopicId } from './checkpoints.ts'
-import { METADATA_TOPIC, partitionName } from './partition-names.ts'
+import { partitionName } from './partition-names.ts'
 import type { Suspects } from './suspects.ts'
 
 /** Number of directories that are created concurrently. */

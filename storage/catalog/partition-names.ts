@@ -3,9 +3,9 @@
 // partition that is not in the metadata, and with `-future` a replica that is being moved here. The names are unique,
 // so they also serve as keys of partitions.
 import type { TopicPartition } from '../../protocol/types.ts'
-import { partitionName } from '../log/partition-name.ts'
+import { partitionName } from '../log/segments/partition-name.ts'
 
-export { METADATA_TOPIC, partitionName } from '../log/partition-name.ts'
+export { partitionName } from '../log/segments/partition-name.ts'
 
 /** NAME_MAX of all common file systems. Longer topic names are shortened in the names of directories to delete. */
 const NAME_MAX = 255

@@ -3,10 +3,10 @@
 // each step, so a crash at any moment leaves either the old segments or the new one (leftovers.ts).
 import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, maxTimestamp } from '../../protocol/records/batch.ts'
-import { type FileStage, filePath, SEGMENT_KINDS } from '../log/file-names.ts'
-import { Segment } from '../log/segment.ts'
-import { deleteMarkedFiles, markSegmentDeleted } from '../log/segment-files.ts'
-import type { LogState } from '../log/state.ts'
+import { type FileStage, filePath, SEGMENT_KINDS } from '../log/segments/file-names.ts'
+import { Segment } from '../log/segments/segment.ts'
+import { deleteMarkedFiles, markSegmentDeleted } from '../log/segments/segment-files.ts'
+import type { LogState } from '../log/state/state.ts'
 
 const WRITE_BYTES = 1024 * 1024
 

@@ -2,12 +2,13 @@
 // no log needs compaction, the cleaner pauses. A log that cannot be compacted does not block other logs: its compaction
 // is retried after a delay, and its last error stays visible. Settings and choice follow Kafka (LogCleaner.java,
 // LogCleanerManager.java).
+import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { Periodic } from '../files/periodic.ts'
 import type { StorageClock } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
-import { METADATA_TOPIC, partitionName } from '../log/partition-name.ts'
+import { partitionName } from '../log/segments/partition-name.ts'
 import { type CleanResult, cleanLog, viewOf } from './clean-log.ts'
 import { type Cleanable, cleanableOf } from './compaction.ts'
 import { OffsetMap } from './offset-map.ts'

@@ -24,8 +24,8 @@ import {
 import { type BatchFrame, RecordsWriter, sealBatch } from '../../protocol/records/builder.ts'
 import { RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import type { LogConfig } from '../log/config.ts'
-import type { ProducerStates } from '../log/producers.ts'
+import type { ProducerStates } from '../log/producers/producers.ts'
+import type { LogConfig } from '../log/segments/config.ts'
 import type { OffsetMap } from './offset-map.ts'
 
 /** What the functions in this file need to know about a segment. */

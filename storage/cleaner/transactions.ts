@@ -10,7 +10,7 @@ import {
   recordCount,
   sizeInBytes
 } from '../../protocol/records/batch.ts'
-import type { AbortedTransaction } from '../log/aborted-index.ts'
+import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
 import { type CompactionRules, compactBatch, compactMarker, emptied } from './compaction.ts'
 
 export interface FoundBatch {

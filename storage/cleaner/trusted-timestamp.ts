@@ -16,10 +16,10 @@ import { isBadBatch, RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import type { Log } from '../log/log.ts'
 import { hasExpired } from '../log/retention.ts'
-import { positionsIn, slicesOf } from '../log/scan.ts'
-import type { Segment } from '../log/segment.ts'
-import type { LogState } from '../log/state.ts'
-import { matchesBatch } from '../log/trusted-time-entry.ts'
+import { positionsIn, slicesOf } from '../log/segments/scan.ts'
+import type { Segment } from '../log/segments/segment.ts'
+import { matchesBatch } from '../log/segments/trusted-time-entry.ts'
+import type { LogState } from '../log/state/state.ts'
 
 /** The number of bytes to decompress and check before yielding to the event loop. */
 const SLICE_BYTES = 64 * 1024

@@ -20,12 +20,12 @@ import {
 import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
 import { noteAppended } from './checkpoint.ts'
 import { findOlderBatches } from './older-search.ts'
-import type { ProducerVerdict } from './producers.ts'
-import { positionsIn, wholeBytes } from './scan.ts'
-import type { NextBatch } from './segment.ts'
+import type { ProducerVerdict } from './producers/producers.ts'
 import { rollFor } from './segment-life.ts'
-import type { LogState } from './state.ts'
-import { type RecordError, validateClientBatch } from './validate.ts'
+import { positionsIn, wholeBytes } from './segments/scan.ts'
+import type { NextBatch } from './segments/segment.ts'
+import type { LogState } from './state/state.ts'
+import { type RecordError, validateClientBatch } from './write/validate.ts'
 
 export interface AppendOptions {
   readonly leaderEpoch: LeaderEpoch
@@ -33,7 +33,7 @@ export interface AppendOptions {
    *  of the other origins come from the broker itself and are trusted. */
   readonly origin: 'client' | 'coordinator' | 'quorum'
   readonly nowMs: TimestampMs
-  /** True if validate.ts has already accepted the batch. */
+  /** True if write/validate.ts has already accepted the batch. */
   readonly isValid?: boolean
 }
 

@@ -5,10 +5,10 @@ import path from 'node:path'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { isOutOfSpace } from '../files/files.ts'
-import { EPOCHS_FILE } from './file-names.ts'
-import { encodeProducers } from './producer-snapshots.ts'
-import type { Segment } from './segment.ts'
-import type { LogState } from './state.ts'
+import { encodeProducers } from './producers/producer-snapshots.ts'
+import { EPOCHS_FILE } from './segments/file-names.ts'
+import type { Segment } from './segments/segment.ts'
+import type { LogState } from './state/state.ts'
 
 /** Recovery reads about 1 GB per second, so it checks this number of bytes in less than a tenth of a second. */
 const CHECKPOINT_BYTES = 64 * 1024 * 1024

@@ -3,7 +3,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { checkpoint } from './checkpoint.ts'
 import { trim } from './segment-life.ts'
-import type { LogState } from './state.ts'
+import type { LogState } from './state/state.ts'
 
 /** Waits for a running truncation, makes everything durable and closes all files. Returns the recovery point. */
 export async function close(log: LogState): Promise<Offset> {

@@ -1,14 +1,14 @@
 // Searches the log for the batches that a producer sent before its newest batch. The search is the fallback if the file
-// that lists these batches is missing (older-batches.ts). The search runs when the producer sends a batch that may be a
+// that lists these batches is missing (producers/producer-snapshots.ts). The search runs when the producer sends a batch that may be a
 // retry of an older batch.
 import { isFailure } from '../../protocol/failure.ts'
 import { isControl, producerEpoch, producerId } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { batchAt, lacksBatches, type ProducerBatch, type ProducerState, prependBatch } from './producers.ts'
-import { positionsIn, wholeBytes } from './scan.ts'
-import type { Segment } from './segment.ts'
-import type { LogState } from './state.ts'
-import { bearsOut } from './trusted-position.ts'
+import { batchAt, lacksBatches, type ProducerBatch, type ProducerState, prependBatch } from './producers/producers.ts'
+import { positionsIn, wholeBytes } from './segments/scan.ts'
+import type { Segment } from './segments/segment.ts'
+import { bearsOut } from './segments/trusted-position.ts'
+import type { LogState } from './state/state.ts'
 
 /** Maximum number of log bytes searched for one producer. The batches that a producer may still retry are close
  *  together in the log, so a longer search is not needed. */

@@ -4,12 +4,12 @@
 // consumers have not been able to read them yet.
 import assert from 'node:assert/strict'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import { lastStableOffset } from './committed-read.ts'
-import type { LogConfig } from './config.ts'
-import type { Segment } from './segment.ts'
+import { lastStableOffset } from './read/committed-read.ts'
 import { retireSegments, roll } from './segment-life.ts'
-import type { Segments } from './segments.ts'
-import type { LogState } from './state.ts'
+import type { LogConfig } from './segments/config.ts'
+import type { Segment } from './segments/segment.ts'
+import type { Segments } from './segments/segments.ts'
+import type { LogState } from './state/state.ts'
 
 interface RetentionView {
   readonly segments: Segments

@@ -3,9 +3,9 @@
 import { isFailure } from '../../protocol/failure.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
 import { checkpointInBackground } from './checkpoint.ts'
-import { type NextBatch, Segment } from './segment.ts'
-import { deleteMarkedFiles, markSegmentDeleted } from './segment-files.ts'
-import type { LogState } from './state.ts'
+import { type NextBatch, Segment } from './segments/segment.ts'
+import { deleteMarkedFiles, markSegmentDeleted } from './segments/segment-files.ts'
+import type { LogState } from './state/state.ts'
 
 /** Starts a new segment if the active one is too full or too old for this batch. */
 export function rollFor(log: LogState, batch: NextBatch): void {

@@ -1,9 +1,15 @@
 // Runs the truncations of a log. A truncation waits for other work on the log's files, lowers the offsets in the
-// checkpoint files, and truncates the files (truncate.ts). Then the writer continues at the new end.
-import type { Offset } from '../../protocol/types.ts'
+// checkpoint files, and truncates the files (truncation.ts). Then the writer continues at the new end.
+
+import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
+import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { checkpointsIdle } from './checkpoint.ts'
-import type { LogState } from './state.ts'
-import { performCut, planCut, rebuildProducers, replaceAll } from './truncate.ts'
+import { locate } from './read/times.ts'
+import { positionsIn, slicesOf } from './segments/scan.ts'
+import { Segment } from './segments/segment.ts'
+import { deleteSegmentFiles } from './segments/segment-files.ts'
+import { trustedPosition } from './segments/trusted-position.ts'
+import type { LogState } from './state/state.ts'
 
 export class Truncation {
   readonly #log: LogState
@@ -89,4 +95,115 @@ export class Truncation {
     log.epochs.truncateFromEnd(end)
     await log.snapshots.deleteAbove(end)
   }
+}
+
+// Truncates a log, to an offset or completely. There are three steps: find the first batch to remove; durably lower the
+// recovery point and the synced end in the checkpoint files; truncate the log files. The log accepts appends again only
+// when the truncation itself is durable. Otherwise, after a crash, old bytes could return under offsets that were
+// assigned again.
+
+/** Where to truncate the log. Everything after `position` in the segment at `index` is removed, and all later segments
+ *  too. */
+export interface Cut {
+  readonly index: number
+  readonly position: number
+  /** End offset of the last remaining batch. */
+  readonly end: Offset
+  readonly newest: { readonly timestamp: TimestampMs; readonly last: Offset }
+}
+
+/** Finds the first batch to remove: the one that ends at or after `offset`. That batch is removed completely. */
+export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
+  const index = Math.max(0, log.segments.floorIndex(offset - 1))
+  const segment = log.segments.at(index) as Segment
+  segment.loadIndexes()
+  const found = await locate(log, segment, offset)
+  return { index, position: found.position, end: found.endOffset, newest: found.newest }
+}
+
+export async function performCut(log: LogState, cut: Cut): Promise<void> {
+  const { segments } = log
+  const { files, openFiles, isUrgent } = log.options
+  const place = { files, openFiles, directory: log.directory }
+  for (const segment of segments.replace(cut.index + 1, segments.count - cut.index - 1).reverse()) {
+    await deleteSegmentFiles(place, segment)
+  }
+  const { active } = segments
+  active.truncate(cut.end, cut.position)
+  active.abortedIndex?.truncateTo(cut.end)
+  active.isAgeDoubtful = true
+  if (cut.newest.timestamp >= 0) active.noteTimestamp(cut.newest.last, cut.newest.timestamp)
+  // The indexes must be durable, because the recovery point may equal the new end of the log, and recovery checks
+  // nothing below the recovery point.
+  active.seal()
+  active.writeIndexes()
+  const fd = openFiles.pin(active.file)
+  try {
+    files.ftruncate(fd, cut.position)
+    await files.fdatasync(fd, isUrgent)
+    await active.syncIndexes(isUrgent ?? false)
+  } finally {
+    openFiles.unpin(active.file)
+  }
+  await files.syncDirectory(log.directory)
+}
+
+/** Replaces all segments by an empty one at `offset`. The new segment is created first. Then the old segments are
+ *  deleted, starting with the oldest. So after a crash, the log ends either at its old end or at the new start. */
+export async function replaceAll(log: LogState, offset: Offset): Promise<void> {
+  const { files, openFiles, clock, isUrgent } = log.options
+  const place = { files, openFiles, directory: log.directory }
+  const size = { sizeInBytes: 0, createdMs: clock.nowMs(), rollJitterMs: 0 }
+  const segment = new Segment(files, log.directory, offset, size)
+  segment.resetIndexes()
+  const replaced = log.segments.replace(0, log.segments.count, [segment])
+  for (const old of replaced) openFiles.close(old.file)
+  openFiles.create(segment.file)
+  const fd = openFiles.pin(segment.file)
+  try {
+    files.ftruncate(fd, 0)
+    await files.fdatasync(fd, isUrgent)
+  } finally {
+    openFiles.unpin(segment.file)
+  }
+  await files.syncDirectory(log.directory)
+  for (const old of replaced) {
+    if (old.baseOffset !== offset) await deleteSegmentFiles(place, old)
+    else if (old.abortedIndex) await files.unlink(old.abortedIndex.path)
+  }
+  await files.syncDirectory(log.directory)
+}
+
+/** Rebuilds the state of the producers from the newest readable snapshot and the batches after it. */
+export async function rebuildProducers(log: LogState, end: Offset): Promise<void> {
+  const from = await loadSnapshot(log, end)
+  const { files, openFiles } = log.options
+  for (const segment of log.segments) {
+    const next = log.segments.at(log.segments.indexOf(segment) + 1)
+    if (next && next.baseOffset <= from) continue
+    const fd = openFiles.pin(segment.file)
+    try {
+      segment.loadIndexes()
+      const position = await trustedPosition(files, fd, segment, from)
+      for await (const { buffer } of slicesOf(files, fd, position, segment.writtenBytes)) {
+        for (const at of positionsIn(buffer)) {
+          if (lastOffset(buffer, at) < from) continue
+          log.producers.update(buffer.subarray(at, at + sizeInBytes(buffer, at)), 0)
+        }
+      }
+    } finally {
+      openFiles.unpin(segment.file)
+    }
+  }
+}
+
+async function loadSnapshot(log: LogState, end: Offset): Promise<Offset> {
+  for (const offset of log.snapshots.atOrBelow(end)) {
+    // A snapshot below the first segment cannot be brought up to date, because the batches after that snapshot were
+    // deleted.
+    if (offset < log.segments.first.baseOffset) break
+    if (await log.snapshots.load(offset, log.producers)) return offset
+  }
+  log.producers.clear()
+  return log.segments.first.baseOffset
 }

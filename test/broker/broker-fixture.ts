@@ -21,9 +21,6 @@ import { type BatchDraft, buildBatch } from '../../protocol/records/builder.ts'
 import type { FaultyFiles } from '../storage/catalog/fixture.ts'
 import { CatalogClock, FaultyFiles as Recorder } from '../storage/catalog/fixture.ts'
 
-export const EARLIEST = -2
-export const LATEST = -1
-
 export interface Record {
   readonly key?: string | null
   readonly value: string | Buffer | null

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { settingsAsMarkdown } from '../../broker/config/listing.ts'
 import { VERSION } from '../../broker/version.ts'
-import { freePorts } from '../../clients/free-ports.ts'
+import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { spawnNode } from '../process/node-process.ts'
 import { isLinux, withSlashes } from '../systems.ts'
 

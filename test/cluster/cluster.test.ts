@@ -4,8 +4,8 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { format } from '../../broker/startup/format.ts'
-import { type LocalCluster, until } from '../../clients/dev/cluster.ts'
-import { layOutAnywhere, reserveRange } from '../../clients/dev/layout.ts'
+import { type LocalCluster, until } from '../../clients/launch/processes/cluster.ts'
+import { layOutAnywhere, reserveRange } from '../../clients/launch/processes/layout.ts'
 import { withSlashes } from '../systems.ts'
 import { kafkaOf, leaderOf, local, over } from './local.ts'
 

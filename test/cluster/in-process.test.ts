@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs'
 import { Kafka, logLevel } from 'kafkajs'
 import { test } from 'tap'
-import { until } from '../../clients/dev/cluster.ts'
-import { Watch } from '../../clients/dev/watch.ts'
 import { startCluster } from '../../clients/index.ts'
+import { until } from '../../clients/launch/processes/cluster.ts'
+import { Watch } from '../../clients/launch/processes/watch.ts'
 
 const TOPIC = 'orders'
 

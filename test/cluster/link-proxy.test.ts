@@ -2,8 +2,8 @@
 // that direction.
 import net from 'node:net'
 import { test } from 'tap'
-import type { NodeLayout } from '../../clients/dev/layout.ts'
-import { LinkProxy } from '../../scripts/link-proxy.ts'
+import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
+import { LinkProxy } from '../../scripts/soak/link-proxy.ts'
 
 test('the link proxy can forward bytes, hold them back, reset connections, and refuse connections', async t => {
   const received: string[] = []

@@ -3,8 +3,8 @@
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import type { Test } from 'tap'
-import { LocalCluster } from '../../clients/dev/cluster.ts'
-import { layOutAnywhere, type NodeLayout } from '../../clients/dev/layout.ts'
+import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
+import { layOutAnywhere, type NodeLayout } from '../../clients/launch/processes/layout.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
 
 const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))

@@ -1,9 +1,9 @@
 // Three brokers whose connections to each other use TLS and each SASL mechanism.
 import { test } from 'tap'
-import { STANDARD_AUTHORIZER } from '../../broker/config/security.ts'
+import { STANDARD_AUTHORIZER } from '../../broker/config/settings/security.ts'
 import { systemClock } from '../../broker/runtime/clock.ts'
 import { connect } from '../../clients/connection.ts'
-import { startCluster } from '../../clients/in-process/cluster.ts'
+import { startCluster } from '../../clients/launch/in-process/cluster.ts'
 import { Remote, ResponseError } from '../../clients/remote/remote.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createDelegationToken } from '../../protocol/messages/create-delegation-token.ts'

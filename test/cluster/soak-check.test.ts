@@ -2,8 +2,8 @@
 // check has to find it.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { checkCopies, checkPartition } from '../../scripts/soak-real-check.ts'
-import { idOf, Notes, TOPIC } from '../../scripts/soak-real-load.ts'
+import { checkCopies, checkPartition } from '../../scripts/soak/check.ts'
+import { idOf, Notes, TOPIC } from '../../scripts/soak/load.ts'
 
 /** Correct data of a partition with two producers: the acknowledged records, the log, and what the group has read. */
 function sound() {

@@ -1,7 +1,7 @@
 // The dashboard and the alert rules use only metrics that a broker has after some traffic.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
-import { Metrics } from '../../broker/http/metrics.ts'
+import { Metrics } from '../../broker/metrics/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
 import { commit } from '../broker/http/commit.ts'
 import { queueOf } from '../broker/shares/fixture.ts'

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
-import { rightsAsMarkdown } from '../../broker/handlers/rights/markdown.ts'
+import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
 import { eventsIn } from './log-events.ts'
 
 const COMPATIBILITY = 'docs/COMPATIBILITY.md'
@@ -66,7 +66,9 @@ test('the documentation explains every metric, and lists no metric that does not
 })
 
 test('the documentation explains every log event, and lists no event that does not exist', t => {
-  const events = sources('broker', 'storage', 'clients/machine').flatMap(path => eventsIn(readFileSync(path, 'utf8')))
+  const events = sources('broker', 'storage', 'clients/launch/machine').flatMap(path =>
+    eventsIn(readFileSync(path, 'utf8'))
+  )
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]
   t.ok(names.length > 50, `${names.length} events`)
   t.same(namesBelow(readFileSync(OPERATING, 'utf8'), 'Log events').sort(), names.sort())

@@ -8,8 +8,8 @@ import { type Codec, compress, decompress, prepareCompression } from '../../prot
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { compactBatch } from '../../storage/cleaner/compaction.ts'
 import { OffsetMap } from '../../storage/cleaner/offset-map.ts'
-import { ProducerStates } from '../../storage/log/producers.ts'
-import { validateClientBatch } from '../../storage/log/validate.ts'
+import { ProducerStates } from '../../storage/log/producers/producers.ts'
+import { validateClientBatch } from '../../storage/log/write/validate.ts'
 import { sampleConfig } from '../storage/sample-config.ts'
 import type { Target } from './targets.ts'
 

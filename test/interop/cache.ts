@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { run } from './process.ts'
+import { run } from '../../scripts/kafka/process.ts'
 
 export const cache = process.env.MOLDAU_INTEROP_CACHE ?? join(homedir(), '.cache', 'moldau-interop')
 

@@ -2,7 +2,7 @@
 // suite also passes with --kafka. --nodes 1 runs it on a single broker.
 import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
-import { run } from './process.ts'
+import { run } from '../../scripts/kafka/process.ts'
 import { type Suite, type Target, until } from './suite.ts'
 
 const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))

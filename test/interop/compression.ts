@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import kafkajsModule, { CompressionTypes } from 'kafkajs'
 import type { Codec } from '../../protocol/records/batch.ts'
 import { compress, decompress, prepareCompression } from '../../protocol/records/compression.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { callOf, javaSettings, lines, noTools } from './java-tools.ts'
 import { createTopic, kafkaOf, read, send } from './kafkajs-client.ts'
 import type { Checks, Suite, Target } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 const { CompressionCodecs } = kafkajsModule // kafkajs is CommonJS, and Node does not detect this export.
 const codecs = { gzip: 'GZIP', snappy: 'Snappy', lz4: 'LZ4', zstd: 'ZSTD' } as const

@@ -2,8 +2,8 @@
 // clients inside and outside of the container get, who owns the volume, how signals are handled, and that a start with
 // Testcontainers works. The checks are in container.sh, which needs root on Linux.
 import { fileURLToPath } from 'node:url'
+import { run, which } from '../../scripts/kafka/process.ts'
 import { checkDeploymentFiles } from './deployment-files.ts'
-import { run, which } from './process.ts'
 import type { Suite } from './suite.ts'
 
 const CLONE = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '')

@@ -2,7 +2,7 @@
 // docs/OPERATING.md, and the hosted workflow.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { run, which } from './process.ts'
+import { run, which } from '../../scripts/kafka/process.ts'
 import type { Checks } from './suite.ts'
 
 /** `clone` is the root of the repository, and `scratch` an empty folder. */

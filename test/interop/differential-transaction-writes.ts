@@ -1,4 +1,5 @@
 // Compares moldau with Apache Kafka: records, offsets and markers of transactions, and what consumers see of them.
+import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { addOffsetsToTxn } from '../../protocol/messages/add-offsets-to-txn.ts'
 import { describeProducers } from '../../protocol/messages/describe-producers.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -14,7 +15,6 @@ import { coordinated, enter, leave } from './differential-groups.ts'
 import type { Scenario, Stage } from './differential-stage.ts'
 import { RECORD_TIME, startedProducer, type WireProducer } from './wire-producer.ts'
 
-const READ_COMMITTED = 1
 /** A marker's timestamp is years later than the records' timestamps, so the marker would normally roll the segment.
  *  This setting prevents the roll, because Kafka reads only one segment for a fetch. */
 const ONE_SEGMENT = { 'segment.ms': String(Number.MAX_SAFE_INTEGER) }

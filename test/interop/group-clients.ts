@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { kafkaJars, launchJava } from '../../scripts/kafka/java-program.ts'
+import { end, onLines } from '../../scripts/kafka/process.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { createTopics } from './cluster-requests.ts'
-import { kafkaJars, launchJava } from './java-program.ts'
 import { callOf, noTools } from './java-tools.ts'
-import { end, onLines } from './process.ts'
 import { type Checks, type Target, until } from './suite.ts'
-import type { Tools } from './tools.ts'
 import { patientKafka } from './transaction-clients.ts'
 
 export const PARTITIONS = 6

@@ -3,8 +3,8 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { resolve } from 'node:path'
+import { end, launch, onLines, run, which } from '../../scripts/kafka/process.ts'
 import { kafkaOf } from './kafkajs-client.ts'
-import { end, launch, onLines, run, which } from './process.ts'
 import type { Target } from './suite.ts'
 
 export interface Group {

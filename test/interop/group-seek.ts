@@ -3,9 +3,9 @@
 // produced all the time. Only the members of the idle group have read everything when the next seek comes.
 import assert from 'node:assert/strict'
 import { partitionFor } from '../../broker/coordination/placement.ts'
-import { decodeRecord, type GroupRecord } from '../../broker/groups/records.ts'
-import { endsOf } from '../../clients/operations/group-positions.ts'
-import { applySeek, planSeek } from '../../clients/operations/group-seek.ts'
+import { decodeRecord, type GroupRecord } from '../../broker/groups/state/records.ts'
+import { endsOf } from '../../clients/admin/group-positions.ts'
+import { applySeek, planSeek } from '../../clients/admin/group-seek.ts'
 import { parseAddresses } from '../../clients/remote/addresses.ts'
 import { groupInfo } from '../../clients/remote/groups.ts'
 import { readSpans } from '../../clients/remote/reader.ts'

@@ -6,12 +6,12 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setCrc } from '../../protocol/records/batch.ts'
-import { positionsIn } from '../../storage/log/scan.ts'
+import { end } from '../../scripts/kafka/process.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
+import { positionsIn } from '../../storage/log/segments/scan.ts'
 import { callOf, javaSettings, lines, noTools, produce } from './java-tools.ts'
-import { end } from './process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 import { until } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 const PARTITIONS = 6
 const RECORDS = 2_000

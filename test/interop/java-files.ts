@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { callOf, javaSettings, noTools, produce } from './java-tools.ts'
 import type { Checks, Suite, Target } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 export const javaFiles: Suite = {
   name: 'java-files',

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { end } from '../../scripts/kafka/process.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { checkSharing } from './java-members.ts'
 import { callOf, javaSettings, lines, noTools, produce } from './java-tools.ts'
-import { end } from './process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 import { until } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 export const javaGroups: Suite = {
   name: 'java-groups',

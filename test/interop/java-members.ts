@@ -3,11 +3,11 @@
 // than Kafka's protocol requires.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
+import { end } from '../../scripts/kafka/process.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { callOf, lines } from './java-tools.ts'
-import { end } from './process.ts'
 import type { Checks, Target } from './suite.ts'
 import { until } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 interface Event {
   name: string

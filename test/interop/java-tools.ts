@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { ToolName, Tools } from '../../scripts/kafka/tools.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 import { until } from './suite.ts'
-import type { ToolName, Tools } from './tools.ts'
 
 export const javaSettings = { 'group.initial.rebalance.delay.ms': '0', 'num.partitions': '1' }
 export const noTools = 'the Java tools are not on this machine (MOLDAU_KAFKA_TOOLS names the program that starts them)'

@@ -1,12 +1,12 @@
 // Runs kafka-transactions on committed, aborted, open and hanging transactions, and kafka-dump-log on their files.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { coordinated } from './differential-groups.ts'
 import { Stage } from './differential-stage.ts'
 import { dump, filesOf } from './java-files.ts'
 import { callOf, lines, noTools } from './java-tools.ts'
 import type { Checks, Suite, Target } from './suite.ts'
-import type { Tools } from './tools.ts'
 import { TIMEOUT_MS, WireProducer } from './wire-producer.ts'
 
 type Producers = Record<'committed' | 'aborted' | 'open' | 'hanging' | 'terminated', WireProducer>

@@ -1,7 +1,7 @@
 // Uses kcat, the command-line client based on librdkafka. It produces with keys and headers, consumes from every kind
 // of offset, shares partitions in a group, and lists the metadata.
 import assert from 'node:assert/strict'
-import { run, which } from './process.ts'
+import { run, which } from '../../scripts/kafka/process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 import { until } from './suite.ts'
 

@@ -2,10 +2,10 @@
 // not used, because it skips tests and reports them as passed.
 import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
-import { STANDARD_AUTHORIZER } from '../../broker/config/security.ts'
+import { STANDARD_AUTHORIZER } from '../../broker/config/settings/security.ts'
+import { kafkaJars } from '../../scripts/kafka/java-program.ts'
+import { type Outcome, run } from '../../scripts/kafka/process.ts'
 import { librdkafkaTests } from './cache.ts'
-import { kafkaJars } from './java-program.ts'
-import { type Outcome, run } from './process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 
 interface Entry {

@@ -4,9 +4,9 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { freePorts } from '../../clients/free-ports.ts'
+import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { end, launch, run } from '../../scripts/kafka/process.ts'
 import { kafkaOf } from './kafkajs-client.ts'
-import { end, launch, run } from './process.ts'
 import { until } from './suite.ts'
 
 const MOLDAU = resolve(import.meta.dirname, '../../bin/moldau.cjs')

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
+import { run } from '../../scripts/kafka/process.ts'
 import { nodeRdkafkaFolder } from './cache.ts'
-import { run } from './process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 
 export const nodeRdkafka: Suite = {

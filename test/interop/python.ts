@@ -2,7 +2,7 @@
 // versions of the protocol, and confluent-kafka 1.7 contains librdkafka 2.0. The Python programs are beside this file.
 // For every check, they print `pass NAME` or `fail NAME: why`.
 import { resolve } from 'node:path'
-import { run, which } from './process.ts'
+import { run, which } from '../../scripts/kafka/process.ts'
 import type { Checks, Suite, Target } from './suite.ts'
 
 export const python: Suite = {

@@ -6,10 +6,10 @@ import { Kafka, logLevel } from 'kafkajs'
 import { parseAddresses } from '../../clients/remote/addresses.ts'
 import { Remote } from '../../clients/remote/remote.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { run, which } from '../../scripts/kafka/process.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { callOf, javaSettings, lines, noTools, produce } from './java-tools.ts'
-import { run, which } from './process.ts'
 import { type Checks, type Suite, type Target, until } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 export const replicas: Suite = {
   name: 'replicas',

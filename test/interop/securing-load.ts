@@ -2,7 +2,7 @@
 // records events in the same way as the soak test's clients, but can also log in, which those clients cannot.
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Consumer, type Kafka, Partitioners, type Producer } from 'kafkajs'
-import { GROUP, idOf, type Notes, TOPIC } from '../../scripts/soak-real-load.ts'
+import { GROUP, idOf, type Notes, TOPIC } from '../../scripts/soak/load.ts'
 
 const PAUSE_MS = 50
 

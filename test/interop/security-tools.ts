@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { run } from './process.ts'
+import { run } from '../../scripts/kafka/process.ts'
+import type { ToolName } from '../../scripts/kafka/tools.ts'
 import { ADMIN, ALICE, java, type Login, toolArguments, VALUE } from './security-clients.ts'
 import type { Cluster } from './security-cluster.ts'
 import { until } from './suite.ts'
-import type { ToolName } from './tools.ts'
 
 const OF_ALICE = '--entity-type users --entity-name alice'
 

@@ -1,6 +1,6 @@
 // Compares what the members of a group read and commit with the target offset of a seek. Performs no I/O; the caller
 // passes in the current time.
-import { type GroupRecord, isSeekGeneration } from '../../broker/groups/records.ts'
+import { type GroupRecord, isSeekGeneration } from '../../broker/groups/state/records.ts'
 import type { ReadRange } from './group-members.ts'
 
 /** Tracks what the members of one group read. Each member has one partition. */

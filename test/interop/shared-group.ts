@@ -7,9 +7,9 @@ import { parseAddresses } from '../../clients/remote/addresses.ts'
 import { committedOffsets, groupInfo } from '../../clients/remote/groups.ts'
 import { Remote } from '../../clients/remote/remote.ts'
 import { RecordWriter } from '../../clients/remote/writer.ts'
+import { end, launch, onLines } from '../../scripts/kafka/process.ts'
 import { type Group, groupIdOf, missing, type Stop, startMembers } from './group-members.ts'
 import { createTopic, kafkaOf } from './kafkajs-client.ts'
-import { end, launch, onLines } from './process.ts'
 import { type Checks, type Target, until } from './suite.ts'
 
 /** Each client with its default strategies. */

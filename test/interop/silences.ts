@@ -1,7 +1,7 @@
 // Measures the longest time in which a partition acknowledged no record, as its producers see it. Pauses of this
 // process itself are subtracted, because the brokers did not cause them.
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import type { Notes } from '../../scripts/soak-real-load.ts'
+import type { Notes } from '../../scripts/soak/load.ts'
 
 const NANOSECONDS_PER_MS = 1e6
 

@@ -1,10 +1,10 @@
 // Checks of the streams group (KIP-1071) in the suite `streams`. The group is called `target.tag`, and has two members.
 import assert from 'node:assert/strict'
 import { streamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 import { sendToEach } from './cluster-requests.ts'
 import { callOf } from './java-tools.ts'
 import { type Target, until } from './suite.ts'
-import type { Tools } from './tools.ts'
 
 const LIMIT_MS = 120_000
 

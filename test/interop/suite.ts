@@ -1,6 +1,6 @@
 // The interface of a suite, and the report of its checks. Each check has a time limit of its own. If a tool is missing,
 // the check counts as skipped. After a failed check, the next one still runs.
-import type { Tools } from './tools.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 
 /** One process of the broker or cluster that is tested. */
 export interface Node {

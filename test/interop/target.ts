@@ -5,9 +5,9 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { CONTROLLER_STEP, reserveRange } from '../../clients/dev/layout.ts'
-import { freePorts } from '../../clients/free-ports.ts'
-import { end, launch, run } from './process.ts'
+import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { CONTROLLER_STEP, reserveRange } from '../../clients/launch/processes/layout.ts'
+import { end, launch, run } from '../../scripts/kafka/process.ts'
 import { type Node, until } from './suite.ts'
 
 export interface RunningBroker {

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import { type EachMessageHandler, Kafka, logLevel, type Producer, type Transaction } from 'kafkajs'
-import { kafkaJars, launchJava } from './java-program.ts'
-import { end, run } from './process.ts'
-import type { Tools } from './tools.ts'
+import { kafkaJars, launchJava } from '../../scripts/kafka/java-program.ts'
+import { end, run } from '../../scripts/kafka/process.ts'
+import type { Tools } from '../../scripts/kafka/tools.ts'
 
 export interface TransactionalProducer {
   begin(): Promise<unknown>

@@ -5,10 +5,10 @@ import { describeTransactions } from '../../protocol/messages/describe-transacti
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { TRANSACTION_VERSION } from '../../replication/controller/features.ts'
+import { which } from '../../scripts/kafka/process.ts'
 import { checkAbortedReads } from './aborted-reads.ts'
 import { createTopics, sendToEach, setLevel } from './cluster-requests.ts'
 import { noTools } from './java-tools.ts'
-import { which } from './process.ts'
 import { type Checks, type Suite, until } from './suite.ts'
 import {
   type CommittedReader,

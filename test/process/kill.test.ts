@@ -1,5 +1,5 @@
 // A broker that is killed while clients produce loses no acknowledged record and stores none twice. This test kills the
-// broker a few times; scripts/kill.ts does it as often as you like.
+// broker a few times; test/process/many-kills.ts does it as often as you like.
 import { test } from 'tap'
 import { killRounds } from './kill-rounds.ts'
 

@@ -12,7 +12,7 @@ import {
   lead,
   step as stepLeader
 } from '../../replication/leader.ts'
-import { LeaderEpochs } from '../../storage/log/epochs.ts'
+import { LeaderEpochs } from '../../storage/log/segments/epochs.ts'
 
 interface Item {
   readonly epoch: number
@@ -164,7 +164,7 @@ export class Cluster {
     return { logStartOffset: 0, logEndOffset: items.length, syncedEndOffset: synced, lastEpoch }
   }
 
-  /** Handles a fetch as broker/handlers/fetch.ts does. */
+  /** Handles a fetch as broker/handlers/records/fetch.ts does. */
   fetch({ by, ask, brokerEpoch, takesRecords }: Request): void {
     const from = this.nodes.find(each => each.leader && each.leader.leaderEpoch === ask.leaderEpoch)
     const node = this.node(by)

@@ -1,8 +1,8 @@
 // Tests the calculations and the output of the benchmark with three brokers: the longest times without a response in
 // all rounds, and brokers that were fenced although no fault had affected them.
 import { test } from 'tap'
-import { gapsOver, markdownOf, tableOf } from '../../scripts/bench-cluster-report.ts'
-import { FencingCount } from '../../scripts/bench-cluster-subject.ts'
+import { gapsOver, markdownOf, tableOf } from '../../scripts/bench/cluster/report.ts'
+import { FencingCount } from '../../scripts/bench/cluster/subject.ts'
 
 test('the cluster benchmark reports a broker that is fenced although no fault was injected into it', t => {
   const count = new FencingCount()

@@ -1,7 +1,7 @@
 // The soak test copies records from topic to topic in transactions (the exactly-once chain). These tests give its
 // checker each kind of error that it has to find.
 import { test } from 'tap'
-import { checkChain, type Output } from '../../scripts/soak-chain-check.ts'
+import { checkChain, type Output } from '../../scripts/soak/chain-check.ts'
 
 const SOUND: Output = { topic: 'out', partition: 2, inputs: 4, values: [0, 1, 2, 3], position: 9, highWatermark: 9 }
 

@@ -1,14 +1,14 @@
-// Tests the summary of the soak runs (scripts/soak-sum.ts). A run counts only if it is new and complete, had the same
+// Tests the summary of the soak runs (scripts/soak/sum.ts). A run counts only if it is new and complete, had the same
 // options, and was under load. The report says what is missing. Invalid options are refused with a one-line error.
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { GENERAL_KINDS } from '../../clients/simulate/faults.ts'
-import { noStatistics, type Statistics } from '../../clients/simulate/statistics.ts'
-import { countFrom } from '../../scripts/soak-options.ts'
-import { proofLine, type SavedRun, soakReport, sumOf } from '../../scripts/soak-sum.ts'
+import { GENERAL_KINDS } from '../../clients/simulate/world/fault-kinds.ts'
+import { noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
+import { countFrom } from '../../scripts/soak/options.ts'
+import { proofLine, type SavedRun, soakReport, sumOf } from '../../scripts/soak/sum.ts'
 
 const HOUR_MS = 3_600_000
 const SETTINGS = { hours: 0.25, kinds: ['kill'] }
@@ -160,7 +160,7 @@ console.log(JSON.stringify(told))
 
 test("the soak test's disk quota acts like a full disk: one short write, then errors until space is free", t => {
   const folder = t.testdir()
-  const hook = new URL('../../scripts/quota-hook.js', import.meta.url).href
+  const hook = new URL('../../scripts/soak/full-disk-hook.js', import.meta.url).href
   const flag = join(folder, 'full')
   const args = ['--import', hook, '--input-type=module', '-e', QUOTA, join(folder, 'log'), flag]
   const options = { encoding: 'utf8', env: { ...process.env, QUOTA_FLAG: flag } } as const

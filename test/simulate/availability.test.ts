@@ -2,10 +2,10 @@
 // tests. The checks must report some of them as violations, and accept the others.
 import { test } from 'tap'
 import { Availability, type Moment, type PartitionState } from '../../clients/simulate/checkers/availability.ts'
-import { type Fault, type FaultKind, OF_ONE_NODE } from '../../clients/simulate/faults.ts'
-import { History } from '../../clients/simulate/history.ts'
+import { History } from '../../clients/simulate/checkers/history.ts'
 import { replicasFor } from '../../clients/simulate/models/replica-adder.ts'
-import type { Struck } from '../../clients/simulate/statistics.ts'
+import { type Fault, type FaultKind, OF_ONE_NODE } from '../../clients/simulate/world/fault-kinds.ts'
+import type { Struck } from '../../clients/simulate/world/statistics.ts'
 
 const EVENTS: PartitionState = { name: 'events-0', replicas: [1, 2, 3], addingReplicas: [], removingReplicas: [] }
 const STEP_MS = 500

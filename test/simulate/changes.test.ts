@@ -2,9 +2,9 @@
 // planted-changes.ts. The faults are fixed instead of random, so that short runs are enough.
 import './short-runs.ts'
 import { test } from 'tap'
-import type { Fault, FaultKind } from '../../clients/simulate/faults.ts'
-import { FEATURES } from '../../clients/simulate/layout.ts'
 import { simulate } from '../../clients/simulate/run.ts'
+import type { Fault, FaultKind } from '../../clients/simulate/world/fault-kinds.ts'
+import { FEATURES } from '../../clients/simulate/world/layout.ts'
 import type { Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { plant, search, verdictOf } from './plants.ts'

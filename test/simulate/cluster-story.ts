@@ -2,9 +2,9 @@
 // time is killed, crashes, loses power, is stopped, paused or disconnected. After the last fault, every acknowledged
 // record is read.
 import { type Connection, connect } from '../../clients/connection.ts'
-import { BROKER_PORT } from '../../clients/simulate/layout.ts'
-import type { SimNode } from '../../clients/simulate/node.ts'
-import { type SimClient, World } from '../../clients/simulate/world.ts'
+import { BROKER_PORT } from '../../clients/simulate/world/layout.ts'
+import type { SimNode } from '../../clients/simulate/world/node.ts'
+import { type SimClient, World } from '../../clients/simulate/world/world.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'

@@ -3,7 +3,7 @@
 // interrupted for less than a second.
 import './short-runs.ts'
 import { test } from 'tap'
-import { World } from '../../clients/simulate/world.ts'
+import { World } from '../../clients/simulate/world/world.ts'
 import { tellOfCluster } from './cluster-story.ts'
 import { tellOfStop } from './gap-story.ts'
 

@@ -1,10 +1,10 @@
 // Scenes with whole brokers whose disks are full, or have lost files. Each returns what its client saw.
 // disk-stories.test.ts plays them with the program as it is, and with the bug that each is meant to find.
 import assert from 'node:assert/strict'
-import { DATA_DIRECTORY, layoutOf } from '../../clients/simulate/layout.ts'
-import { type Courier, sleep } from '../../clients/simulate/models/courier.ts'
 import { createOwnTopic, deliver } from '../../clients/simulate/models/delivery.ts'
-import type { SimNode } from '../../clients/simulate/node.ts'
+import { type Courier, sleep } from '../../clients/simulate/world/courier.ts'
+import { DATA_DIRECTORY, layoutOf } from '../../clients/simulate/world/layout.ts'
+import type { SimNode } from '../../clients/simulate/world/node.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { RESERVE_FILE } from '../../storage/files/reserve-file.ts'

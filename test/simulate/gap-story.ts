@@ -2,9 +2,9 @@
 // one record after another with acks=all. A client asks every node for Metadata every 10 ms, and the producers continue
 // at a new leader at once.
 import { type Connection, connect } from '../../clients/connection.ts'
-import { BROKER_PORT } from '../../clients/simulate/layout.ts'
-import type { SimNode } from '../../clients/simulate/node.ts'
-import { type SimClient, World } from '../../clients/simulate/world.ts'
+import { BROKER_PORT } from '../../clients/simulate/world/layout.ts'
+import type { SimNode } from '../../clients/simulate/world/node.ts'
+import { type SimClient, World } from '../../clients/simulate/world/world.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { produce } from '../../protocol/messages/produce.ts'

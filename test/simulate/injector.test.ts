@@ -1,10 +1,10 @@
 // Tests which faults the injector counts, using a fake cluster. A fault without effect does not count. When a fault
 // ends, other faults continue. A broker may exit by itself only if its disk has a fault.
 import { test } from 'tap'
-import type { Arena } from '../../clients/simulate/arena.ts'
-import type { Fault, FaultKind } from '../../clients/simulate/faults.ts'
-import { Injector } from '../../clients/simulate/injector.ts'
-import { World } from '../../clients/simulate/world.ts'
+import type { Arena } from '../../clients/simulate/faults/arena.ts'
+import { Injector } from '../../clients/simulate/faults/injector.ts'
+import type { Fault, FaultKind } from '../../clients/simulate/world/fault-kinds.ts'
+import { World } from '../../clients/simulate/world/world.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
 interface Story {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { createLogger } from '../../broker/runtime/logger.ts'
-import { wrongIn } from '../../clients/simulate/checkers/log-lines.ts'
+import { wrongIn } from '../../clients/simulate/world/log-lines.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
 test('the simulator reports log lines that indicate a bug', t => {

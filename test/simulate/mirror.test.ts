@@ -2,9 +2,9 @@
 // truncations, new segments, restarts and replaced disks.
 import { test } from 'tap'
 import { checkComplete } from '../../clients/simulate/checkers/leaders.ts'
-import { Ledger } from '../../clients/simulate/ledger.ts'
-import { type LogView, Mirror } from '../../clients/simulate/mirror.ts'
-import { type Row, Rows, rowAt } from '../../clients/simulate/rows.ts'
+import { Ledger } from '../../clients/simulate/checkers/ledger.ts'
+import { type LogView, Mirror } from '../../clients/simulate/checkers/mirror.ts'
+import { type Row, Rows, rowAt } from '../../clients/simulate/checkers/rows.ts'
 import { batch } from './batches.ts'
 
 test("the checker's mirror of a log follows truncations and segment rolls", t => {

@@ -83,7 +83,7 @@ const BUGS: readonly Plant[] = [
     expected: ['queue-delivers', 'queue-finished', 'queue-attempts'],
     kinds: CRASHES,
     changes: one(
-      'broker/share-state/shard.js',
+      'broker/shares/state/shard.js',
       'Math.min(this.#states.oldestNeededOffset, log.highWatermark)',
       'log.highWatermark'
     )

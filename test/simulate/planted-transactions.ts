@@ -27,18 +27,18 @@ const BUGS: readonly Plant[] = [
   {
     name: 'transactions: the last stable offset passes an open transaction',
     expected: ['stable-offset'],
-    changes: one('storage/log/open-transactions.js', 'this.#open.values().next().value', '[...this.#open].at(-1)')
+    changes: one('storage/log/producers/producers.js', 'this.#open.values().next().value', '[...this.#open].at(-1)')
   },
   {
     name: 'transactions: a leader skips the verification',
     expected: ['fencing', 'transactions-end'],
-    changes: one('broker/transaction-writes/verification.js', '!this.#o.isEnabled()', 'true')
+    changes: one('broker/transactions/writes/verification.js', '!this.#o.isEnabled()', 'true')
   },
   {
     name: 'transactions: an offset is visible before its commit',
     expected: ['group-offsets', 'exactly-once'],
     changes: one(
-      'broker/groups/state.js',
+      'broker/groups/state/state.js',
       'this.pending.add(change.producerId, change.record, onChange);',
       'this.pending.add(change.producerId, change.record, onChange); return [change.record];'
     )
@@ -60,7 +60,7 @@ const BUGS: readonly Plant[] = [
     name: 'transactions: recovery leaves an aborted transaction out of the index',
     expected: ['isolation'],
     kinds: ['kill', 'power-loss-all'],
-    changes: one('storage/log/recovered-producers.js', 'segment.noteAborted(aborted);', ';')
+    changes: one('storage/log/state/recovered-producers.js', 'segment.noteAborted(aborted);', ';')
   }
 ]
 

@@ -1,10 +1,11 @@
 // Bugs that are put into the compiled program to test the simulator. Each bug names a file, a text in that file, and a
 // replacement for the text. Some are bugs that a real system had. The others leave out a step that prevents the loss of
 // data.
-import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
-import type { FaultKind } from '../../clients/simulate/faults.ts'
-import type { LayoutOptions } from '../../clients/simulate/layout.ts'
-import type { ClientKind } from '../../clients/simulate/run-settings.ts'
+
+import type { ClientKind } from '../../clients/simulate/workloads/run-settings.ts'
+import type { FaultKind } from '../../clients/simulate/world/fault-kinds.ts'
+import type { LayoutOptions } from '../../clients/simulate/world/layout.ts'
+import type { Invariant } from '../../clients/simulate/world/violation.ts'
 
 export interface Plant {
   readonly name: string
@@ -66,7 +67,7 @@ export const PLANTS: readonly Plant[] = [
     // The metadata log has the same writer, and commits before any topic does.
     expected: ['voter-majority', 'enough-copies'],
     changes: one(
-      'storage/log/writer.js',
+      'storage/log/write/writer.js',
       'if (this.#wantedEnd < this.#writtenEnd)\n            this.#publish',
       'this.#publish'
     )
@@ -132,7 +133,7 @@ export const PLANTS: readonly Plant[] = [
     expected: ['kept-prefix', 'one-batch', 'one-image'],
     changes: [
       {
-        file: 'storage/log/writer.js',
+        file: 'storage/log/write/writer.js',
         find: 'this.#failure ??= failure;\n        this.#drop();\n        this.#flushTimer?.cancel();\n        this.#settle();\n        if (isNews)',
         replace: 'this.#drop();\n        this.#settle();\n        if (isNews)'
       },
@@ -147,7 +148,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'ignore a failed sync',
     expected: ['complete-leader', 'enough-copies', 'contiguous-log'],
-    changes: one('storage/log/sync-round.js', 'this.#o.onFailed(error);', ''),
+    changes: one('storage/log/write/sync-round.js', 'this.#o.onFailed(error);', ''),
     kinds: ['failed-sync', 'power-loss', 'power-loss-all', 'torn-write', 'kill']
   },
   {
@@ -163,7 +164,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'acknowledge a repeated batch before it is committed',
     expected: ['acked-is-committed'],
     changes: one(
-      'broker/handlers/produce.js',
+      'broker/handlers/records/produce.js',
       'if (acks === 0)\n        return response;\n    const awaited',
       "if (acks === 0 || result.kind === 'duplicate')\n        return response;\n    const awaited"
     )
@@ -186,7 +187,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'keep a group offset that was reverted',
     expected: ['group-offsets'],
-    changes: one('broker/groups/state.js', 'rollback(upto) {', 'rollback(upto) {\n        return;'),
+    changes: one('broker/groups/state/state.js', 'rollback(upto) {', 'rollback(upto) {\n        return;'),
     kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
   },
   {
@@ -213,7 +214,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'acknowledge a batch after the write',
     expected: ['acked-is-committed'],
     changes: one(
-      'broker/handlers/produce.js',
+      'broker/handlers/records/produce.js',
       'partition.whenCommitted(result.lastOffset + 1, awaited)',
       'partition.whenWritten(result.lastOffset + 1, awaited)'
     )
@@ -264,7 +265,7 @@ export const PLANTS: readonly Plant[] = [
     changes: [
       { file: 'storage/log/append.js', find: 'findOlderBatches(log, lacking);', replace: '' },
       {
-        file: 'storage/log/producer-snapshots.js',
+        file: 'storage/log/producers/producer-snapshots.js',
         find: 'readOlderBatches(producers, older, snapshot);',
         replace: ';'
       }
@@ -274,7 +275,7 @@ export const PLANTS: readonly Plant[] = [
     name: "trust the largest timestamp in a client's batch header",
     expected: ['timestamps'],
     changes: one(
-      'storage/log/validate.js',
+      'storage/log/write/validate.js',
       "const timestamp = type === 'LogAppendTime' ? nowMs : largest",
       "const timestamp = type === 'LogAppendTime' ? nowMs : maxTimestamp(batch, 0)"
     )
@@ -283,7 +284,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'return batches without records to a consumer of a compacted topic',
     expected: ['compaction'],
     changes: one(
-      'storage/log/consumer-read.js',
+      'storage/log/state/consumer-read.js',
       'const checked = (result) => result.records[0] === undefined ||',
       'const checked = (result) => true ||'
     )

@@ -3,7 +3,7 @@
 // this for all bugs in planted.ts.
 import './short-runs.ts'
 import { test } from 'tap'
-import type { Fault } from '../../clients/simulate/faults.ts'
+import type { Fault } from '../../clients/simulate/world/fault-kinds.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, controlsOf, placeOf, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 

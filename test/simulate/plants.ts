@@ -8,8 +8,8 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
-import type { Fault } from '../../clients/simulate/faults.ts'
+import type { Fault } from '../../clients/simulate/world/fault-kinds.ts'
+import type { Invariant } from '../../clients/simulate/world/violation.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
@@ -85,8 +85,8 @@ export async function search(plant: Plant, tree: string, o: SearchOptions): Prom
   const load = (file: string): Promise<unknown> => import(pathToFileURL(path.join(tree, file)).href)
   const { simulate } = (await load('clients/simulate/run.js')) as typeof import('../../clients/simulate/run.ts')
   const { FAULT_KINDS } = (await load(
-    'clients/simulate/faults.js'
-  )) as typeof import('../../clients/simulate/faults.ts')
+    'clients/simulate/world/fault-kinds.js'
+  )) as typeof import('../../clients/simulate/world/fault-kinds.ts')
   const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
   const others: Caught[] = []
   for (let seed = o.firstSeed; seed < o.firstSeed + o.seeds && others.length < MOST_OTHERS; seed++) {

@@ -3,7 +3,7 @@
 // program, it prints the hash of the trace.
 import { pathToFileURL } from 'node:url'
 import { connect } from '../../clients/connection.ts'
-import { type SimClient, World } from '../../clients/simulate/world.ts'
+import { type SimClient, World } from '../../clients/simulate/world/world.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'

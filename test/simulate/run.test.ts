@@ -3,15 +3,21 @@
 // (shrink.ts), and the statistics. The checkers are tested in checkers.test.ts.
 import './short-runs.ts'
 import { type Test, test } from 'tap'
-import { Violation } from '../../clients/simulate/checkers/violation.ts'
 import { optionsFrom, simulateSeeds } from '../../clients/simulate/command.ts'
-import { Dice } from '../../clients/simulate/dice.ts'
 import { commandFor, explain } from '../../clients/simulate/explanation.ts'
-import { drawFaults, FAULT_KINDS, type Fault, parseKinds, shownFault } from '../../clients/simulate/faults.ts'
+import { shrink } from '../../clients/simulate/faults/shrink.ts'
 import { simulate } from '../../clients/simulate/run.ts'
-import type { ClientKind } from '../../clients/simulate/run-settings.ts'
-import { shrink } from '../../clients/simulate/shrink.ts'
-import { addUp, countFaults, inFull, noStatistics, type Statistics } from '../../clients/simulate/statistics.ts'
+import type { ClientKind } from '../../clients/simulate/workloads/run-settings.ts'
+import {
+  drawFaults,
+  FAULT_KINDS,
+  type Fault,
+  parseKinds,
+  shownFault
+} from '../../clients/simulate/world/fault-kinds.ts'
+import { Dice } from '../../clients/simulate/world/random.ts'
+import { addUp, countFaults, inFull, noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
+import { Violation } from '../../clients/simulate/world/violation.ts'
 
 const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000

@@ -3,13 +3,13 @@
 import { type Test, test } from 'tap'
 import { connect } from '../../clients/connection.ts'
 import { ANSWER_MS, checkAnswered, checkMemory } from '../../clients/simulate/checkers/slow-clients.ts'
-import { BROKER_PORT } from '../../clients/simulate/layout.ts'
 import { type Manner, SlowClient } from '../../clients/simulate/models/slow-client.ts'
-import { World } from '../../clients/simulate/world.ts'
+import { BROKER_PORT } from '../../clients/simulate/world/layout.ts'
+import { World } from '../../clients/simulate/world/world.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { produce } from '../../protocol/messages/produce.ts'
-import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, produceOf, SCAN_BYTES, write } from '../broker/memory/crowds.ts'
+import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, produceOf, SCAN_BYTES, write } from '../broker/net/memory/crowds.ts'
 
 async function clusterOf(t: Test, brokerIds = [1, 2, 3]) {
   const world = new World({ seed: t.name, brokers: 3, settings: LITTLE_MEMORY })

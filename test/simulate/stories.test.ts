@@ -32,13 +32,16 @@ test('a topic is refused exactly if the file system of a broker cannot store it'
 test('on Windows a topic is deleted while its files are open', async t => {
   t.equal(await stories.deletionUnderLoad('windows'), 0)
   t.equal(await stories.deletionUnderLoad('macos'), 0)
-  const planted = await withBug(t, one('clients/simulate/disk.js', 'new WindowsFiles(files, process.clock)', 'files'))
+  const planted = await withBug(
+    t,
+    one('clients/simulate/world/disk.js', 'new WindowsFiles(files, process.clock)', 'files')
+  )
   t.equal(await planted.deletionUnderLoad('windows').catch(() => 'the broker has failed'), 'the broker has failed')
 })
 
 test('a replaced transaction coordinator does not approve a late write', async t => {
   t.strictSame(await stories.lateWrite(), { error: 'NOT_ENOUGH_REPLICAS', isStable: true })
-  const planted = await withBug(t, one('broker/transaction-writes/verification.js', 'if (markedBy >', 'if (false &&'))
+  const planted = await withBug(t, one('broker/transactions/writes/verification.js', 'if (markedBy >', 'if (false &&'))
   t.strictSame(await planted.lateWrite(), { error: 'NONE', isStable: false })
 })
 

@@ -1,12 +1,14 @@
 // Scenes with whole brokers in simulated time. Each returns what its client saw. stories.test.ts plays them with the
 // program as it is, and with the bug that each is meant to find.
+
 import assert from 'node:assert/strict'
-import { BROKER_PORT, layoutOf } from '../../clients/simulate/layout.ts'
-import { Courier, sleep } from '../../clients/simulate/models/courier.ts'
 import { askUntil, deliver } from '../../clients/simulate/models/delivery.ts'
 import { TransactionalProducer } from '../../clients/simulate/models/transactional-producer.ts'
-import type { SimNode } from '../../clients/simulate/node.ts'
-import { World, type WorldOptions } from '../../clients/simulate/world.ts'
+import { Courier, sleep } from '../../clients/simulate/world/courier.ts'
+import { BROKER_PORT, layoutOf } from '../../clients/simulate/world/layout.ts'
+import type { SimNode } from '../../clients/simulate/world/node.ts'
+import { World, type WorldOptions } from '../../clients/simulate/world/world.ts'
+import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -15,7 +17,6 @@ import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alt
 import { produce } from '../../protocol/messages/produce.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
-import { ResourceType } from '../../replication/metadata/delta.ts'
 import type { System } from '../../storage/files/files-memory.ts'
 
 export const LIMIT_MS = 120_000

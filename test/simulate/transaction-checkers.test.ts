@@ -1,9 +1,9 @@
 // Gives the checkers of transactions a correct history, and then each violation that they have to find.
 import { test } from 'tap'
+import type { Row } from '../../clients/simulate/checkers/rows.ts'
 import { StableOffset } from '../../clients/simulate/checkers/stable-offset.ts'
 import { type Attempt, checkEffects, Transactions } from '../../clients/simulate/checkers/transactions.ts'
-import type { Invariant } from '../../clients/simulate/checkers/violation.ts'
-import type { Row } from '../../clients/simulate/rows.ts'
+import type { Invariant } from '../../clients/simulate/world/violation.ts'
 
 function row(base: number, more: Partial<Row> = {}): Row {
   const producer = { producerId: 7, producerEpoch: 1, sequence: 0 }

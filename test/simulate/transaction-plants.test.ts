@@ -2,7 +2,7 @@
 // runs find the bugs even after a change of the program has changed the events of each seed.
 import './short-runs.ts'
 import { test } from 'tap'
-import type { Fault } from '../../clients/simulate/faults.ts'
+import type { Fault } from '../../clients/simulate/world/fault-kinds.ts'
 import type { Plant } from './planted.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'

@@ -1,8 +1,8 @@
 // The watch follows a quorum of five voters. The test sets the state that each node shows after an event.
 import { test } from 'tap'
-import { History } from '../../clients/simulate/history.ts'
-import { voterKey } from '../../clients/simulate/voter-keys.ts'
-import { type ReplicaView, Watch, type Watched } from '../../clients/simulate/watch.ts'
+import { History } from '../../clients/simulate/checkers/history.ts'
+import { voterKey } from '../../clients/simulate/checkers/voter-keys.ts'
+import { type ReplicaView, Watch, type Watched } from '../../clients/simulate/checkers/watch.ts'
 import { setBaseOffset } from '../../protocol/records/batch.ts'
 import { votersBatch } from '../../replication/metadata/batches.ts'
 import { voterOf } from '../../replication/quorum/voters.ts'

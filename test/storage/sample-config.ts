@@ -1,5 +1,5 @@
 // Log settings with Kafka's defaults, which tests can change.
-import type { LogConfig } from '../../storage/log/config.ts'
+import type { LogConfig } from '../../storage/log/segments/config.ts'
 
 export function sampleConfig(changes: Partial<LogConfig> = {}): LogConfig {
   return {

@@ -1,8 +1,8 @@
 // Decides which members of consumer and streams groups may commit and fetch offsets (ConsumerGroup.java). Also
 // implements the seek, in which an administrator sets the offsets of a group that has members.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { type CommitRequest, type FetchRequest, isFromOutside } from '../offsets.ts'
-import type { GroupRecord } from '../records.ts'
+import { type CommitRequest, type FetchRequest, isFromOutside } from '../state/offset-requests.ts'
+import type { GroupRecord } from '../state/records.ts'
 import type { Context } from './context.ts'
 import { type AssignedGroup, AWAY_EPOCH, CommittingGroup, MemberState } from './group.ts'
 import { removeMembers } from './members.ts'

@@ -4,9 +4,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { GroupConfig } from '../../config/group-config.ts'
-import type { Persister } from '../../share-state/persister.ts'
+import type { Persister } from '../../shares/state/persister.ts'
 import type { Now } from '../classic/group.ts'
-import type { GroupRecord } from '../records.ts'
+import type { GroupRecord } from '../state/records.ts'
 
 export interface Topic {
   readonly name: string

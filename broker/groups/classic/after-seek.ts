@@ -6,8 +6,8 @@
 // because the members may fetch from any broker. Other consumers of the same partitions also get one early empty
 // response.
 import type { CoordinatorClock } from '../../coordination/ports.ts'
-import { type GroupMetadata, isSeekGeneration } from '../records.ts'
-import type { GroupsState } from '../state.ts'
+import { type GroupMetadata, isSeekGeneration } from '../state/records.ts'
+import type { GroupsState } from '../state/state.ts'
 
 /**
  * The delay between a seek and the end of the fetches. The delay is slightly more than the default heartbeat interval

@@ -4,8 +4,8 @@
 // waiting. `supportCounts` contains the number of members that support each protocol. Every instance id maps to a
 // member. No id in `pendingJoins` belongs to a member.
 
-import type { Cause } from '../history.ts'
-import type { GroupMetadata } from '../records.ts'
+import type { Cause } from '../state/history.ts'
+import type { GroupMetadata } from '../state/records.ts'
 import { subscribedTopicsOf } from './subscription.ts'
 
 /** Kafka's names, as DescribeGroups and ListGroups return them (ClassicGroupState.java). */

@@ -3,9 +3,9 @@
 // stores the records of a step. When the records are committed, the next step of the group runs.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { CoordinatorLogger } from '../../coordination/ports.ts'
-import { Deadlines } from '../deadlines.ts'
-import type { GroupMemory } from '../memory.ts'
-import type { GroupMetadata, GroupRecord } from '../records.ts'
+import { Deadlines } from '../state/deadlines.ts'
+import type { GroupMemory } from '../state/memory.ts'
+import type { GroupMetadata, GroupRecord } from '../state/records.ts'
 import { type ClassicGroup, createGroup, groupFrom, type Now, type Token } from './group.ts'
 import { ClassicMemory, growthOf } from './memory.ts'
 import { step } from './step.ts'

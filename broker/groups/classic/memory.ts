@@ -1,6 +1,6 @@
 // Counts the memory of classic groups on their coordinator: members, pending member ids and history. The stored
 // generation is counted with the other records (../state.ts).
-import { EXCESS, type GroupMemory, textBytes } from '../memory.ts'
+import { EXCESS, type GroupMemory, textBytes } from '../state/memory.ts'
 import type { ClassicGroup, Member, Protocol } from './group.ts'
 import type { Input } from './step-context.ts'
 

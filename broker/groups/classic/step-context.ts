@@ -6,8 +6,8 @@ import type { joinGroup } from '../../../protocol/messages/join-group.ts'
 import type { leaveGroup } from '../../../protocol/messages/leave-group.ts'
 import type { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { noteCause } from '../history.ts'
-import type { GroupMetadata, GroupRecord } from '../records.ts'
+import { noteCause } from '../state/history.ts'
+import type { GroupMetadata, GroupRecord } from '../state/records.ts'
 import {
   type ClassicGroup,
   checkBy,

@@ -5,7 +5,7 @@ import type { TopicPartitions } from '../assigned/group.ts'
 import { sortedNames, withNames } from '../assigned/subscriptions.ts'
 import type { Member as ClassicMember } from '../classic/group.ts'
 import { subscribedTopicsOf } from '../classic/subscription.ts'
-import { orNull } from '../records.ts'
+import { orNull } from '../state/records.ts'
 import type { Member } from './state.ts'
 
 const VERSION_MAX = 3

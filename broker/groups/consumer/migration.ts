@@ -8,7 +8,7 @@ import { MemberState, type TopicPartitions } from '../assigned/group.ts'
 import { entriesOf, ownedOf, stepTowards } from '../assigned/ownership.ts'
 import { renewSession } from '../assigned/sessions.ts'
 import { type ClassicGroup, NO_ASSIGNMENT } from '../classic/group.ts'
-import { orNull } from '../records.ts'
+import { orNull } from '../state/records.ts'
 import { assignmentBytes, readMember, withIds } from './classic-bytes.ts'
 import type { ConsumerState } from './state.ts'
 

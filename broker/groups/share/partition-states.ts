@@ -3,7 +3,7 @@
 // state that may exist, and assigns no partition that lacks a state.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
-import type { StateResult } from '../../share-state/persister.ts'
+import type { StateResult } from '../../shares/state/persister.ts'
 import { type Context, type Job, Refusal, type Topic } from '../assigned/context.ts'
 import type { ListedTopic, ShareGroupState } from './state.ts'
 

@@ -2,9 +2,9 @@
 // old, and when a token names an unknown key. While the provider cannot be reached, the last keys stay in use.
 import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { type FileReader, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import { type FileReader, type Properties, valueIn } from '../properties.ts'
 import { ProviderEndpoint } from './provider.ts'
 
 export interface KeySetParts {

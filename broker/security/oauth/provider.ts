@@ -1,8 +1,14 @@
 // Reads a document of an identity provider, from a `file:`, `http:` or `https:` URL.
 import { fileURLToPath } from 'node:url'
 import { MoldauError } from '../../../protocol/failure.ts'
-import type { BrokerKey } from '../../config/table.ts'
-import { type FileReader, failSetting, type Properties, readNamedFile, valueIn } from '../properties.ts'
+import {
+  type FileReader,
+  failSetting,
+  type Properties,
+  readNamedFile,
+  valueIn
+} from '../../config/security-properties.ts'
+import type { BrokerKey } from '../../config/settings/table.ts'
 
 const TIMEOUT_MS = 5000
 const DOCUMENT_BYTES_MAX = 1024 * 1024

@@ -1,7 +1,8 @@
 // Gets the token with which a broker or a command logs in. The token is fetched from an identity provider with the
 // grant `client_credentials` (RFC 6749, section 4.4), read from a file, or, for tests, created without a signature.
+
+import { type FileReader, failSetting, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { type FileReader, failSetting, type Properties, valueIn } from '../properties.ts'
 import { type LoginModule, optionsAfter } from '../sasl/jaas.ts'
 import { ProviderEndpoint } from './provider.ts'
 

@@ -1,8 +1,8 @@
 // Checks the JSON Web Tokens of OAUTHBEARER logins (KIP-768): signature, times, issuer and audience.
 import type { JWTPayload } from 'jose'
 import { isFailure } from '../../../protocol/failure.ts'
+import { checkBuiltIn, failSetting, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { checkBuiltIn, failSetting, type Properties, valueIn } from '../properties.ts'
 import type { LoginModule } from '../sasl/jaas.ts'
 import { LoginFailure } from '../sasl/mechanism.ts'
 import type { ValidateToken } from '../sasl/oauthbearer.ts'

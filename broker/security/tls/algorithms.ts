@@ -1,6 +1,7 @@
 // Translates Java's names of TLS versions and cipher suites into the options of OpenSSL.
+
+import { failSetting, type Properties, valueIn } from '../../config/security-properties.ts'
 import { nodeTls, type SecureContextOptions } from '../../net/tls.ts'
-import { failSetting, type Properties, valueIn } from '../properties.ts'
 
 type Version = 'TLSv1.2' | 'TLSv1.3'
 

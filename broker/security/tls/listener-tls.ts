@@ -2,13 +2,13 @@
 // the certificates of their handshake.
 import type { X509Certificate } from 'node:crypto'
 import type { BrokerConfig, Listener } from '../../config/config.ts'
-import { namesFor } from '../../config/of-listener.ts'
+import { type FileReader, failSetting, valueIn } from '../../config/security-properties.ts'
+import { namesFor } from '../../config/settings/of-listener.ts'
 import { ANONYMOUS } from '../../net/request-context.ts'
 import type { SecureContextOptions, ServerTls, TlsPeer } from '../../net/tls.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { subjectOf } from '../certificates/distinguished-name.ts'
 import { parsePrincipalRules } from '../certificates/principal-rules.ts'
-import { type FileReader, failSetting, valueIn } from '../properties.ts'
 import { loadTlsMaterial, readTlsSources, type TlsMaterial, type TlsSources } from './material.ts'
 import { replacementFault } from './replacement.ts'
 

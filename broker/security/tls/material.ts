@@ -1,9 +1,16 @@
 // Loads the key, the certificates and the trusted certificates specified by the `ssl.` settings, and builds a TLS
 // context from them. Clients and listeners use the same code.
 import { constants, createHash, X509Certificate } from 'node:crypto'
+import {
+  checkBuiltIn,
+  type FileReader,
+  failSetting,
+  type Properties,
+  readNamedFile,
+  valueIn
+} from '../../config/security-properties.ts'
 import { type ClientTls, nodeTls, type SecureContextOptions, tlsReason } from '../../net/tls.ts'
 import { readKeyStore, readTrustStore } from '../certificates/stores.ts'
-import { checkBuiltIn, type FileReader, failSetting, type Properties, readNamedFile, valueIn } from '../properties.ts'
 import { algorithmsOf } from './algorithms.ts'
 
 type Store = Parameters<typeof readKeyStore>[0]

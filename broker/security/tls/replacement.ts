@@ -1,8 +1,8 @@
 // Decides whether a running listener may switch to other certificates (SslFactory.java). A wrong certificate would
 // break only new connections, so the mistake could stay unnoticed for hours.
 import type { X509Certificate } from 'node:crypto'
+import { type Properties, valueIn } from '../../config/security-properties.ts'
 import { subjectOf } from '../certificates/distinguished-name.ts'
-import { type Properties, valueIn } from '../properties.ts'
 import type { TlsMaterial } from './material.ts'
 
 type Stores = Pick<TlsMaterial, 'chain' | 'trusted'>

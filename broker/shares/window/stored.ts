@@ -1,6 +1,6 @@
 // Converts between a window and the state that the share coordinator stores.
 import type { Offset } from '../../../protocol/types.ts'
-import type { StateBatch, StateWrite } from '../../share-state/persister.ts'
+import type { StateBatch, StateWrite } from '../state/persister.ts'
 import { type Changing, type Rules, type Status, StoredState } from './status.ts'
 import { type Range, Window } from './window.ts'
 

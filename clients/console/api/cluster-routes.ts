@@ -1,7 +1,7 @@
 // GET /api/overview
-import type { BrokerState } from '../../operations/brokers.ts'
-import type { DiskForecast } from '../../operations/checks/disks.ts'
-import { type Broker, Overview } from '../contract.ts'
+import type { BrokerState } from '../../admin/brokers.ts'
+import type { DiskForecast } from '../../admin/checks/disks.ts'
+import { type Broker, Overview } from '../contract/contract.ts'
 import type { Cluster } from './cluster.ts'
 import { type Route, route } from './route.ts'
 

@@ -1,7 +1,7 @@
 // Computes when the oldest records of a topic will be deleted, and which setting causes the deletion.
 import type { TimestampMs } from '../../../protocol/types.ts'
-import { bytesText } from '../../operations/quantities.ts'
-import type { Topic } from '../contract.ts'
+import { bytesText } from '../../admin/quantities.ts'
+import type { Topic } from '../contract/contract.ts'
 
 export interface Retention {
   readonly policy: string

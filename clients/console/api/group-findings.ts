@@ -1,7 +1,7 @@
 // Finds groups that need attention because they are far behind and not catching up.
-import type { Finding } from '../../operations/checks/finding.ts'
-import { isProgressGroup } from '../../operations/dead-letters.ts'
-import { ageText } from '../../operations/quantities.ts'
+import type { Finding } from '../../admin/checks/finding.ts'
+import { isProgressGroup } from '../../admin/dead-letters.ts'
+import { ageText } from '../../admin/quantities.ts'
 import type { GroupLag, Lags } from './lags.ts'
 
 /** A group is reported only if it lags by more than this time. */

@@ -2,10 +2,10 @@
 // dead letters back to their original topic.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { configureGroup, deleteGroup } from '../../operations/group-changes.ts'
-import { groupReport } from '../../operations/group-report.ts'
-import { applySeek, parseShift, parseTopicChoice, planSeek } from '../../operations/group-seek.ts'
-import { redrive } from '../../operations/redrive.ts'
+import { configureGroup, deleteGroup } from '../../admin/group-changes.ts'
+import { groupReport } from '../../admin/group-report.ts'
+import { applySeek, parseShift, parseTopicChoice, planSeek } from '../../admin/group-seek.ts'
+import { redrive } from '../../admin/redrive.ts'
 import { ofGroup, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import { knownGroup } from '../../remote/groups.ts'
@@ -20,7 +20,7 @@ import {
   RedriveResult,
   SeekRequest,
   SeekResult
-} from '../group-contract.ts'
+} from '../contract/groups.ts'
 import type { Cluster } from './cluster.ts'
 import { Done, type Route, route } from './route.ts'
 

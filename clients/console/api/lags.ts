@@ -1,11 +1,11 @@
 // How far the groups are behind, and whether they catch up. The positions of all groups are read only while a page is
 // open.
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
-import { endsOf, timesAt } from '../../operations/group-positions.ts'
+import { endsOf, timesAt } from '../../admin/group-positions.ts'
 import { type ListedGroup, lagOf, listedGroups } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { keyOf } from '../../remote/topics.ts'
-import type { Group } from '../group-contract.ts'
+import type { Group } from '../contract/groups.ts'
 
 interface Point {
   readonly atMs: number

@@ -4,7 +4,7 @@
 import type { Offset } from '../../../protocol/types.ts'
 import type { Filter } from '../../records/filter.ts'
 import type { Remote } from '../../remote/remote.ts'
-import type { RecordPage, RecordView } from '../contract.ts'
+import type { RecordPage, RecordView } from '../contract/contract.ts'
 import { filterOf } from './filters.ts'
 import { boundsFor, readRanges } from './records.ts'
 

@@ -2,7 +2,7 @@
 import { Type } from 'typebox'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { RecordWriter } from '../../remote/writer.ts'
-import { RecordDraft, RecordPage, RecordView } from '../contract.ts'
+import { RecordDraft, RecordPage, RecordView } from '../contract/contract.ts'
 import { Download } from './download.ts'
 import { findRecords, oneRecord } from './records.ts'
 import { Done, type Route, route } from './route.ts'

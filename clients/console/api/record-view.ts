@@ -1,7 +1,7 @@
 // Records as the page shows them. Large values are truncated, so that a list of records stays small.
 import { isUtf8 } from 'node:buffer'
 import type { LogRecord } from '../../../protocol/records/records.ts'
-import type { Bytes, RecordView } from '../contract.ts'
+import type { Bytes, RecordView } from '../contract/contract.ts'
 
 /** The record list truncates each key, value and header to this many bytes. */
 export const LISTED_BYTES = 4096

@@ -7,7 +7,7 @@ import { type Bounds, boundsOf, offsetsOf, parsePlace } from '../../remote/place
 import { readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { partitionOf, topicsOf } from '../../remote/topics.ts'
-import type { RecordPage, RecordView } from '../contract.ts'
+import type { RecordPage, RecordView } from '../contract/contract.ts'
 import { cursorText, parseCursor } from './cursor.ts'
 import { filterOf } from './filters.ts'
 import { LISTED_BYTES, recordView, SHOWN_BYTES } from './record-view.ts'

@@ -1,9 +1,9 @@
 // Replays that the page has started. They run in this process, and the page asks for their progress.
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../../../protocol/failure.ts'
-import type { Copy } from '../../operations/replay-copy.ts'
-import type { Part } from '../../operations/replay-plan.ts'
-import type { Replay } from '../contract.ts'
+import type { Copy } from '../../admin/replay-copy.ts'
+import type { Part } from '../../admin/replay-plan.ts'
+import type { Replay } from '../contract/contract.ts'
 
 export interface RunningReplay {
   /** The replay ends when the login of this request is not valid any more (console-thread.ts). */

@@ -4,14 +4,14 @@ import { WILDCARD } from '../../../protocol/acls.ts'
 import { rangeOf } from '../../../protocol/address-ranges.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { checkAccess } from '../../operations/access-check.ts'
-import { expiryLevel } from '../../operations/checks/expiry.ts'
-import { plainBytes } from '../../operations/quantities.ts'
+import { checkAccess } from '../../admin/access-check.ts'
+import { expiryLevel } from '../../admin/checks/expiry.ts'
+import { plainBytes } from '../../admin/quantities.ts'
+import { javaSettings, kafkajsCode, librdkafkaSettings } from '../../admin/secure/client-settings.ts'
 import { aclText, addAcls, listAcls, principalOf, removeAcls } from '../../remote/acls.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../remote/quotas.ts'
 import { ResponseError } from '../../remote/remote.ts'
 import { deleteUser, generatePassword, listUsers, setPassword } from '../../remote/users.ts'
-import { javaSettings, kafkajsCode, librdkafkaSettings } from '../../secure/client-settings.ts'
 import {
   AccessAnswer,
   AccessQuestion,
@@ -24,7 +24,7 @@ import {
   QuotaList,
   UserDraft,
   UserList
-} from '../security-contract.ts'
+} from '../contract/security.ts'
 import type { Cluster } from './cluster.ts'
 import { Done, type Route, route } from './route.ts'
 

@@ -1,13 +1,13 @@
 // Rates and latencies of the cluster, from the counters of its brokers. The counters are read only while a page is
 // open.
-import { quantile } from '../../../broker/http/recent.ts'
+import { quantile } from '../../../broker/metrics/recent.ts'
 import { REQUEST_BUCKETS_MS } from '../../../broker/runtime/measures.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
-import type { Series } from '../contract.ts'
+import type { Series } from '../contract/contract.ts'
 
 export type Measures = ResponseOf<typeof describeCluster>['measures'][number]
 

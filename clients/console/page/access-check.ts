@@ -2,7 +2,7 @@
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { OPERATIONS_OF } from '../../../protocol/acls.ts'
-import type { AccessAnswer } from '../security-contract.ts'
+import type { AccessAnswer } from '../contract/security.ts'
 import { aclCommand, NO_SUBJECT, operationText, SubjectFields } from './acl-fields.ts'
 import { get, queryText } from './api.ts'
 import { capital } from './format.ts'

@@ -2,7 +2,7 @@
 // and the equivalent command.
 import { html } from 'htm/preact'
 import { CLUSTER_NAME, type ResourceKind } from '../../../protocol/acls.ts'
-import type { Acl } from '../security-contract.ts'
+import type { Acl } from '../contract/security.ts'
 import { capital } from './format.ts'
 import { Choice, TextField } from './forms.ts'
 import { commandLine, flag } from './terminal.ts'

@@ -2,7 +2,7 @@
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
 import { OPERATIONS_OF, WILDCARD } from '../../../protocol/acls.ts'
-import type { Acl, AclList } from '../security-contract.ts'
+import type { Acl, AclList } from '../contract/security.ts'
 import { aclCommand, NO_SUBJECT, operationText, RESOURCES, SubjectFields } from './acl-fields.ts'
 import { queryText, request, useList } from './api.ts'
 import { capital, plural } from './format.ts'

@@ -1,7 +1,7 @@
 // Requests to /api. While a page is visible, it reloads its data periodically. If the broker does not respond, the last
 // data stays on the page, with a note.
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
-import type { Failure } from '../contract.ts'
+import type { Failure } from '../contract/contract.ts'
 
 /** An error response of the console's API, with the broker's message. */
 export class ApiError extends Error {

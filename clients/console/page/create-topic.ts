@@ -1,7 +1,7 @@
 // The dialog that creates a topic.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { TopicDraft } from '../contract.ts'
+import type { TopicDraft } from '../contract/contract.ts'
 import { request } from './api.ts'
 import { goTo, linkTo } from './router.ts'
 import { commandLine, flag } from './terminal.ts'

@@ -1,7 +1,7 @@
 // One group: how far it is behind, its partitions and members, and its rebalances with their causes.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Group } from '../group-contract.ts'
+import type { Group } from '../contract/groups.ts'
 import { request, useData } from './api.ts'
 import { Chart } from './chart.ts'
 import { capital, count, duration, short, shortIds, time } from './format.ts'

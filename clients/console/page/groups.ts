@@ -1,6 +1,6 @@
 // The list of groups with their lag in records and in time.
 import { html } from 'htm/preact'
-import type { GroupList, GroupRow } from '../group-contract.ts'
+import type { GroupList, GroupRow } from '../contract/groups.ts'
 import { queryText, useList } from './api.ts'
 import { count, duration, plural, short } from './format.ts'
 import { goTo, linkTo, type Place } from './router.ts'

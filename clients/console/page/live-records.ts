@@ -2,7 +2,7 @@
 // the newest records and the number of skipped ones.
 import { html } from 'htm/preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { RecordPage, RecordView } from '../contract.ts'
+import type { RecordPage, RecordView } from '../contract/contract.ts'
 import { get, messageOf, queryText } from './api.ts'
 import { count, short } from './format.ts'
 import { apiQuery, type RecordsProps } from './question.ts'

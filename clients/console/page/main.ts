@@ -1,7 +1,7 @@
 // The layout shared by all views, and the choice of the view for each URL.
 import { html } from 'htm/preact'
 import { render } from 'preact'
-import type { Overview } from '../contract.ts'
+import type { Overview } from '../contract/contract.ts'
 import { useData, useLost } from './api.ts'
 import { time } from './format.ts'
 import { GroupPage } from './group.ts'

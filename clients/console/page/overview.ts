@@ -1,6 +1,6 @@
 // The overview: what needs attention, traffic, brokers with their disks, the largest topics, the groups furthest behind.
 import { html } from 'htm/preact'
-import type { Broker, Finding, Overview } from '../contract.ts'
+import type { Broker, Finding, Overview } from '../contract/contract.ts'
 import type { Data } from './api.ts'
 import { Chart } from './chart.ts'
 import { bytes, capital, count, duration, NONE, perSecond, plural, short } from './format.ts'

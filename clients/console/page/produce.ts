@@ -1,7 +1,7 @@
 // The dialog that writes a record. It can be prefilled with an existing record.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { RecordDraft, RecordView } from '../contract.ts'
+import type { RecordDraft, RecordView } from '../contract/contract.ts'
 import { request } from './api.ts'
 import { commandLine, quoted } from './terminal.ts'
 import { Dialog, Field, inputOf, Problem, Terminal, useAction } from './ui.ts'

@@ -2,7 +2,7 @@
 // preview.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Group, GroupChange, RedriveResult } from '../group-contract.ts'
+import type { Group, GroupChange, RedriveResult } from '../contract/groups.ts'
 import { request } from './api.ts'
 import { count, plural } from './format.ts'
 import { ActionDialog, Choice, ListStatus, TextField } from './forms.ts'

@@ -1,6 +1,6 @@
 // The state of a queue on the page of its share group: counts for each partition, unfinished records, dead letters.
 import { html } from 'htm/preact'
-import type { Group, Queue } from '../group-contract.ts'
+import type { Group, Queue } from '../contract/groups.ts'
 import { count, duration, time } from './format.ts'
 import { linkTo } from './router.ts'
 import { type Column, Empty, Problem, Table } from './ui.ts'

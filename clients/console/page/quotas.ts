@@ -1,7 +1,7 @@
 // The quotas of users, client ids and addresses, with the dialog that sets and removes their limits.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Quota, QuotaList } from '../security-contract.ts'
+import type { Quota, QuotaList } from '../contract/security.ts'
 import { request, useData } from './api.ts'
 import { bytes } from './format.ts'
 import { ActionDialog, Choice, ListStatus, TextField } from './forms.ts'

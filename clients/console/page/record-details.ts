@@ -1,7 +1,7 @@
 // One record: its value as folded JSON, text or a hex dump, its headers, and what can be done with it.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Bytes, RecordView } from '../contract.ts'
+import type { Bytes, RecordView } from '../contract/contract.ts'
 import { get, messageOf } from './api.ts'
 import { bytes, time } from './format.ts'
 import { hexDump } from './hex.ts'

@@ -1,7 +1,7 @@
 // A list of records. Each can be opened to see its whole key, value and headers.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Bytes, RecordView } from '../contract.ts'
+import type { Bytes, RecordView } from '../contract/contract.ts'
 import { bytes, NONE, time } from './format.ts'
 import type { RecordsProps } from './question.ts'
 import { RecordDetails } from './record-details.ts'

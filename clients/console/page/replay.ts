@@ -1,7 +1,7 @@
 // The dialog that copies a range of records to another topic or to the same one: first a preview, then the progress.
 import { html } from 'htm/preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Replay, ReplayRequest } from '../contract.ts'
+import type { Replay, ReplayRequest } from '../contract/contract.ts'
 import { request } from './api.ts'
 import { filtersOf } from './conditions.ts'
 import { count, localInput, plural, time, utcOf } from './format.ts'

@@ -1,7 +1,7 @@
 // The Security area with its tabs, and the list of certificates.
 import { html } from 'htm/preact'
 import { useContext } from 'preact/hooks'
-import type { CertificateList } from '../security-contract.ts'
+import type { CertificateList } from '../contract/security.ts'
 import { AccessCheck } from './access-check.ts'
 import { Acls } from './acls.ts'
 import { useData } from './api.ts'

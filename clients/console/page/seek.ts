@@ -2,7 +2,7 @@
 // in each partition.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { SeekRequest, SeekResult } from '../group-contract.ts'
+import type { SeekRequest, SeekResult } from '../contract/groups.ts'
 import { request } from './api.ts'
 import { count, localInput, plural, utcOf } from './format.ts'
 import { commandLine } from './terminal.ts'

@@ -1,7 +1,7 @@
 // The logged-in user. The session is fetched when the page loads, and again after each login or logout.
 import { createContext } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Session } from '../security-contract.ts'
+import type { Session } from '../contract/security.ts'
 import { ApiError, get, SESSION_CHANGED } from './api.ts'
 
 /** Null on a broker without security. */

@@ -1,7 +1,7 @@
 // The settings of a topic or group with their source. Each can be changed or returned to its default.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Setting } from '../contract.ts'
+import type { Setting } from '../contract/contract.ts'
 import { request } from './api.ts'
 import { commandLine } from './terminal.ts'
 import { type Column, Dialog, Empty, Field, inputOf, Problem, Table, Terminal, useAction } from './ui.ts'

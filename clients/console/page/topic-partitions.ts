@@ -1,7 +1,7 @@
 // The partitions of a topic with their leaders and replicas, and the dialog that adds partitions.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Partition, Topic } from '../contract.ts'
+import type { Partition, Topic } from '../contract/contract.ts'
 import { request } from './api.ts'
 import { bytes, count, plural } from './format.ts'
 import { linkTo } from './router.ts'

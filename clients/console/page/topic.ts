@@ -1,7 +1,7 @@
 // One topic: its records, partitions, groups and settings.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { Topic } from '../contract.ts'
+import type { Topic } from '../contract/contract.ts'
 import { request, useData } from './api.ts'
 import { bytes, capital, count, duration, perSecond, plural, short, time } from './format.ts'
 import { Messages } from './messages.ts'

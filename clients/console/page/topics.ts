@@ -1,7 +1,7 @@
 // The list of topics. Searching, sorting and paging are done by the broker.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { TopicList, TopicRow } from '../contract.ts'
+import type { TopicList, TopicRow } from '../contract/contract.ts'
 import { queryText, useList } from './api.ts'
 import { CreateTopic } from './create-topic.ts'
 import { bytes, count, perSecond, plural, short } from './format.ts'

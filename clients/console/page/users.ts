@@ -1,7 +1,7 @@
 // The SCRAM users: add one, replace a password, delete one.
 import { html } from 'htm/preact'
 import { useState } from 'preact/hooks'
-import type { NewPassword, User, UserList } from '../security-contract.ts'
+import type { NewPassword, User, UserList } from '../contract/security.ts'
 import { request, useData } from './api.ts'
 import { ActionDialog, ListStatus, TextField } from './forms.ts'
 import { linkTo } from './router.ts'

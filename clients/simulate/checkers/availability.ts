@@ -3,9 +3,9 @@
 // when the cluster is whole again. Until then, every partition with enough healthy replicas accepts and returns
 // records, and replicas that are added on healthy nodes get in sync.
 import type { BrokerId } from '../../../protocol/types.ts'
-import { type FaultKind, OF_A_MACHINE, OF_ONE_NODE } from '../faults.ts'
-import type { Struck } from '../statistics.ts'
-import { Violation } from './violation.ts'
+import { type FaultKind, OF_A_MACHINE, OF_ONE_NODE } from '../world/fault-kinds.ts'
+import type { Struck } from '../world/statistics.ts'
+import { Violation } from '../world/violation.ts'
 
 /** The time limit within which clients and replicas must make progress. It allows for a session timeout of 9 seconds,
  *  for clients trying the failed node before another one, and for a coordinator loading its groups. */

@@ -3,11 +3,11 @@
 // producer's previous batch.
 import { sequenceAfter } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import type { History, Send } from '../history.ts'
-import type { Ledger } from '../ledger.ts'
-import type { Mirror } from '../mirror.ts'
-import { type Row, rowIndexOf, shown } from '../rows.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import type { History, Send } from './history.ts'
+import type { Ledger } from './ledger.ts'
+import type { Mirror } from './mirror.ts'
+import { type Row, rowIndexOf, shown } from './rows.ts'
 
 /** Called when the leader's high watermark has moved to `to`. Checks the newly committed batches. */
 export function commitUpTo(ledger: Ledger, leader: Mirror, to: Offset, history: History): void {

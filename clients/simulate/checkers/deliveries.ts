@@ -2,7 +2,7 @@
 // memory of a partition's leader, and a replaced leader may deliver records until it notices its replacement. So only
 // deliveries from the current leader are checked, and locks are checked only within one leader epoch.
 import type { LeaderEpoch } from '../../../protocol/types.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
 
 export interface QueueRules {
   readonly lockMs: number

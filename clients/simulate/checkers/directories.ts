@@ -1,9 +1,9 @@
 // Checks brokers with several log directories: a failed directory affects only its own logs, and a log that has moved
 // to another directory has lost nothing.
 import { unixPath } from '../../../storage/files/files-memory.ts'
-import type { Mirror } from '../mirror.ts'
-import { type Row, shown } from '../rows.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import type { Mirror } from './mirror.ts'
+import { type Row, shown } from './rows.ts'
 
 /** `offline` are the directories and logs that a node reports as offline, and `faulty` the directories that had a
  *  fault. */

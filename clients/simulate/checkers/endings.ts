@@ -1,7 +1,8 @@
 // The final checks, after all faults are healed. Every acknowledged batch was read back once, at its offset. No refused
 // batch is in a log. The batches of an idempotent producer are in the order in which the producer sent them.
-import type { History, Send } from '../history.ts'
-import { demand } from './violation.ts'
+
+import { demand } from '../world/violation.ts'
+import type { History, Send } from './history.ts'
 
 /** `readTo` contains the offset up to which each partition was read at the end of the run. Every batch that was read
  *  there was compared with the committed batches. */

@@ -1,8 +1,8 @@
 // Checks a leader's high watermark. It never decreases within an epoch and never exceeds the log end offset. The last
 // stable offset never exceeds the high watermark.
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
-import type { Ledger } from '../ledger.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import type { Ledger } from './ledger.ts'
 
 export interface Marks {
   readonly highWatermark: Offset

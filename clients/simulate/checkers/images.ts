@@ -2,8 +2,8 @@
 // records or from a snapshot. Compares the resulting metadata, not the records.
 import { inspect } from 'node:util'
 import type { Offset } from '../../../protocol/types.ts'
-import { hashOf } from '../dice.ts'
-import { demand } from './violation.ts'
+import { hashOf } from '../world/random.ts'
+import { demand } from '../world/violation.ts'
 
 /** The fields of a metadata image that are compared, by name. */
 export type ImageParts = Readonly<Record<string, unknown>>

@@ -1,10 +1,10 @@
 // Checks leaders. Only one process leads in each epoch, and its log contains everything that is committed. A restarted
 // process never leads in an epoch in which an earlier process of the same node has led.
 import type { LeaderEpoch } from '../../../protocol/types.ts'
-import type { Ledger, Life } from '../ledger.ts'
-import type { Mirror } from '../mirror.ts'
-import { shown } from '../rows.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import type { Ledger, Life } from './ledger.ts'
+import type { Mirror } from './mirror.ts'
+import { shown } from './rows.ts'
 
 /** Throws if another process has led in this epoch. Returns true if no leader of this epoch was known before. */
 export function checkOneLeader(ledger: Ledger, who: Life, epoch: LeaderEpoch): boolean {

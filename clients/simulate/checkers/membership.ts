@@ -14,7 +14,7 @@ export interface ClusterImage {
   >
 }
 
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
 
 export function checkMembership(image: ClusterImage): void {
   for (const topic of image.topicsById.values()) {

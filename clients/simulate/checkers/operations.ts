@@ -2,7 +2,7 @@
 // Every successful change is in the final metadata, and every error code is one that can be expected. If a request gets
 // no response, the state of its topic is unknown.
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
 
 export interface OwnTopic {
   readonly isThere: boolean

@@ -2,7 +2,7 @@
 // yet, so the checker trusts a member's claim to a partition in only two cases: while no timeout can have removed the
 // member, and up to the member's last offset commit that the coordinator has accepted.
 import type { Offset } from '../../../protocol/types.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
 
 /** A period in which a member owned a partition. `from` and `to` are values of the logical clock `Ownership.#step`. */
 interface Period {

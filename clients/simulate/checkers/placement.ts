@@ -1,6 +1,6 @@
 // Checks where replicas and leaders are after the first topic was created, and after the cluster was balanced.
 import type { BrokerId } from '../../../protocol/types.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
 
 export interface Placed {
   readonly name: string

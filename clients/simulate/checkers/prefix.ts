@@ -1,10 +1,10 @@
 // Checks that every replica has all committed batches below its high watermark, and that a running process never
 // removes these batches.
 import type { Offset } from '../../../protocol/types.ts'
-import type { Ledger } from '../ledger.ts'
-import type { Mirror } from '../mirror.ts'
-import { type Row, shown } from '../rows.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import type { Ledger } from './ledger.ts'
+import type { Mirror } from './mirror.ts'
+import { type Row, shown } from './rows.ts'
 
 /** Compares the batches that were added to the replica since the last check with the committed batches. */
 export function checkPrefix(ledger: Ledger, mirror: Mirror, highWatermark: Offset): void {

@@ -2,9 +2,9 @@
 // when the faults have ended and its members no longer change.
 
 import type { Clock } from '../../../broker/runtime/clock.ts'
-import { sleep } from '../models/courier.ts'
-import { byTopic } from '../partition-keys.ts'
-import { demand, type Invariant } from './violation.ts'
+import { sleep } from '../world/courier.ts'
+import { demand, type Invariant } from '../world/violation.ts'
+import { byTopic } from './partition-keys.ts'
 
 const LIMIT_MS = 90_000
 

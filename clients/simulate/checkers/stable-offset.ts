@@ -1,8 +1,8 @@
 // Computes the last stable offset of a partition from its committed batches, and compares the result with the leader's
 // last stable offset.
 import type { Offset } from '../../../protocol/types.ts'
-import { type Row, shown } from '../rows.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import { type Row, shown } from './rows.ts'
 
 export class StableOffset {
   /** For each transaction that has no committed marker yet, its first batch. The key is the producer id. */

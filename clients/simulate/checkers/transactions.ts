@@ -2,8 +2,8 @@
 // first observation of a transaction's result (commit or abort) fixes that result, and all later observations must
 // agree. The checker does not read any coordinator's state.
 import type { Offset } from '../../../protocol/types.ts'
-import { type Row, shown } from '../rows.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import { type Row, shown } from './rows.ts'
 
 export type Result = 'commit' | 'abort'
 

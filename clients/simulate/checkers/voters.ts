@@ -1,11 +1,11 @@
 // Checks the quorum, whose voters may change (KIP-853). Each node uses the newest voter set in its own log. Elections
 // and commits need a majority of that set, and a change never allows two majorities without a common voter.
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
-import type { Ledger } from '../ledger.ts'
-import type { Mirror } from '../mirror.ts'
-import { type Row, shown } from '../rows.ts'
-import { idOfVoter, isVoter, majorityOf, type VoterKey } from '../voter-keys.ts'
-import { demand } from './violation.ts'
+import { demand } from '../world/violation.ts'
+import type { Ledger } from './ledger.ts'
+import type { Mirror } from './mirror.ts'
+import { type Row, shown } from './rows.ts'
+import { idOfVoter, isVoter, majorityOf, type VoterKey } from './voter-keys.ts'
 
 /** The state of the quorum, as one node reports it. */
 export interface QuorumView {

@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 import type { Group, Known } from './group.ts'
 import type { Load } from './load.ts'
 

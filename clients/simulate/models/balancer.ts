@@ -1,9 +1,9 @@
 // Runs the code of `moldau cluster balance` against a simulated cluster without faults.
 import { MoldauError } from '../../../protocol/failure.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
-import { rebalance } from '../../balance/run.ts'
+import { rebalance } from '../../admin/balance/run.ts'
 import type { Requests } from '../../remote/remote.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 
 const PATIENCE_MS = 10_000
 const ATTEMPTS = 20

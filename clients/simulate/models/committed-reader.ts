@@ -1,7 +1,9 @@
 // A consumer with read_committed for an output of the processors. Like the Java consumer, it knows of aborts only from
 // the list of aborted transactions in each fetch response (CompletedFetch.java). It reports to the checker which
 // batches it delivers and which it drops.
+
 import { readMarker } from '../../../protocol/cluster/marker.ts'
+import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, isControl, lastOffset, producerId } from '../../../protocol/records/batch.ts'
@@ -9,13 +11,12 @@ import { decodeRecords, type LogRecord } from '../../../protocol/records/records
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { checkFetched } from '../checkers/answers.ts'
+import type { Ledger } from '../checkers/ledger.ts'
 import type { Transactions } from '../checkers/transactions.ts'
-import { demand } from '../checkers/violation.ts'
-import type { Ledger } from '../ledger.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
+import { demand } from '../world/violation.ts'
 
 const FETCH_VERSION = 12
-const READ_COMMITTED = 1
 const MAX_WAIT_MS = 2000
 const PATIENCE_MS = 4000
 

@@ -7,7 +7,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 
 const PRODUCE_VERSION = 9
 const CREATE_VERSION = 6

@@ -6,7 +6,7 @@ import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { checkOperation } from '../checkers/operations.ts'
 import { demandSoon } from '../checkers/settled.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 
 const VERSIONS = { alter: 2, describe: 4 }
 const PATIENCE_MS = 3000

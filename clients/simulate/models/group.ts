@@ -2,7 +2,7 @@
 // The checks are in checkers/answers.ts.
 import type { Offset } from '../../../protocol/types.ts'
 import { checkContinued, checkPosition, Position } from '../checkers/answers.ts'
-import { demand } from '../checkers/violation.ts'
+import { demand } from '../world/violation.ts'
 
 /** What was known about the committed offset of a partition when a request was sent. */
 export interface Known {

@@ -4,7 +4,7 @@
 import type { ByteStream } from '../../../broker/net/network.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
-import { type Room, sleep } from './courier.ts'
+import { type Room, sleep } from '../world/courier.ts'
 
 const REQUESTS = 3
 const METADATA_VERSION = 12

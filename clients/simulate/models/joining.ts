@@ -5,8 +5,8 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
-import type { Ledger } from '../ledger.ts'
-import type { Courier } from './courier.ts'
+import type { Ledger } from '../checkers/ledger.ts'
+import type { Courier } from '../world/courier.ts'
 import type { Group } from './group.ts'
 
 const VERSIONS = { findCoordinator: 3, joinGroup: 7, syncGroup: 5 }

@@ -3,9 +3,9 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
+import { CoordinatorLink } from './coordinator-link.ts'
 import type { Group } from './group.ts'
-import { CoordinatorLink } from './groups/coordinator-link.ts'
 
 const COMMIT_VERSION = 8
 const RETRY_MS = 100

@@ -1,6 +1,7 @@
 // An admin client that works during the faults. It elects leaders, reassigns replicas and cancels reassignments,
 // changes settings, and creates and deletes topics. Successful changes must be in the final metadata, and every
 // reassignment must end.
+import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
@@ -10,14 +11,13 @@ import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-
 import { listPartitionReassignments } from '../../../protocol/messages/list-partition-reassignments.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { checkOperation, type Operations } from '../checkers/operations.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 
 const VERSIONS = { alter: 1, create: 6, delete: 5, elect: 2, configs: 1, list: 0, metadata: 12 }
 const TIMEOUT_MS = 4000
 /** The client's timeout for a response. It is slightly longer than the timeout in the request. */
 const PATIENCE_MS = 6000
 const PREFERRED = 0
-const TOPIC_RESOURCE = 2
 const SET = 0
 const OWN_TOPICS = 2
 
@@ -132,7 +132,10 @@ export class Operator {
     const least = Math.min(2, this.#o.replicationFactor)
     const value = String(least + random.below(this.#o.replicationFactor - least + 1))
     const configs = [{ name: 'min.insync.replicas', configOperation: SET, value }]
-    const request = { resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configs }], validateOnly: false }
+    const request = {
+      resources: [{ resourceType: ResourceType.TOPIC, resourceName: name, configs }],
+      validateOnly: false
+    }
     operations.begin(name)
     const answer = await courier.ask(courier.anyNode(), incrementalAlterConfigs, VERSIONS.configs, request, PATIENCE_MS)
     const code = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : undefined

@@ -5,9 +5,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { checkFetched } from '../checkers/answers.ts'
-import { Violation } from '../checkers/violation.ts'
-import type { Ledger } from '../ledger.ts'
-import { type Courier, sleep } from './courier.ts'
+import type { Ledger } from '../checkers/ledger.ts'
+import { type Courier, sleep } from '../world/courier.ts'
+import { Violation } from '../world/violation.ts'
 
 const FETCH_VERSION = 12
 const MAX_WAIT_MS = 2000

@@ -7,7 +7,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { checkOperation } from '../checkers/operations.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 
 export const PAIRS_TOPIC = 'pairs'
 /** The minimum number of brokers. With fewer, no broker would be left for a third replica. */

@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { checkOperation } from '../checkers/operations.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
 import { askUntil } from './delivery.ts'
 
 const RESOURCE = { topic: 2, broker: 4 }

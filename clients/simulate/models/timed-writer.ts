@@ -2,13 +2,14 @@
 // is the timestamp of the old record, a time in the future, or missing. kafkajs writes the old record's timestamp if
 // only some messages have an explicit timestamp. At the end every new record must still exist, and a lookup by its
 // timestamp must find it. A lookup of the largest timestamp must find the newest record.
+import { EARLIEST, MAX_TIMESTAMP } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { NO_TIMESTAMP } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import { demand } from '../checkers/violation.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
+import { demand } from '../world/violation.ts'
 import { createOwnTopic, deliver } from './delivery.ts'
 import type { Load } from './load.ts'
 
@@ -18,8 +19,6 @@ const DAY_MS = 86_400_000
  *  longer than the retention time plus the largest jump of a clock, so old records may always be deleted. */
 const RETENTION_MS = DAY_MS / 4
 const LIST_VERSION = 7
-const EARLIEST = -2
-const LARGEST_TIMESTAMP = -3
 const PATIENCE_MS = 5000
 
 interface Written {
@@ -95,7 +94,7 @@ export class TimedWriter {
 
   async #verifyLargest(): Promise<void> {
     const largest = Math.max(NO_TIMESTAMP, ...this.#written.map(({ timestamp }) => timestamp))
-    const found = await this.#lookUp(LARGEST_TIMESTAMP)
+    const found = await this.#lookUp(MAX_TIMESTAMP)
     demand(
       found.timestamp >= largest && found.timestamp <= this.#largest,
       'timestamps',

@@ -10,8 +10,8 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
 import { buildBatch, type RecordDraft } from '../../../protocol/records/builder.ts'
 import type { Api, RequestDraft, RequestOf, ResponseOf } from '../../../protocol/schema.ts'
-import { demand } from '../checkers/violation.ts'
-import { type Courier, sleep } from './courier.ts'
+import { type Courier, sleep } from '../world/courier.ts'
+import { demand } from '../world/violation.ts'
 import type { ProducerId } from './producer-id.ts'
 
 export type Protocol = 0 | 2

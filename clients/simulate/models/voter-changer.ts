@@ -6,12 +6,12 @@ import { removeRaftVoter } from '../../../protocol/messages/remove-raft-voter.ts
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
 import { checkOperation } from '../checkers/operations.ts'
 import { demandSoon } from '../checkers/settled.ts'
+import { directoryOfVoter, idOfVoter, type VoterKey } from '../checkers/voter-keys.ts'
 import type { Voters } from '../checkers/voters.ts'
-import { LEAST_FOR_LOSS } from '../faults.ts'
-import { CONTROLLER_PORT, hostOf } from '../layout.ts'
-import type { SimNode } from '../node.ts'
-import { directoryOfVoter, idOfVoter, type VoterKey } from '../voter-keys.ts'
-import { type Answer, type Courier, sleep } from './courier.ts'
+import { type Answer, type Courier, sleep } from '../world/courier.ts'
+import { LEAST_FOR_LOSS } from '../world/fault-kinds.ts'
+import { CONTROLLER_PORT, hostOf } from '../world/layout.ts'
+import type { SimNode } from '../world/node.ts'
 import { askUntil } from './delivery.ts'
 
 const TIMEOUT_MS = 3000

@@ -3,8 +3,8 @@ import { hostname } from 'node:os'
 import { test } from 'tap'
 import { advertisedControllers } from '../../../broker/config/broker-settings.ts'
 import { BrokerConfig, loadConfig } from '../../../broker/config/config.ts'
-import { canonicalText, parseSetting, type Setting } from '../../../broker/config/setting.ts'
-import { nearestKey, settingOf } from '../../../broker/config/table.ts'
+import { canonicalText, parseSetting, type Setting } from '../../../broker/config/settings/setting.ts'
+import { nearestKey, settingOf } from '../../../broker/config/settings/table.ts'
 
 test("the values of a settings file are parsed by Kafka's rules", async t => {
   const { config } = loadConfig({

@@ -1,10 +1,12 @@
 // How the compaction settings affect a running broker: when a log is cleaned, and which records remain.
+
 import { test } from 'tap'
+import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, lastOffset } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
-import { EARLIEST, LATEST, until, type World, worldOf } from '../broker-fixture.ts'
+import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
 const MINUTE_MS = 60_000

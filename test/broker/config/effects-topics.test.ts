@@ -1,13 +1,15 @@
 // Tests how topic settings, and the broker settings that provide their defaults, affect the logs of a running broker.
 // The tests change settings when a topic is created, for all topics at once, and while records arrive.
+
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { test } from 'tap'
+import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { compressionOf, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
-import { EARLIEST, LATEST, until, type World, worldOf } from '../broker-fixture.ts'
+import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
 const BROKER = 4

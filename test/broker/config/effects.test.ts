@@ -3,7 +3,7 @@
 // mention the setting.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
-import { settingOf } from '../../../broker/config/table.ts'
+import { settingOf } from '../../../broker/config/settings/table.ts'
 
 const CONNECTIONS = 'test/broker/config/effects-connections.test.ts'
 const TOPICS = 'test/broker/config/effects-topics.test.ts'
@@ -129,10 +129,10 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'group.streams.initial.rebalance.delay.ms': [STREAMS],
   'group.streams.num.standby.replicas': [STREAMS],
   'group.streams.rack.aware.assignment.tags': [STREAMS],
-  'share.coordinator.state.topic.num.partitions': ['test/broker/share-state/brokers.test.ts'],
-  'share.coordinator.state.topic.replication.factor': ['test/broker/share-state/brokers.test.ts'],
-  'share.coordinator.state.topic.min.isr': ['test/broker/share-state/brokers.test.ts'],
-  'share.coordinator.snapshot.update.records.per.snapshot': ['test/broker/share-state/brokers.test.ts'],
+  'share.coordinator.state.topic.num.partitions': ['test/broker/shares/state/brokers.test.ts'],
+  'share.coordinator.state.topic.replication.factor': ['test/broker/shares/state/brokers.test.ts'],
+  'share.coordinator.state.topic.min.isr': ['test/broker/shares/state/brokers.test.ts'],
+  'share.coordinator.snapshot.update.records.per.snapshot': ['test/broker/shares/state/brokers.test.ts'],
   'group.share.max.size': ['test/broker/share-groups/requests.test.ts'],
   'group.share.session.timeout.ms': ['test/broker/share-groups/requests.test.ts'],
   'group.share.record.lock.duration.ms': ['test/broker/shares/records.test.ts'],
@@ -153,7 +153,7 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'moldau.transaction.max.partitions': [TRANSACTIONS],
   'producer.id.expiration.ms': [GROUPS],
   'telemetry.max.bytes': ['test/broker/handlers/telemetry.test.ts'],
-  'moldau.brokers': ['test/clients/machine.test.ts'],
+  'moldau.brokers': ['test/clients/launch/machine.test.ts'],
   'moldau.sendfile': ['test/process/sendfile.test.ts'],
   'moldau.log.flush.policy': [TOPICS],
   'moldau.http.listener': ['test/clients/cli.test.ts'],

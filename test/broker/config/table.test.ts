@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { synonymsOf } from '../../../broker/config/log-settings.ts'
-import { readProperties } from '../../../broker/config/properties.ts'
-import { GROUP_SYNONYMS } from '../../../broker/config/resources.ts'
-import type { Setting } from '../../../broker/config/setting.ts'
-import { complaintAbout, SCOPES, type Scope, settingOf } from '../../../broker/config/table.ts'
+import { GROUP_SYNONYMS } from '../../../broker/config/settings/resources.ts'
+import type { Setting } from '../../../broker/config/settings/setting.ts'
+import { complaintAbout, SCOPES, type Scope, settingOf } from '../../../broker/config/settings/table.ts'
+import { readProperties } from '../../../broker/config/sources/properties.ts'
 
 const SCOPE_OF: Record<string, Scope> = {
   broker: 'broker',

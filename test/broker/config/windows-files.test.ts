@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { isSamePath } from '../../../broker/config/directories.ts'
-import { withProvidedValues } from '../../../broker/config/providers.ts'
+import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
 
 test('two spellings name one directory if the system treats them alike', async t => {
   t.ok(isSamePath('C:\\Kafka\\Data\\', 'c:/kafka/data', 'win32'))

@@ -3,8 +3,8 @@
 // partitions early, once for each seek.
 import { test } from 'tap'
 import { AfterSeek } from '../../../broker/groups/classic/after-seek.ts'
-import type { GroupMetadata, GroupRecord } from '../../../broker/groups/records.ts'
-import { GroupsState } from '../../../broker/groups/state.ts'
+import type { GroupMetadata, GroupRecord } from '../../../broker/groups/state/records.ts'
+import { GroupsState } from '../../../broker/groups/state/state.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'

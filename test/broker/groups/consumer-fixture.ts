@@ -7,7 +7,7 @@ import {
   type ConsumerResponse,
   consumerHeartbeat
 } from '../../../broker/groups/consumer/heartbeat.ts'
-import type { CommitRequest } from '../../../broker/groups/offsets.ts'
+import type { CommitRequest } from '../../../broker/groups/state/offset-requests.ts'
 import { decodeAssignment, encodeAssignment, encodeSubscription } from '../../../protocol/cluster/consumer-protocol.ts'
 import { type MemoryLog, World } from './world.ts'
 

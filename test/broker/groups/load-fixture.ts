@@ -1,6 +1,6 @@
 // Functions for the tests of how a coordinator loads its log. They make record batches as in a real log, and start a
 // coordinator on these batches.
-import { encodeRecord, type GroupRecord } from '../../../broker/groups/records.ts'
+import { encodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { WALL_AT_START, World } from './world.ts'

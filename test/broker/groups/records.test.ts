@@ -1,6 +1,6 @@
 // Tests that records of __consumer_offsets have the same bytes as those of Kafka, and that unknown records are ignored.
 import { test } from 'tap'
-import { decodeRecord, encodeRecord, type GroupRecord } from '../../../broker/groups/records.ts'
+import { decodeRecord, encodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 
 test("records of __consumer_offsets have the same bytes as Apache Kafka's", async t => {

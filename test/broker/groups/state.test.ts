@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
-import type { GroupRecord } from '../../../broker/groups/records.ts'
-import { GroupsState, type OffsetsByTopic } from '../../../broker/groups/state.ts'
+import type { GroupRecord } from '../../../broker/groups/state/records.ts'
+import { GroupsState, type OffsetsByTopic } from '../../../broker/groups/state/state.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 
 function offset(group: string, topic: string, partition: number, at: number | null): GroupRecord {

@@ -7,8 +7,8 @@ import { type ClassicGroup, createGroup, earliestDeadline, groupFrom } from '../
 import { step } from '../../../broker/groups/classic/step.ts'
 import type { Effect, Input, JoinResponse } from '../../../broker/groups/classic/step-context.ts'
 import { subscribedTopicsOf } from '../../../broker/groups/classic/subscription.ts'
-import { Deadlines } from '../../../broker/groups/deadlines.ts'
-import { HISTORY_MAX } from '../../../broker/groups/history.ts'
+import { Deadlines } from '../../../broker/groups/state/deadlines.ts'
+import { HISTORY_MAX } from '../../../broker/groups/state/history.ts'
 
 const SETTINGS = { initialRebalanceDelayMs: 3_000, maxSize: 4 }
 const CLIENTS = 6

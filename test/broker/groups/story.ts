@@ -3,7 +3,7 @@
 // assigned. UPDATE=1 writes the actual results into the file. Review the results before you commit.
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { JoinResponse, SyncResponse } from '../../../broker/groups/classic/step-context.ts'
-import type { CommitRequest } from '../../../broker/groups/offsets.ts'
+import type { CommitRequest } from '../../../broker/groups/state/offset-requests.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'

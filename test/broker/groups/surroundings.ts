@@ -4,7 +4,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { type GroupConfigs, groupConfigOf } from '../../../broker/config/group-config.ts'
 import type { Topic } from '../../../broker/groups/assigned/context.ts'
 import type { Surroundings } from '../../../broker/groups/assigned/groups.ts'
-import type { Persister } from '../../../broker/share-state/persister.ts'
+import type { Persister } from '../../../broker/shares/state/persister.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 
 const DEFAULTS = loadConfig().config

@@ -3,7 +3,7 @@
 
 import type { CoordinatorLog } from '../../../broker/coordination/ports.ts'
 import { GroupCoordinator } from '../../../broker/groups/coordinator.ts'
-import type { GroupSettings } from '../../../broker/groups/settings.ts'
+import type { GroupSettings } from '../../../broker/groups/state/settings.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import {

@@ -2,7 +2,7 @@
 // settings.
 import { test } from 'tap'
 import { ConfigSource } from '../../../broker/config/describe.ts'
-import { onListConfigResources } from '../../../broker/handlers/list-config-resources.ts'
+import { onListConfigResources } from '../../../broker/handlers/cluster/list-config-resources.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { SET, worldOf } from './config-fixture.ts'

@@ -1,9 +1,9 @@
 // Tests requests about security, quotas and transactions on a broker that uses none of these features. For every
 // request version, the broker must respond as Apache Kafka does without these features.
 import { test } from 'tap'
-import { onDescribeClientQuotas } from '../../../broker/handlers/describe-client-quotas.ts'
-import { onDescribeUserScramCredentials } from '../../../broker/handlers/describe-user-scram-credentials.ts'
-import type { Services } from '../../../broker/handlers/services.ts'
+import type { Services } from '../../../broker/handlers/base/services.ts'
+import { onDescribeClientQuotas } from '../../../broker/handlers/security/describe-client-quotas.ts'
+import { onDescribeUserScramCredentials } from '../../../broker/handlers/security/describe-user-scram-credentials.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'

@@ -1,16 +1,18 @@
 // Produce requests. Tests what the response waits for with each value of acks, and the response in each version. An
 // invalid partition, batch or request does not affect the others. The expected errors are those of Apache Kafka 4.3 for
 // the same bytes.
+
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import type { Connection } from '../../../clients/connection.ts'
+import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { batchesOf, checkBatch } from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { LATEST, until, type World, worldOf } from '../broker-fixture.ts'
+import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const TIME = 1_700_000_000_000
 const NO_LEADER = { leaderId: -1, leaderEpoch: -1 }

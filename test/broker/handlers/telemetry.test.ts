@@ -1,9 +1,9 @@
 // GetTelemetrySubscriptions and PushTelemetry (KIP-714) without any subscription.
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
-import { onGetTelemetrySubscriptions } from '../../../broker/handlers/get-telemetry-subscriptions.ts'
-import { onPushTelemetry } from '../../../broker/handlers/push-telemetry.ts'
-import type { Services } from '../../../broker/handlers/services.ts'
+import type { Services } from '../../../broker/handlers/base/services.ts'
+import { onGetTelemetrySubscriptions } from '../../../broker/handlers/cluster/get-telemetry-subscriptions.ts'
+import { onPushTelemetry } from '../../../broker/handlers/cluster/push-telemetry.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

@@ -1,11 +1,17 @@
 // Tests the checks of passwords and tokens, the sessions, and the filter of /metrics, without a broker.
 import fc from 'fast-check'
 import { test } from 'tap'
-import { cookieIn, parseAuthorization } from '../../../broker/http/credentials.ts'
-import { escaped } from '../../../broker/http/exposition.ts'
-import { CHECKS_MAX, CHECKS_OF_ADDRESS_MAX, type Login, Logins, REMEMBERED_MS } from '../../../broker/http/logins.ts'
 import { SESSION_MS, SESSIONS_MAX, SESSIONS_OF_USER_MAX, Sessions } from '../../../broker/http/sessions.ts'
 import { visiblePieces } from '../../../broker/http/visible-metrics.ts'
+import { escaped } from '../../../broker/metrics/exposition.ts'
+import { cookieIn, parseAuthorization } from '../../../broker/security/http/credentials.ts'
+import {
+  CHECKS_MAX,
+  CHECKS_OF_ADDRESS_MAX,
+  type Login,
+  Logins,
+  REMEMBERED_MS
+} from '../../../broker/security/http/logins.ts'
 import { SimulatedClock } from '../groups/world.ts'
 
 const DELAY_MS = 100

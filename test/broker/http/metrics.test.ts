@@ -1,10 +1,10 @@
 // Tests the values of /metrics after known traffic, and their format. Only the last minutes count for quantiles and for
 // the idle share of the event loop.
 import { test } from 'tap'
-import { distantEnds, type OpenLink } from '../../../broker/http/distant-ends.ts'
-import { Metrics } from '../../../broker/http/metrics.ts'
-import { writeWhole } from '../../../broker/http/partition-metrics.ts'
-import { quantile, Recent } from '../../../broker/http/recent.ts'
+import { Metrics } from '../../../broker/metrics/metrics.ts'
+import { writeWhole } from '../../../broker/metrics/partitions.ts'
+import { quantile, Recent } from '../../../broker/metrics/recent.ts'
+import { distantEnds, type OpenLink } from '../../../broker/metrics/remote-end-offsets.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { MoldauError } from '../../../protocol/failure.ts'

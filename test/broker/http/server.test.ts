@@ -2,9 +2,9 @@
 // server only causes a warning.
 
 import { test } from 'tap'
-import { type Measured, Metrics } from '../../../broker/http/metrics.ts'
 import { type HttpServer, openHttp } from '../../../broker/http/server.ts'
-import { MemoryBudget } from '../../../broker/memory/budget.ts'
+import { type Measured, Metrics } from '../../../broker/metrics/metrics.ts'
+import { MemoryBudget } from '../../../broker/net/memory/budget.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { createLogger, readableLine } from '../../../broker/runtime/logger.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'

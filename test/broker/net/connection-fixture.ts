@@ -1,9 +1,9 @@
 // A listener on a real socket, for which the test provides the responses. Also a client that sends frames and reads
 // bytes.
 import { connect, type Socket } from 'node:net'
-import { MemoryBudget } from '../../../broker/memory/budget.ts'
 import type { OnFrame } from '../../../broker/net/connection.ts'
 import { Listeners } from '../../../broker/net/listener.ts'
+import { MemoryBudget } from '../../../broker/net/memory/budget.ts'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 

@@ -2,8 +2,8 @@
 // broker has no configured host name, the client gets the address to which it has connected. A controller listener
 // serves only requests for controllers, and its ApiVersions response lists only those requests.
 import { test } from 'tap'
-import { endpointOf } from '../../../broker/handlers/endpoints.ts'
-import type { Services } from '../../../broker/handlers/services.ts'
+import { endpointOf } from '../../../broker/handlers/base/endpoints.ts'
+import type { Services } from '../../../broker/handlers/base/services.ts'
 import { gatewayIn } from '../../../broker/net/host-gateway.ts'
 import { connect } from '../../../clients/connection.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

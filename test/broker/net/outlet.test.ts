@@ -7,7 +7,7 @@ import { Outlet } from '../../../broker/net/outlet.ts'
 import { SENT_BYTES, TurnWork } from '../../../broker/net/turn-work.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { Holds, MemoryPool } from '../../../protocol/memory-pool.ts'
-import { FileSpan } from '../../../storage/log/file-span.ts'
+import { FileSpan } from '../../../storage/log/read/file-span.ts'
 
 const MIB = 2 ** 20
 

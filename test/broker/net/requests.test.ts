@@ -1,9 +1,11 @@
 // Several requests on one connection to a running broker. They are started and answered in their order. A waiting
 // request does not keep the broker from handling later ones. The number of requests in progress is limited.
+
 import { connect, type Socket } from 'node:net'
 import { test } from 'tap'
 import { FrameReader } from '../../../broker/net/frames.ts'
 import { type Connection, connect as connectRaw } from '../../../clients/connection.ts'
+import { LATEST, METADATA_TOPIC_ID } from '../../../protocol/constants.ts'
 import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { brokerHeartbeat } from '../../../protocol/messages/broker-heartbeat.ts'
 import { brokerRegistration } from '../../../protocol/messages/broker-registration.ts'
@@ -14,8 +16,7 @@ import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { METADATA_TOPIC_ID } from '../../../replication/controller/topic-names.ts'
-import { LATEST, until, type World, worldOf } from '../broker-fixture.ts'
+import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const batchOf = (bytes: number): Buffer =>
   buildBatch({ records: [{ timestamp: 1_700_000_000_000, key: null, value: Buffer.alloc(bytes, 'v') }] })

@@ -1,4 +1,5 @@
 // TLS listeners on real sockets: certificates of both sides, their replacement, and clients that misbehave.
+
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -8,15 +9,16 @@ import { test } from 'tap'
 import { HANDSHAKE_MS, HANDSHAKES_MAX, Handshakes } from '../../../broker/net/handshakes.ts'
 import { POLL_MS } from '../../../broker/security/security.ts'
 import { replacementFault } from '../../../broker/security/tls/replacement.ts'
+import { createAuthority, type Issued, issue } from '../../../clients/admin/secure/authority.ts'
 import { Connection } from '../../../clients/connection.ts'
-import { createAuthority, type Issued, issue } from '../../../clients/secure/authority.ts'
+import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { CatalogClock } from '../../storage/catalog/fixture.ts'
-import { LATEST, until, type World } from '../broker-fixture.ts'
+import { until, type World } from '../broker-fixture.ts'
 import {
   authority,
   connectWith,

@@ -1,12 +1,14 @@
 // If a batch takes long to decompress, another thread validates the batch, and the event loop continues. The order
 // within a partition is kept.
+
 import { test } from 'tap'
+import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { EARLIEST, LATEST, until, type World, worldOf } from '../broker-fixture.ts'
+import { until, type World, worldOf } from '../broker-fixture.ts'
 
 await prepareCompression()
 

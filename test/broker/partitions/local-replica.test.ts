@@ -1,10 +1,10 @@
 // Requests to a broker that has a replica of the partition, but is not its leader. Old clients do not know some newer
 // error codes, and get other codes instead.
 import { test } from 'tap'
-import { onDescribeProducers } from '../../../broker/handlers/describe-producers.ts'
-import { onFetch } from '../../../broker/handlers/fetch.ts'
-import { onListOffsets } from '../../../broker/handlers/list-offsets.ts'
-import { onProduce } from '../../../broker/handlers/produce.ts'
+import { onDescribeProducers } from '../../../broker/handlers/records/describe-producers.ts'
+import { onFetch } from '../../../broker/handlers/records/fetch.ts'
+import { onListOffsets } from '../../../broker/handlers/records/list-offsets.ts'
+import { onProduce } from '../../../broker/handlers/records/produce.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { baseOffset, batchesOf } from '../../../protocol/records/batch.ts'

@@ -1,9 +1,9 @@
 // Tests how followers fetch, with slow disks, damaged files, fetch sessions, retention on the leader, and new leader
 // epochs.
 import { test } from 'tap'
-import { onDeleteRecords } from '../../../broker/handlers/delete-records.ts'
-import { onFetch } from '../../../broker/handlers/fetch.ts'
-import { previousBrokerEpoch } from '../../../broker/membership/broker-epoch.ts'
+import { previousBrokerEpoch } from '../../../broker/controller/broker-epoch.ts'
+import { onDeleteRecords } from '../../../broker/handlers/records/delete-records.ts'
+import { onFetch } from '../../../broker/handlers/records/fetch.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { batchOf, type Node, RESERVE_BYTES } from './replication-fixture.ts'
@@ -159,7 +159,7 @@ test("a follower that was down longer than the retention time continues at the l
   const whole = one.ask(onFetch.api, 12, { topics: [] } as never)
   await whole
   const four = { name: 'a', partitionData: [{ index: 0, records: batchOf('2', '3', '4', '5') }] }
-  const { onProduce } = await import('../../../broker/handlers/produce.ts')
+  const { onProduce } = await import('../../../broker/handlers/records/produce.ts')
   void one.ask(onProduce.api, 12, { acks: -1, timeoutMs: 30_000, topicData: [four] })
   await cluster.until(() => one.partition().highWatermark === 5)
   // Offset 3 is in the middle of a batch, which contains the offsets 1 to 4.

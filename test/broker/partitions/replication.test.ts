@@ -1,7 +1,7 @@
 // Partitions, followers and leaders of three brokers, on disks that lose data which was not synced.
 import assert from 'node:assert/strict'
 import { test } from 'tap'
-import { onFetch } from '../../../broker/handlers/fetch.ts'
+import { onFetch } from '../../../broker/handlers/records/fetch.ts'
 import { wholeBatches } from '../../../broker/partitions/whole-batches.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'

@@ -1,8 +1,9 @@
 // Replication throttles, and writes during a reassignment. All times are those of the fixture's manual clock.
+
 import { type Test, test } from 'tap'
+import { ResourceType } from '../../../protocol/constants.ts'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
-import { ResourceType } from '../../../replication/metadata/delta.ts'
 import { Cluster } from './replication-fixture.ts'
 import { isOne } from './replication-story.ts'
 

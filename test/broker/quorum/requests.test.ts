@@ -1,9 +1,11 @@
 // Requests of other voters and of tools to a member of the quorum. The responses and errors are those of
 // KafkaRaftClient.java. The leader reports how far each replica has fetched.
+
 import { test } from 'tap'
 import { QuorumServer } from '../../../broker/quorum/serve-fetch.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
-import { SimProcess } from '../../../clients/simulate/sim-process.ts'
+import { SimProcess } from '../../../clients/simulate/world/process.ts'
+import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../../protocol/constants.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { completed } from '../../../protocol/frame.ts'
 import { beginQuorumEpoch } from '../../../protocol/messages/begin-quorum-epoch.ts'
@@ -12,7 +14,6 @@ import { endQuorumEpoch } from '../../../protocol/messages/end-quorum-epoch.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { fetchSnapshot } from '../../../protocol/messages/fetch-snapshot.ts'
 import { vote } from '../../../protocol/messages/vote.ts'
-import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../../replication/controller/topic-names.ts'
 import { metadataBatches, parseSnapshotName, snapshotRecords } from '../../../replication/metadata/batches.ts'
 import { METADATA, PORT, type QuorumNode, QuorumWorld } from './quorum-world.ts'
 

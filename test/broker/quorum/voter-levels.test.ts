@@ -1,7 +1,7 @@
 // Before a new cluster starts, a node asks the other voters which versions they support. The cluster uses the highest
 // metadata.version that all of them support.
 import { test } from 'tap'
-import { VoterLevels } from '../../../broker/quorum/voter-levels.ts'
+import { VoterLevels } from '../../../broker/quorum/peers.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { METADATA_VERSION } from '../../../replication/controller/features.ts'
 

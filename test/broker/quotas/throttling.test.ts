@@ -1,7 +1,9 @@
 // Quotas on one broker with a manual clock: throttle times in responses, and muted connections.
+
 import { type Test, test } from 'tap'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { type Connection, connect } from '../../../clients/connection.ts'
+import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
@@ -12,7 +14,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
-import { LATEST, until, worldOf } from '../broker-fixture.ts'
+import { until, worldOf } from '../broker-fixture.ts'
 import { creating, fetching, producing, setQuotas, type Values } from './fixture.ts'
 
 const GREEDY = { 'client-id': 'greedy' }

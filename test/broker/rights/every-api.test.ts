@@ -1,12 +1,12 @@
 // Tests every API in every version and on both kinds of listeners. The caller has no rights, all required rights, or
 // all but one of the required rights.
 import { test } from 'tap'
-import { handler } from '../../../broker/handlers/handler.ts'
+import { handler } from '../../../broker/handlers/base/handler.ts'
+import type { Services } from '../../../broker/handlers/base/services.ts'
+import { withRights } from '../../../broker/handlers/guarded.ts'
 import { HANDLERS } from '../../../broker/handlers/index.ts'
-import { withRights } from '../../../broker/handlers/rights/index.ts'
-import { rightsAsMarkdown } from '../../../broker/handlers/rights/markdown.ts'
-import { RIGHTS } from '../../../broker/handlers/rights/table.ts'
-import type { Services } from '../../../broker/handlers/services.ts'
+import { RIGHTS } from '../../../broker/handlers/rights.ts'
+import { rightsAsMarkdown } from '../../../broker/handlers/rights-markdown.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import type { Connection } from '../../../clients/connection.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'

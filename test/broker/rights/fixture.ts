@@ -1,6 +1,6 @@
 // A cluster in this process with logins and an authorizer.
 import type { Test } from 'tap'
-import type { Services } from '../../../broker/handlers/services.ts'
+import type { Services } from '../../../broker/handlers/base/services.ts'
 import type { Connection } from '../../../clients/connection.ts'
 import { startCluster } from '../../../clients/index.ts'
 import { logIn, SECURED } from './users.ts'

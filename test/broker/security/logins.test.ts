@@ -1,7 +1,7 @@
 // SASL logins at one broker: passwords, the order of requests, sessions, users and delegation tokens.
 import { randomBytes } from 'node:crypto'
 import { type Test, test } from 'tap'
-import { STANDARD_AUTHORIZER } from '../../../broker/config/security.ts'
+import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts'
 import { HANDLERS } from '../../../broker/handlers/index.ts'
 import { HANDSHAKE_MS } from '../../../broker/net/handshakes.ts'
 import { actingFor } from '../../../broker/security/client-network.ts'

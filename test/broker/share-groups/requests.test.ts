@@ -1,14 +1,15 @@
 // Share groups on one broker: members, offsets, and failures of the share coordinator.
 
 import { test } from 'tap'
-import { failure } from '../../../broker/share-state/operations.ts'
-import type { Persister, SharePartitionKey, StateStart } from '../../../broker/share-state/persister.ts'
+import { failure } from '../../../broker/shares/state/operations.ts'
+import type { Persister, SharePartitionKey, StateStart } from '../../../broker/shares/state/persister.ts'
+import { LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
-import { LATEST, until } from '../broker-fixture.ts'
-import { ACKNOWLEDGED, batch, writeOf } from '../share-state/fixture.ts'
+import { until } from '../broker-fixture.ts'
+import { ACKNOWLEDGED, batch, writeOf } from '../shares/state/fixture.ts'
 import { RawShareGroup, shareGroupOn } from './fixture.ts'
 
 /** Makes the next call of this method for partition 1 fail without an effect. */

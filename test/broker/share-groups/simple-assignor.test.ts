@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { assignSimply } from '../../../broker/groups/share/simple-assignor.ts'
 import type { Target } from '../../../broker/groups/share/state.ts'
-import { Dice } from '../../../clients/simulate/dice.ts'
+import { Dice } from '../../../clients/simulate/world/random.ts'
 
 type Targets = ReadonlyMap<string, Target>
 

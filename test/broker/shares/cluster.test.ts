@@ -1,12 +1,13 @@
 // A share partition on three brokers with logins: rights, a new leader, and dead letters on another broker.
+
 import { test } from 'tap'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
+import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { ResourceType } from '../../../replication/metadata/delta.ts'
 import { securedCluster } from '../rights/fixture.ts'
 import { aclOf, oneRecordTo, setAcls } from '../rights/users.ts'
 import { eventually } from '../transactions/raw-producer.ts'

@@ -1,12 +1,13 @@
 // Tests the content of dead letters, and that a record stays unfinished until its dead letter is written.
+
 import { randomBytes } from 'node:crypto'
 import { test } from 'tap'
-import { sharePieces } from '../../../broker/http/share-metrics.ts'
+import { sharePieces } from '../../../broker/metrics/shares.ts'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
+import { ResourceType } from '../../../protocol/constants.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { ResourceType } from '../../../replication/metadata/delta.ts'
 import type { World } from '../broker-fixture.ts'
 import { eventually } from '../transactions/raw-producer.ts'
 import { queueOf } from './fixture.ts'

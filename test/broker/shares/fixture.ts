@@ -1,8 +1,10 @@
 // A member of the share group `billing` that sends raw requests, and a broker with the topic `jobs`. The state of the
 // group is initialised directly, because partition leaders do not check the membership.
+
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import type { Connection } from '../../../clients/connection.ts'
+import { ResourceType } from '../../../protocol/constants.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -10,7 +12,6 @@ import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.t
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
-import { ResourceType } from '../../../replication/metadata/delta.ts'
 import { worldOf } from '../broker-fixture.ts'
 import { eventually } from '../transactions/raw-producer.ts'
 import { textOf } from './model.ts'

@@ -1,7 +1,7 @@
 // A share partition's window of unfinished records, with an in-memory log, clock and stored state. It is for testing
 // the rules that need no I/O.
-import { combine } from '../../../broker/share-state/batches.ts'
-import type { StateBatch } from '../../../broker/share-state/persister.ts'
+import { combine } from '../../../broker/shares/state/batches.ts'
+import type { StateBatch } from '../../../broker/shares/state/persister.ts'
 import { acknowledge } from '../../../broker/shares/window/acknowledge.ts'
 import { type AcquiredRange, Acquisition, type Demand, nextOffset } from '../../../broker/shares/window/acquire.ts'
 import { expire } from '../../../broker/shares/window/expiry.ts'

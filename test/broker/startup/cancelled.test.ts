@@ -5,7 +5,7 @@ import { test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
-import { layOutAnywhere, type NodeLayout } from '../../../clients/dev/layout.ts'
+import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
 import { CLEAN_SHUTDOWN } from '../../../storage/catalog/checkpoints.ts'
 
 test('a node that is stopped while it waits for its quorum does not count as crashed', async t => {

@@ -8,8 +8,8 @@ import { startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { probe } from '../../../broker/net/peers.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
-import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/layout.ts'
-import { World } from '../../../clients/simulate/world.ts'
+import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/world/layout.ts'
+import { World } from '../../../clients/simulate/world/world.ts'
 
 test('a broker that waits for its quorum refuses clients, and accepts other controllers', async t => {
   const world = new World({ seed: 1, brokers: 3 })

@@ -1,7 +1,7 @@
 // The meaning of the flags of `moldau acl`, and the answers of `moldau acl check`.
 import { test } from 'tap'
+import { type AccessRules, answerFrom } from '../../../clients/admin/access-check.ts'
 import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/acl-flags.ts'
-import { type AccessRules, answerFrom } from '../../../clients/operations/access-check.ts'
 import { javaHost, type NamedAcl } from '../../../clients/remote/acls.ts'
 
 const QUESTION = {

@@ -1,9 +1,9 @@
 // Tests what `moldau doctor` reports, for given states and for real brokers. administration.test.ts has the report about
 // a cluster in which one broker is down.
 import { test } from 'tap'
-import { freePorts } from '../../../clients/free-ports.ts'
-import { daysUntilFull } from '../../../clients/operations/checks/disks.ts'
-import { type Generation, groupFindings } from '../../../clients/operations/checks/groups.ts'
+import { daysUntilFull } from '../../../clients/admin/checks/disks.ts'
+import { type Generation, groupFindings } from '../../../clients/admin/checks/groups.ts'
+import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { brokerWith, run } from './command-process.ts'
 

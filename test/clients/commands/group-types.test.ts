@@ -1,8 +1,8 @@
 // `moldau group` with consumer, streams and share groups.
 import { test } from 'tap'
-import { groupFindings } from '../../../clients/operations/checks/groups.ts'
-import { checkQueues } from '../../../clients/operations/checks/queues.ts'
-import { deleteEach } from '../../../clients/operations/topics.ts'
+import { groupFindings } from '../../../clients/admin/checks/groups.ts'
+import { checkQueues } from '../../../clients/admin/checks/queues.ts'
+import { deleteEach } from '../../../clients/admin/topics.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'

@@ -1,8 +1,8 @@
 // `moldau group` in a process of its own: lists groups with their lag, moves their offsets, and prints a message for
 // wrong arguments.
 import { type Test, test } from 'tap'
-import { parseShift, parseTopicChoice } from '../../../clients/operations/group-seek.ts'
-import { ageText } from '../../../clients/operations/quantities.ts'
+import { parseShift, parseTopicChoice } from '../../../clients/admin/group-seek.ts'
+import { ageText } from '../../../clients/admin/quantities.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'

@@ -1,5 +1,6 @@
 // What the console computes from counters, positions and settings.
 import { test } from 'tap'
+import { rebalancesOf } from '../../../clients/admin/rebalances.ts'
 import { deletionOf } from '../../../clients/console/api/deletion.ts'
 import { filterOf } from '../../../clients/console/api/filters.ts'
 import { groupFindings } from '../../../clients/console/api/group-findings.ts'
@@ -10,7 +11,6 @@ import { filtersOf } from '../../../clients/console/page/conditions.ts'
 import { duration, localInput, shortIds, utcOf } from '../../../clients/console/page/format.ts'
 import { hexDump } from '../../../clients/console/page/hex.ts'
 import { commandLine } from '../../../clients/console/page/terminal.ts'
-import { rebalancesOf } from '../../../clients/operations/rebalances.ts'
 import { parseFilter } from '../../../clients/records/filter.ts'
 import { keyOf } from '../../../clients/remote/topics.ts'
 

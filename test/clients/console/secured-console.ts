@@ -6,8 +6,8 @@ import https from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
-import type { Acl } from '../../../clients/console/security-contract.ts'
-import { createAuthority, issue } from '../../../clients/secure/authority.ts'
+import { createAuthority, issue } from '../../../clients/admin/secure/authority.ts'
+import type { Acl } from '../../../clients/console/contract/security.ts'
 import { startProcess } from './console-process.ts'
 
 export const ADMIN = { auth: 'admin:admin-password' }

@@ -1,6 +1,6 @@
 // The console with a very large record, and on a narrow screen.
 import { test } from 'tap'
-import { createEach } from '../../../clients/operations/topics.ts'
+import { createEach } from '../../../clients/admin/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { openPage, startConsole, WITHOUT_CHROMIUM } from './console-process.ts'
 

@@ -1,9 +1,9 @@
 // Tests the redrive, which sends dead letters back to their original topic: their content, the stored progress, and
 // original records that no longer exist.
 import { type Test, test } from 'tap'
+import { configureGroup } from '../../../clients/admin/group-changes.ts'
+import { redrive, STEP_RECORDS } from '../../../clients/admin/redrive.ts'
 import { type RunningBroker, startBroker } from '../../../clients/index.ts'
-import { configureGroup } from '../../../clients/operations/group-changes.ts'
-import { redrive, STEP_RECORDS } from '../../../clients/operations/redrive.ts'
 import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'

@@ -1,7 +1,7 @@
 // queue() with TLS, SASL and ACLs, and the rights for a queue in the console.
 import { test } from 'tap'
 import { Value } from 'typebox/value'
-import { Group } from '../../../clients/console/group-contract.ts'
+import { Group } from '../../../clients/console/contract/groups.ts'
 import { queue } from '../../../clients/index.ts'
 import { until } from '../../interop/suite.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'

@@ -1,7 +1,7 @@
 // A topic and a share group with the same name, on a cluster of moldau or Apache Kafka, for the tests of queue().
 import assert from 'node:assert/strict'
+import { createEach, whenKnown } from '../../../clients/admin/topics.ts'
 import { type Job, type Queue, type QueueOptions, queue } from '../../../clients/index.ts'
-import { createEach, whenKnown } from '../../../clients/operations/topics.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { alterSettings, ofGroup, settingsOf } from '../../../clients/remote/configs.ts'
 import { Remote } from '../../../clients/remote/remote.ts'

@@ -1,8 +1,9 @@
 // Tests AssignReplicasToDirs: invalid requests, and the rules for a replica whose log directory is lost.
+
 import { test } from 'tap'
+import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../protocol/constants.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
-import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../replication/metadata/partition.ts'
 import { type Cluster, directoryOf, heartbeat, idOf, partition, run, shows, withTopic } from './cluster.ts'
 
 function assign(

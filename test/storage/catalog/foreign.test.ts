@@ -8,8 +8,8 @@ import {
   writeOffsets,
   writeTopicId
 } from '../../../storage/catalog/checkpoints.ts'
-import { fileName } from '../../../storage/log/file-names.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { fileName } from '../../../storage/log/segments/file-names.ts'
 import { Machine, segmentOf, valuesOf } from '../journal/fixture.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { topicId } from './fixture.ts'

@@ -5,8 +5,8 @@ import { test } from 'tap'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
-import type { LogOptions } from '../../../storage/log/options.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogOptions } from '../../../storage/log/state/options.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { batchOf, surroundings } from '../log/fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const

@@ -11,7 +11,7 @@ import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { discard } from '../../../storage/log/close.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import {
   Clock,
   clean,

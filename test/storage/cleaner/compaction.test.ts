@@ -14,7 +14,7 @@ import {
   type LogView
 } from '../../../storage/cleaner/compaction.ts'
 import { OffsetMap } from '../../../storage/cleaner/offset-map.ts'
-import { ProducerStates } from '../../../storage/log/producers.ts'
+import { ProducerStates } from '../../../storage/log/producers/producers.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 await prepareCompression()

@@ -9,9 +9,9 @@ import { OffsetMap } from '../../../storage/cleaner/offset-map.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
-import type { LogConfig } from '../../../storage/log/config.ts'
 import { Log } from '../../../storage/log/log.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogConfig } from '../../../storage/log/segments/config.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 export const START = 1700000000000

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { Holds, memoryPool } from '../../../protocol/memory-pool.ts'
 import { Log } from '../../../storage/log/log.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { batchOf, config, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as const

@@ -11,7 +11,7 @@ import {
 } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import type { Segment } from '../../../storage/log/segment.ts'
+import type { Segment } from '../../../storage/log/segments/segment.ts'
 
 export interface ModelBatch {
   readonly base: Offset

@@ -2,7 +2,7 @@
 // rolled and deleted, the log truncated. Writes and syncs fail, and the process crashes and restarts at any moment,
 // even during recovery. A model contains what was appended. After each start, the log must contain everything synced,
 // and nothing that differs from the model; its indexes, epochs and producers must match its batches. Used by
-// crash.test.ts and scripts/crash.ts.
+// crash.test.ts and test/storage/log/many-crashes.ts.
 import assert from 'node:assert/strict'
 import { isFailure } from '../../../protocol/failure.ts'
 import { setBaseOffset, setPartitionLeaderEpoch } from '../../../protocol/records/batch.ts'
@@ -14,7 +14,7 @@ import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { discard } from '../../../storage/log/close.ts'
 import { Log, type LogOptions } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { Agenda, diceOf } from '../agenda.ts'
 import { sampleConfig } from '../sample-config.ts'
 import { Model } from './crash-model.ts'

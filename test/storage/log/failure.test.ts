@@ -4,9 +4,9 @@ import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
-import type { LogOptions } from '../../../storage/log/options.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogOptions } from '../../../storage/log/state/options.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { batchOf, config, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const

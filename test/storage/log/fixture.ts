@@ -3,8 +3,8 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import type { StorageClock } from '../../../storage/files/storage-clock.ts'
-import type { LogFailure, LogOptions } from '../../../storage/log/options.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogFailure, LogOptions } from '../../../storage/log/state/options.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 /** Kafka's defaults, but with segments of 1 MiB. */

@@ -9,10 +9,10 @@ import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log, type ReadResult } from '../../../storage/log/log.ts'
-import type { LogOptions } from '../../../storage/log/options.ts'
-import { maxTimestampOffset, offsetForTimestamp } from '../../../storage/log/reader.ts'
+import { maxTimestampOffset, offsetForTimestamp } from '../../../storage/log/read/reader.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogOptions } from '../../../storage/log/state/options.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 3, origin: 'client', nowMs: 1_700_000_000_000 } as const

@@ -9,9 +9,9 @@ import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { discard } from '../../../storage/log/close.ts'
 import { Log } from '../../../storage/log/log.ts'
-import type { LogOptions } from '../../../storage/log/options.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogOptions } from '../../../storage/log/state/options.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
 
 const NOW_MS = 1_700_000_000_000

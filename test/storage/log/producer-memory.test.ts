@@ -5,8 +5,8 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { setBaseOffset } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { ProducerMemory, RETRY_MS, STATE_BYTES } from '../../../storage/log/producer-memory.ts'
-import { type AppendOrigin, ProducerStates } from '../../../storage/log/producers.ts'
+import { ProducerMemory, RETRY_MS, STATE_BYTES } from '../../../storage/log/producers/producer-memory.ts'
+import { type AppendOrigin, ProducerStates } from '../../../storage/log/producers/producers.ts'
 
 const STATES = 20
 const PACKED = 200

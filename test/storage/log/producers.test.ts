@@ -5,8 +5,8 @@ import { test } from 'tap'
 import { encodeControlRecord } from '../../../protocol/cluster/control.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { LeaderEpochs, UNDEFINED_EPOCH_END } from '../../../storage/log/epochs.ts'
-import { type AppendOrigin, ProducerStates, type ProducerVerdict } from '../../../storage/log/producers.ts'
+import { type AppendOrigin, ProducerStates, type ProducerVerdict } from '../../../storage/log/producers/producers.ts'
+import { LeaderEpochs, UNDEFINED_EPOCH_END } from '../../../storage/log/segments/epochs.ts'
 
 const lines = (name: string): Record<string, unknown>[] =>
   readFileSync(`test/golden/${name}.jsonl`, 'utf8')

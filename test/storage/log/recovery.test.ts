@@ -6,8 +6,8 @@ import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { discard } from '../../../storage/log/close.ts'
 import { Log } from '../../../storage/log/log.ts'
-import type { LogOptions } from '../../../storage/log/options.ts'
-import { TailCache } from '../../../storage/log/tail-cache.ts'
+import type { LogOptions } from '../../../storage/log/state/options.ts'
+import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const

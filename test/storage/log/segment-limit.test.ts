@@ -3,7 +3,7 @@ import { test } from 'tap'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { discard } from '../../../storage/log/close.ts'
 import { Log } from '../../../storage/log/log.ts'
-import { FEW_SEGMENTS, SEGMENT_HEAP_BYTES } from '../../../storage/log/segments.ts'
+import { FEW_SEGMENTS, SEGMENT_HEAP_BYTES } from '../../../storage/log/segments/segments.ts'
 import { batchOf, config, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 0 } as const

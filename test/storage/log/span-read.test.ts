@@ -6,7 +6,7 @@ import { Holds } from '../../../protocol/memory-pool.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { Log } from '../../../storage/log/log.ts'
-import { readSpan } from '../../../storage/log/span-read.ts'
+import { readSpan } from '../../../storage/log/read/span-read.ts'
 import { sampleConfig } from '../sample-config.ts'
 import { batchOf, surroundings } from './fixture.ts'
 

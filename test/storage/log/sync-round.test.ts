@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
-import { SyncRound } from '../../../storage/log/sync-round.ts'
+import { SyncRound } from '../../../storage/log/write/sync-round.ts'
 
 test('a sync round reports each failed sync at once, but ends only after its last sync', async t => {
   const files = new MemoryFiles()

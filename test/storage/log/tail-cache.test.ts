@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { test } from 'tap'
-import { LogTail, TailCache } from '../../../storage/log/tail-cache.ts'
+import { LogTail, TailCache } from '../../../storage/log/state/tail-cache.ts'
 
 const KIB = 1024
 

@@ -7,12 +7,12 @@ import { errorName } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { discard } from '../../../storage/log/close.ts'
-import { abortedBetween, abortedIn, lastStableOffset } from '../../../storage/log/committed-read.ts'
-import { readForConsumer } from '../../../storage/log/consumer-read.ts'
-import { settleLeftovers } from '../../../storage/log/leftovers.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { abortedBetween, abortedIn, lastStableOffset } from '../../../storage/log/read/committed-read.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
+import { readForConsumer } from '../../../storage/log/state/consumer-read.ts'
+import { settleLeftovers } from '../../../storage/log/state/leftovers.ts'
 import {
   Clock,
   clean,

@@ -7,7 +7,7 @@ import * as batch from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { type Refusal, usesZstd, type ValidBatch, validateClientBatch } from '../../../storage/log/validate.ts'
+import { type Refusal, usesZstd, type ValidBatch, validateClientBatch } from '../../../storage/log/write/validate.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 interface Corrupt {

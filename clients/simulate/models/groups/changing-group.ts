@@ -1,15 +1,15 @@
 // A group whose members start, leave and crash all the time. Two of its four members are static. In the migrating group,
 // the members change between the classic and the consumer protocol, so that the group is converted in both directions.
 
-import type { CommitListeners } from '../../at-commit.ts'
 import { Ownership } from '../../checkers/ownership.ts'
 import { unsettledIn } from '../../checkers/settled.ts'
-import type { Dice } from '../../dice.ts'
-import { type Courier, sleep } from '../courier.ts'
+import type { CommitListeners } from '../../faults/at-commit.ts'
+import { type Courier, sleep } from '../../world/courier.ts'
+import type { Dice } from '../../world/random.ts'
+import { CoordinatorLink } from '../coordinator-link.ts'
 import { seek } from '../mover.ts'
 import { ClassicProtocol } from './classic-protocol.ts'
 import { ConsumerProtocol } from './consumer-protocol.ts'
-import { CoordinatorLink } from './coordinator-link.ts'
 import { type Feeds, FIXED_FEED, REPARTITION_TOPIC } from './feeds.ts'
 import { type GroupProtocol, SESSION_MS } from './group-protocol.ts'
 import { OwningMember } from './owning-member.ts'

@@ -1,8 +1,8 @@
 // The requests of a member of a consumer group (KIP-848). It subscribes by names or by a regular expression.
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
-import type { Dice } from '../../dice.ts'
-import { byTopic } from '../../partition-keys.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
+import { byTopic } from '../../checkers/partition-keys.ts'
+import type { Dice } from '../../world/random.ts'
+import type { CoordinatorLink } from '../coordinator-link.ts'
 import { FIXED_FEED, GROWING_FEED, LATE_FEED } from './feeds.ts'
 import { type Assignment, HeartbeatProtocol, type HeartbeatResult, REBALANCE_MS } from './group-protocol.ts'
 

@@ -1,8 +1,8 @@
 // What the protocols of classic, consumer, streams and share groups have in common for a model member.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Api } from '../../../../protocol/schema.ts'
-import { keysOf } from '../../partition-keys.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
+import { keysOf } from '../../checkers/partition-keys.ts'
+import type { CoordinatorLink } from '../coordinator-link.ts'
 
 export const HEARTBEAT_MS = 700
 export const SESSION_MS = 7000

@@ -5,13 +5,13 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { Owner, type Ownership } from '../../checkers/ownership.ts'
-import { demand } from '../../checkers/violation.ts'
-import type { Dice } from '../../dice.ts'
-import { byTopic } from '../../partition-keys.ts'
-import { sleep } from '../courier.ts'
+import { byTopic } from '../../checkers/partition-keys.ts'
+import { sleep } from '../../world/courier.ts'
+import type { Dice } from '../../world/random.ts'
+import { demand } from '../../world/violation.ts'
+import type { CoordinatorLink } from '../coordinator-link.ts'
 import { ClassicProtocol } from './classic-protocol.ts'
 import { ConsumerProtocol } from './consumer-protocol.ts'
-import type { CoordinatorLink } from './coordinator-link.ts'
 import {
   type Assignment,
   type GroupProtocol,

@@ -1,4 +1,5 @@
 // The topics, settings and records of the queue under test, and the requests for the checks at the end of a run.
+import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
@@ -8,16 +9,15 @@ import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import type { DeadLetter, QueueRules } from '../../checkers/deliveries.ts'
-import type { Dice } from '../../dice.ts'
-import { type Courier, sleep } from '../courier.ts'
+import { type Courier, sleep } from '../../world/courier.ts'
+import type { Dice } from '../../world/random.ts'
+import { CoordinatorLink } from '../coordinator-link.ts'
 import { askUntil, createOwnTopic } from '../delivery.ts'
-import { CoordinatorLink } from '../groups/coordinator-link.ts'
 
 export const JOBS_TOPIC = 'jobs'
 export const QUEUE_GROUP = 'queue'
 export const NOT_BEFORE = 'moldau.not.before'
 const DEAD_LETTER_TOPIC = 'dlq.jobs'
-const GROUP_RESOURCE = 32
 const FETCH_VERSION = 12
 const PATIENCE_MS = 4000
 
@@ -77,7 +77,7 @@ export async function configureQueue(courier: Courier, rules: QueueRules, hasDel
     'moldau.share.not.before.enable': hasDelays
   }
   const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: String(value) }))
-  const resources = [{ resourceType: GROUP_RESOURCE, resourceName: QUEUE_GROUP, configs }]
+  const resources = [{ resourceType: ResourceType.GROUP, resourceName: QUEUE_GROUP, configs }]
   await askUntil(
     courier,
     incrementalAlterConfigs,

@@ -6,11 +6,11 @@ import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledg
 import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
-import type { CommitListeners } from '../../at-commit.ts'
 import type { Deliveries, Lock, Verdict } from '../../checkers/deliveries.ts'
-import { demand } from '../../checkers/violation.ts'
-import type { Dice } from '../../dice.ts'
-import { type Courier, sleep } from '../courier.ts'
+import type { CommitListeners } from '../../faults/at-commit.ts'
+import { type Courier, sleep } from '../../world/courier.ts'
+import type { Dice } from '../../world/random.ts'
+import { demand } from '../../world/violation.ts'
 import {
   alwaysFails,
   headerOf,

@@ -1,9 +1,9 @@
 // A member of a share group (KIP-932), with a share session for each broker. From time to time it leaves or crashes, and
 // starts again with a new member id.
 import { shareGroupHeartbeat } from '../../../../protocol/messages/share-group-heartbeat.ts'
-import { byTopic } from '../../partition-keys.ts'
-import { sleep } from '../courier.ts'
-import { CoordinatorLink } from '../groups/coordinator-link.ts'
+import { byTopic } from '../../checkers/partition-keys.ts'
+import { sleep } from '../../world/courier.ts'
+import { CoordinatorLink } from '../coordinator-link.ts'
 import { HEARTBEAT_MS, HeartbeatProtocol, type HeartbeatResult, NOTHING } from '../groups/group-protocol.ts'
 import { JOBS_TOPIC, QUEUE_GROUP } from './jobs.ts'
 import { ShareSession, type WorkerParts } from './share-session.ts'

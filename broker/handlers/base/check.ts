@@ -1,0 +1,164 @@
+// Helpers for guards, which authorize requests. A guard runs in place of a handler: it refuses what the caller may not
+// do, and passes the allowed parts of the request to the handler. A guard refers to rights only by key. The keys are
+// defined in the API's row in broker/handlers/rights.ts, so the table alone defines which rights are needed.
+
+import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import type { Uuid } from '../../../protocol/types.ts'
+import { refused } from '../../../replication/controller/decision.ts'
+import type { TopicRefusal } from '../../fetch/read.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import type { Answer, Handler, Refuse } from './handler.ts'
+import type { Services } from './services.ts'
+
+export interface Right {
+  readonly operation: Operation
+  readonly kind: ResourceKind
+  /** For the documentation: when the right is needed, or what it is needed for. Empty if it is always needed. */
+  readonly note: string
+}
+
+export type Guard<A extends Api, Key extends string> = (request: RequestOf<A>, check: Check<A, Key>) => Answer<A>
+
+const ERROR_OF: Readonly<Record<ResourceKind, number>> = {
+  TOPIC: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  GROUP: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+  CLUSTER: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  TRANSACTIONAL_ID: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+  DELEGATION_TOKEN: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
+  USER: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
+}
+
+/** The authorization of one request. */
+export class Check<A extends Api, Key extends string> {
+  readonly context: RequestContext
+  readonly services: Services
+  readonly #handler: Handler<A>
+  readonly #rights: Readonly<Record<Key, Right>>
+
+  constructor(handler: Handler<A>, rights: Readonly<Record<Key, Right>>, context: RequestContext, services: Services) {
+    this.context = context
+    this.services = services
+    this.#handler = handler
+    this.#rights = rights
+  }
+
+  /**
+   * Whether the caller has a right. A denial is not logged, so use this to filter lists, or if another right can
+   * substitute for this right.
+   */
+  has(key: Key, name = CLUSTER_NAME): boolean {
+    const { operation, kind } = this.#rights[key]
+    return this.services.authorizer.wouldAllow(this.context, operation, kind, name)
+  }
+
+  /** Whether the caller has a right on at least one resource of the right's resource type. */
+  hasOnSome(key: Key): boolean {
+    const { operation, kind } = this.#rights[key]
+    return this.services.authorizer.allowsSome(this.context, operation, kind)
+  }
+
+  /** Returns the error code for a missing right, or NONE (0). A denial is logged and counted. */
+  refusal(key: Key, name = CLUSTER_NAME): number {
+    const { operation, kind } = this.#rights[key]
+    const isAllowed = this.services.authorizer.allows(this.context, operation, kind, name, this.#handler.api.name)
+    return isAllowed ? ErrorCode.NONE : ERROR_OF[kind]
+  }
+
+  /** Like `refusal`, for a topic that the request identifies by its id. `name` is null if no topic has that id. A
+   *  caller that may not describe the topic must not learn that the topic exists, and gets the error for an unknown
+   *  id. */
+  refusalById(key: Key, name: string | null): number {
+    if (name === null) return ErrorCode.UNKNOWN_TOPIC_ID
+    const errorCode = this.refusal(key, name)
+    if (errorCode === ErrorCode.NONE) return errorCode
+    const isVisible = this.services.authorizer.wouldAllow(this.context, 'DESCRIBE', 'TOPIC', name)
+    return isVisible ? errorCode : ErrorCode.UNKNOWN_TOPIC_ID
+  }
+
+  /** Like `refusal`, for an API that identifies topics by id from the version `idsSince` on. */
+  topicRefusal(
+    key: Key,
+    { name, topicId }: { readonly name: string; readonly topicId: Uuid },
+    idsSince: number
+  ): number {
+    return this.context.apiVersion < idsSince ? this.refusal(key, name) : this.refusalById(key, this.nameOf(topicId))
+  }
+
+  nameOf(topicId: Uuid): string | null {
+    return this.services.metadata.image.topicsById.get(topicId)?.name ?? null
+  }
+
+  /** Calls the handler. */
+  pass(request: RequestOf<A>, topicRefusal?: TopicRefusal): Answer<A> {
+    return this.#handler.handle(request, this.context, this.services, topicRefusal)
+  }
+
+  /** Like `pass`, for a guard that changes the response. */
+  async responseTo(request: RequestOf<A>): Promise<ResponseDraft<A>> {
+    return (await this.pass(request)) ?? {}
+  }
+
+  /** Returns the response that refuses the whole request. */
+  refuse(request: RequestOf<A>, errorCode: number, respond = this.#handler.refuse): ResponseDraft<A> {
+    const outcome = refused(errorCode)
+    return respond ? respond(request, outcome, this.context) : (outcome as ResponseDraft<A>)
+  }
+}
+
+export interface Division<Item, Result> {
+  readonly allowed: Item[]
+  /**
+   * Adds the results of the refused items to those of the allowed items. If the handler has kept the order of the
+   * request, the merged list has this order too. A broker relies on this order when it forwards a change of settings to
+   * the controller.
+   */
+  merged<Handled>(results: readonly Handled[] | undefined): (Handled | Result)[]
+}
+
+/** Divides the items of a request into allowed and refused ones. */
+export function divide<Item, Result>(
+  items: readonly Item[],
+  refusalOf: (item: Item) => number,
+  resultOf: (item: Item, errorCode: number) => Result
+): Division<Item, Result> {
+  const allowed: Item[] = []
+  const refusals = items.map(item => {
+    const errorCode = refusalOf(item)
+    if (errorCode !== ErrorCode.NONE) return resultOf(item, errorCode)
+    allowed.push(item)
+    return null
+  })
+  return {
+    allowed,
+    merged(results = []) {
+      let next = 0
+      // Drop the missing results: a handler returns fewer results than items if the request repeats an item.
+      return refusals.map(each => each ?? results[next++]).filter(each => each !== undefined)
+    }
+  }
+}
+
+/** Returns the same error for each of these partitions. */
+export function partitionErrors(
+  partitions: readonly (number | { readonly partitionIndex: number })[],
+  errorCode: number
+) {
+  return partitions.map(each => ({ partitionIndex: typeof each === 'number' ? each : each.partitionIndex, errorCode }))
+}
+
+/**
+ * A guard that allows or refuses the whole request, based on one right. `respond` builds the refusal. `respond` is
+ * needed only if an error code alone is not a complete response and the handler has no `refuse`.
+ */
+export function wholeRequest<A extends Api, Key extends string>(
+  key: Key,
+  nameIn: (request: RequestOf<A>) => string,
+  respond?: Refuse<A>
+): Guard<A, Key> {
+  return (request, check) => {
+    const errorCode = check.refusal(key, nameIn(request))
+    return errorCode === ErrorCode.NONE ? check.pass(request) : check.refuse(request, errorCode, respond)
+  }
+}

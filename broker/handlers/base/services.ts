@@ -1,0 +1,60 @@
+// The parts of a broker that its handlers use. broker.ts creates and connects them. This file contains only types.
+
+import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Controller } from '../../controller/controller.ts'
+import type { ControllerChannel } from '../../controller/controller-channel.ts'
+import type { ProducerIds } from '../../controller/producer-ids.ts'
+import type { FetchSessions } from '../../fetch/sessions.ts'
+import type { WokenFetches } from '../../fetch/woken.ts'
+import type { GroupCoordinator } from '../../groups/coordinator.ts'
+import type { Limits } from '../../limits/limits.ts'
+import type { WaitingRequests } from '../../limits/waiting-requests.ts'
+import type { Partitions } from '../../partitions/partitions.ts'
+import type { Quotas } from '../../quotas/quotas.ts'
+import type { ReplicationThrottle } from '../../quotas/replication.ts'
+import type { Clock, Random } from '../../runtime/clock.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { Measures } from '../../runtime/measures.ts'
+import type { Authorizer } from '../../security/acls/authorizer.ts'
+import type { Security } from '../../security/security.ts'
+import type { Shares } from '../../shares/setup.ts'
+import type { ShareStateServices } from '../../shares/state/setup.ts'
+import type { TransactionServices } from '../../transactions/writes/setup.ts'
+
+export interface Services extends TransactionServices {
+  readonly nodeId: number
+  readonly clusterId: string
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** Counters for /metrics. */
+  readonly measures: Measures
+  readonly limits: Limits
+  readonly waitingRequests: WaitingRequests
+  /** The committed metadata. */
+  readonly metadata: MetadataCache
+  /** Makes decisions about the cluster if this node is the active controller. */
+  readonly controller: Controller
+  /** Sends requests to the active controller, which runs on this node or on another node. */
+  readonly channel: ControllerChannel
+  /** The partitions on this broker. */
+  readonly partitions: Partitions
+  readonly catalog: Catalogs
+  readonly fetchSessions: FetchSessions
+  /** Re-examines the waiting fetches that were woken during one iteration of the event loop. */
+  readonly wokenFetches: WokenFetches
+  readonly security: Security
+  readonly authorizer: Authorizer
+  readonly quotas: Quotas
+  /** Limits what this broker sends to followers that are out of sync. */
+  readonly leaderThrottle: ReplicationThrottle
+  readonly groups: GroupCoordinator
+  readonly shareState: ShareStateServices
+  readonly shares: Shares
+  readonly producerIds: ProducerIds
+  /** If this broker runs in a container: the address from which connections from the host machine arrive. */
+  readonly hostGateway: string | null
+}

@@ -1,0 +1,181 @@
+// Validates setting changes before the changes reach the controller (ConfigAdminManager.scala). Repeated settings,
+// invalid resource names, and settings that cannot change while the broker runs are refused. Changes of log levels are
+// made here and are not stored (KIP-412).
+import { ResourceType } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { ConfigOperation } from '../../../replication/controller/configs.ts'
+import { cordonFault } from '../../config/directories.ts'
+import { complaintAbout, settingOf } from '../../config/settings/table.ts'
+import { dynamicFault, keyOfListener } from '../../config/sources/sources.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { type LogLevel, setLogLevel } from '../../runtime/logger.ts'
+import type { Services } from '../base/services.ts'
+
+/** The parts of the broker that this file uses. */
+type Needs = Pick<Services, 'nodeId' | 'logger' | 'config' | 'security'>
+
+export interface Outcome {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+export interface Change {
+  readonly name: string
+  readonly configOperation: number
+  readonly value: string | null
+}
+
+interface Mode {
+  readonly validateOnly: boolean
+  /** True for AlterConfigs, which removes all settings that the request does not contain. */
+  readonly isLegacy: boolean
+}
+
+export interface ChangedResource {
+  readonly resourceType: number
+  readonly resourceName: string
+  readonly configs: readonly Change[]
+}
+
+/** Returns the result for a change that this broker makes or refuses, or null for a change that the controller
+ *  decides. */
+export function settledHere(
+  resource: ChangedResource,
+  { validateOnly, isLegacy }: Mode,
+  { listener }: Pick<RequestContext, 'listener'>,
+  services: Needs
+): Outcome | null | Promise<Outcome | null> {
+  const { resourceType, resourceName, configs } = resource
+  const names = new Set<string>()
+  const twice = configs.find(({ name }) => names.size === names.add(name).size)?.name
+  if (twice !== undefined) return invalid(`${twice} is repeated`)
+  const empty = configs.find(each => each.value === null && each.configOperation !== ConfigOperation.DELETE)
+  if (empty !== undefined) return invalid(`${empty.name} needs a value`)
+  switch (resourceType) {
+    case ResourceType.BROKER_LOGGER:
+      return isLegacy
+        ? invalid('log levels can only be changed with IncrementalAlterConfigs')
+        : changeLevels(resource, validateOnly, services)
+    case ResourceType.BROKER:
+      return (
+        brokerFault(resource, listener === 'broker' ? services.nodeId : null) ??
+        directoriesFault(resource, services) ??
+        securityFault(resource, { validateOnly, isLegacy }, services)
+      )
+    case ResourceType.CLIENT_METRICS:
+      return clientMetricsFault(resource)
+    case ResourceType.TOPIC:
+    case ResourceType.GROUP:
+      return resourceName === '' ? invalid('a default for all resources of this type cannot be set') : null
+    default:
+      return invalid(`resource type ${resourceType} has no settings`)
+  }
+}
+
+/** Kafka returns INVALID_REQUEST for invalid settings of a subscription (ClientMetricsConfigs.java). */
+function clientMetricsFault({ resourceName, configs }: ChangedResource): Outcome | null {
+  if (resourceName === '') return invalid('a client metrics subscription needs a name')
+  for (const { name, configOperation, value } of configs) {
+    const fault = configOperation === ConfigOperation.SET ? complaintAbout('client metrics', name, value ?? '') : null
+    if (fault !== null) return invalid(fault)
+  }
+  return null
+}
+
+/** `resourceName` is this broker's id, or empty for the defaults of all brokers. On the controller, `nodeId` is null,
+ *  and any id is accepted. */
+function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number | null): Outcome | null {
+  if (nodeId === null && !/^\d*$/.test(resourceName)) return invalid(`'${resourceName}' is not a broker id`)
+  if (nodeId !== null && resourceName !== '' && resourceName !== String(nodeId)) {
+    return invalid(`this is broker ${nodeId}; only broker '${resourceName}' can change its own settings`)
+  }
+  for (const { name, configOperation, value } of configs) {
+    if (configOperation === ConfigOperation.DELETE) continue
+    // With eligible leader replicas, all brokers must use the same value (KIP-966).
+    if (name === 'min.insync.replicas' && resourceName !== '') {
+      return outcome(ErrorCode.INVALID_CONFIG, `${name} must be set for all brokers, not for a single broker`)
+    }
+    const fault =
+      unchangeable(name, resourceName !== '') ??
+      (configOperation === ConfigOperation.SET ? dynamicFault(name, value ?? '') : null)
+    if (fault !== null) return invalid(fault)
+  }
+  return null
+}
+
+/**
+ * Validates a change of cordoned.log.dirs. This is done here and not on the controller, because only this broker knows
+ * its log.dirs.
+ */
+function directoriesFault({ resourceName, configs }: ChangedResource, { nodeId, config }: Needs): Outcome | null {
+  const change = configs.find(each => each.name === 'cordoned.log.dirs')
+  const adds = change?.configOperation === ConfigOperation.SET || change?.configOperation === ConfigOperation.APPEND
+  if (!adds || resourceName !== String(nodeId)) return null
+  const fault = cordonFault(config.withOverrides(new Map([[change.name, change.value ?? '']])))
+  return fault === null ? null : invalid(fault)
+}
+
+/**
+ * Validates a change by loading the certificates and SASL settings that this broker would have after the change. The
+ * controller cannot do this, because only this broker has the files.
+ */
+function securityFault(
+  { resourceName, configs }: ChangedResource,
+  { validateOnly, isLegacy }: Mode,
+  { nodeId, config, security }: Needs
+): Promise<Outcome | null> | null {
+  const touched = [...configs.map(each => each.name), ...(isLegacy ? config.brokerOverrides.keys() : [])]
+  if (resourceName !== String(nodeId) || !touched.some(isSecuritySetting)) return null
+  const overrides = new Map(isLegacy ? [] : config.brokerOverrides)
+  for (const { name, configOperation, value } of configs) {
+    if (configOperation === ConfigOperation.DELETE) overrides.delete(name)
+    else if (configOperation === ConfigOperation.SET) overrides.set(name, value ?? '')
+  }
+  return security.faultWith(overrides).then(async fault => {
+    if (fault !== null) return invalid(fault)
+    // As in Kafka, setting the location of a key store or trust store to its current value reloads the file.
+    if (!validateOnly) await security.refresh()
+    return null
+  })
+}
+
+function isSecuritySetting(name: string): boolean {
+  return /^(ssl|sasl)\./.test(keyOfListener(name) ?? '')
+}
+
+/** Returns why a broker setting cannot be changed while the broker runs, or null if the change is allowed. Some
+ *  settings can be changed only per broker, not cluster-wide. */
+function unchangeable(name: string, perBroker: boolean): string | null {
+  const update =
+    settingOf('broker', isSecuritySetting(name) ? (keyOfListener(name) as string) : name)?.update ??
+    settingOf('broker quota', name)?.update
+  if (update === 'read-only') return `${name} is read when the broker starts; it cannot be changed while it runs`
+  if (update === 'per-broker' && !perBroker) return `${name} can only be set for single brokers, not cluster-wide`
+  return null
+}
+
+const LEVELS: readonly string[] = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
+
+function changeLevels({ resourceName, configs }: ChangedResource, validateOnly: boolean, services: Needs): Outcome {
+  const { nodeId, logger } = services
+  if (resourceName !== String(nodeId))
+    return invalid(`this is broker ${nodeId}; only broker '${resourceName}' can change its own log levels`)
+  for (const { name, configOperation, value } of configs) {
+    if (name !== 'root') return outcome(ErrorCode.INVALID_CONFIG, `there is no logger ${name}; only root exists`)
+    if (configOperation !== ConfigOperation.SET) return invalid('the level of root can be changed, but not removed')
+    if (!LEVELS.includes((value ?? '').toLowerCase())) {
+      return outcome(ErrorCode.INVALID_CONFIG, `${name}=${value}: expected one of ${LEVELS.join(', ').toUpperCase()}`)
+    }
+  }
+  const level = configs[0]?.value?.toLowerCase()
+  if (level !== undefined && !validateOnly) setLogLevel(logger, level as LogLevel)
+  return outcome(ErrorCode.NONE, null)
+}
+
+function invalid(errorMessage: string): Outcome {
+  return outcome(ErrorCode.INVALID_REQUEST, errorMessage)
+}
+
+function outcome(errorCode: number, errorMessage: string | null): Outcome {
+  return { errorCode, errorMessage }
+}

@@ -1,0 +1,116 @@
+// DescribeCluster, versions 0-2: returns the brokers (KIP-700). Since version 1, a client can ask for the controllers
+// instead, if the client is connected to a controller listener (KIP-919). Since version 2, the response can include
+// fenced brokers (KIP-1073).
+
+import { OPERATIONS_NOT_ASKED } from '../../../protocol/acls.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { Listener } from '../../../protocol/schema.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { VERSION } from '../../version.ts'
+import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
+import { handler } from '../base/handler.ts'
+import type { Services } from '../base/services.ts'
+
+/** The parts of the broker that this file uses. */
+type Needs = Pick<
+  Services,
+  | 'nodeId'
+  | 'clusterId'
+  | 'config'
+  | 'hostGateway'
+  | 'metadata'
+  | 'controller'
+  | 'measures'
+  | 'authorizer'
+  | 'partitions'
+>
+
+/** EndpointType.java */
+const ENDPOINT_TYPE: Readonly<Record<Listener, number>> = { broker: 1, controller: 2 }
+
+export const onDescribeCluster = handler(describeCluster, (request, context, services: Needs) => {
+  const endpointType = ENDPOINT_TYPE[context.listener]
+  if (request.endpointType !== endpointType) return wrongEndpoint(request.endpointType, context)
+  const { clusterId, controller } = services
+  const { activeControllerId } = controller
+  const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
+  const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
+  // Clients expect the controller id to be in the list of brokers. If the active controller is not in the list, this
+  // broker returns its own id, because this broker forwards admin requests to the controller.
+  const candidates =
+    context.listener === 'broker' && activeControllerId >= 0
+      ? [activeControllerId, services.nodeId]
+      : [activeControllerId]
+  return {
+    endpointType,
+    clusterId,
+    controllerId: candidates.find(id => brokers.some(({ brokerId }) => brokerId === id)) ?? -1,
+    brokers,
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+      ? services.authorizer.clusterOperations(context)
+      : OPERATIONS_NOT_ASKED,
+    ...(request.includeMeasures && { measures: [measuresOf(services)] }),
+    ...(request.includePlacement && placementOf(brokers, services))
+  }
+})
+
+function placementOf<Node extends { readonly brokerId: number }>(
+  nodes: readonly Node[],
+  { metadata, partitions }: Needs
+) {
+  const used = [...partitions.all()].filter(({ traffic }) => traffic.requests > 0)
+  return {
+    brokers: nodes.map(each => ({ ...each, machine: metadata.image.brokers.get(each.brokerId)?.machine ?? null })),
+    traffic: used.map(({ topicPartition, traffic }) => ({ ...topicPartition, ...traffic }))
+  }
+}
+
+function measuresOf({ nodeId, measures }: Needs) {
+  const { userCPUTime, systemCPUTime } = process.resourceUsage()
+  return {
+    brokerId: nodeId,
+    version: VERSION,
+    uptimeMs: Math.round(process.uptime() * 1000),
+    cpuMs: Math.round((userCPUTime + systemCPUTime) / 1000),
+    residentBytes: process.memoryUsage.rss(),
+    replicationBytesIn: measures.replicationBytesIn,
+    requests: [...measures.requests].map(([api, { total }]) => ({ api, counts: total.counts })),
+    topics: [...measures.topics].map(([name, { recordsIn, bytesIn, bytesOut }]) => {
+      return { name, recordsIn, bytesIn, bytesOut }
+    })
+  }
+}
+
+function brokersFor(context: RequestContext, services: Needs) {
+  const live = liveEndpoints(context, services).map(({ nodeId, ...rest }) => ({
+    brokerId: nodeId,
+    ...rest,
+    isFenced: false
+  }))
+  const { brokers } = services.metadata.image
+  const fenced = [...brokers.values()].flatMap(({ brokerId, fenced: isFenced, endPoints, rack }) => {
+    const endPoint = endPoints.find(each => each.name === context.listenerName)
+    return isFenced && endPoint ? { brokerId, host: endPoint.host, port: endPoint.port, rack, isFenced } : []
+  })
+  return [...live, ...fenced]
+}
+
+function controllersFor(context: RequestContext, services: Needs) {
+  return controllerEndpoints(context, services).map(({ nodeId, ...rest }) => ({
+    brokerId: nodeId,
+    ...rest,
+    isFenced: false
+  }))
+}
+
+function wrongEndpoint(endpointType: number, { apiVersion, listener }: RequestContext) {
+  const isKnown = Object.values(ENDPOINT_TYPE).includes(endpointType)
+  const errorCode = isKnown ? ErrorCode.MISMATCHED_ENDPOINT_TYPE : ErrorCode.UNSUPPORTED_ENDPOINT_TYPE
+  return {
+    errorCode: apiVersion === 0 ? ErrorCode.INVALID_REQUEST : errorCode,
+    errorMessage: isKnown
+      ? `The request is for another kind of listener. This is a ${listener} listener.`
+      : `Unsupported endpoint type ${endpointType}`
+  }
+}

@@ -1,0 +1,71 @@
+// StreamsGroupHeartbeat, versions 0-1 (KIP-1071). The broker creates the internal topics of the application, with the
+// rights and the quota of the member.
+import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
+import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import type { Refusal } from '../../groups/assigned/context.ts'
+import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
+import { StreamsGroup } from '../../groups/streams/group.ts'
+import { streamsFault, streamsHeartbeat } from '../../groups/streams/heartbeat.ts'
+import { type InternalTopic, invalidTopology, listed, type Topology, topicsIn } from '../../groups/streams/topology.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { isInternalTopic } from '../../partitions/partitions.ts'
+import { handler } from '../base/handler.ts'
+import type { Services } from '../base/services.ts'
+import { disabledFault } from './assigned-groups.ts'
+import { clientOf } from './join-group.ts'
+
+/** The parts of the broker that this file uses. */
+type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'authorizer' | 'channel' | 'quotas'>
+
+const CREATE_TIMEOUT_MS = 30_000
+
+export const onStreamsGroupHeartbeat = handler(streamsGroupHeartbeat, (request, context, services: Needs) => {
+  const fault = disabledFault('streams', services) ?? namesFault(request.topology) ?? streamsFault(request)
+  if (fault) return fault
+  return services.groups.ask(StreamsGroup, request.groupId, request.memberEpoch === JOIN_EPOCH, (group, ofGroup) =>
+    streamsHeartbeat(group, ofGroup, request, clientOf(context), topics => create(topics, context, services))
+  )
+})
+
+function namesFault(topology: Topology | null): Refusal | null {
+  for (const name of topology ? topicsIn(topology) : []) {
+    const fault = isInternalTopic(name) ? 'it is an internal topic of the broker' : topicNameFault(name)
+    if (fault !== null) return invalidTopology(`the topology cannot use the topic ${name}: ${fault}`)
+  }
+  return null
+}
+
+async function create(
+  missing: readonly InternalTopic[],
+  caller: RequestContext,
+  { authorizer, quotas, channel }: Needs
+): Promise<string | null> {
+  const names = missing.map(({ name }) => name)
+  if (!authorizer.wouldAllow(caller, 'CREATE', 'CLUSTER', CLUSTER_NAME)) {
+    const denied = names.filter(name => !authorizer.allows(caller, 'CREATE', 'TOPIC', name, streamsGroupHeartbeat.name))
+    if (denied.length > 0) return `${caller.principal} may not create ${listed(denied)}`
+  }
+  const mutations = quotas.mutationsOf(caller, 'strict')
+  const admitted = missing.filter(({ partitions }) => mutations.admits(partitions))
+  mutations.finish()
+  if (admitted.length === 0) return 'the quota for creating partitions is used up'
+  const topics = admitted.map(({ name, partitions, replicationFactor, topicConfigs }) => ({
+    name,
+    numPartitions: partitions,
+    replicationFactor: replicationFactor || -1,
+    configs: topicConfigs.map(({ key, value }) => ({ name: key, value }))
+  }))
+  try {
+    const response = await channel.createTopics({ topics, timeoutMs: CREATE_TIMEOUT_MS })
+    const failed = response.topics.find(
+      ({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
+    )
+    return failed ? `${failed.name} could not be created: ${failed.errorMessage}` : null
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    return `the topics could not be created: ${error.message}`
+  }
+}

@@ -1,0 +1,140 @@
+// ListOffsets, versions 1-11: returns the offset for a timestamp. Negative timestamps have a special meaning: -1 latest
+// (as far as the isolation level allows), -2 earliest, -3 the record with the largest timestamp (version 7), -4
+// earliest local (version 8), -5 last tiered (version 9), -6 earliest not uploaded (version 11). Without tiered
+// storage, -4 returns the log start offset, and -5 and -6 return no offset, as in Kafka. With moldau's own field
+// `shareGroupId`, the response also has the state of that share group in each partition.
+import { EARLIEST, LATEST, MAX_TIMESTAMP, READ_COMMITTED } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import { maxTimestampOffset, offsetForTimestamp } from '../../../storage/log/read/reader.ts'
+import { errorCodeOf } from '../../net/error-code.ts'
+import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
+import { refusalOf } from '../../partitions/epoch-check.ts'
+import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../../partitions/local-replica.ts'
+import type { Partition } from '../../partitions/partition.ts'
+import { handler } from '../base/handler.ts'
+import type { Services } from '../base/services.ts'
+
+/** The parts of the broker that this file uses. */
+type Needs = Pick<Services, 'config' | 'metadata' | 'partitions' | 'shares'>
+
+type Request = RequestOf<typeof listOffsets>
+type Asked = Request['topics'][number]['partitions'][number]
+
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
+const EARLIEST_PENDING_UPLOAD = -6
+/** The first version in which each special timestamp is allowed. */
+const SINCE_VERSION: Readonly<Record<number, number>> = {
+  [MAX_TIMESTAMP]: 7,
+  [EARLIEST_LOCAL]: 8,
+  [LATEST_TIERED]: 9,
+  [EARLIEST_PENDING_UPLOAD]: 11
+}
+/** The first version with the error code OFFSET_NOT_AVAILABLE (KIP-207). */
+const NOT_AVAILABLE_SINCE = 5
+
+interface Found {
+  readonly timestamp: number
+  readonly offset: number
+  readonly leaderEpoch: number
+}
+const NOTHING: Found = { timestamp: -1, offset: -1, leaderEpoch: -1 }
+
+export const onListOffsets = handler(listOffsets, async (request, { apiVersion }, services: Needs) => {
+  const seen = new Map<string, number>()
+  for (const { name, partitions } of request.topics) {
+    for (const { partitionIndex } of partitions) {
+      const key = `${name}/${partitionIndex}`
+      seen.set(key, (seen.get(key) ?? 0) + 1)
+    }
+  }
+  const topics = await Promise.all(
+    request.topics.map(async ({ name, partitions }) => ({
+      name,
+      partitions: await Promise.all(
+        distinct(partitions).map(async each => {
+          const isTwice = (seen.get(`${name}/${each.partitionIndex}`) ?? 0) > 1
+          const answer = isTwice
+            ? { errorCode: ErrorCode.INVALID_REQUEST }
+            : await answerOne(request, name, each, apiVersion, services)
+          return { partitionIndex: each.partitionIndex, ...answer }
+        })
+      )
+    }))
+  )
+  return { topics }
+})
+
+function distinct(partitions: readonly Asked[]): Asked[] {
+  return [...new Map(partitions.map(each => [each.partitionIndex, each])).values()]
+}
+
+async function answerOne(request: Request, topic: string, asked: Asked, version: number, services: Needs) {
+  const { timestamp, partitionIndex, currentLeaderEpoch } = asked
+  const since = SINCE_VERSION[timestamp]
+  if (since !== undefined && version < since) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+  if (timestamp < EARLIEST_PENDING_UPLOAD) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+  const leader = services.partitions.locate(topic, null, partitionIndex)
+  const located = request.replicaId === DEBUGGING_CONSUMER ? localReplica(leader, partitionIndex, services) : leader
+  const errorCode = refusalOf(currentLeaderEpoch, located)
+  if (located.partition === null || errorCode !== ErrorCode.NONE) return { errorCode }
+  try {
+    const found = await find(located.partition, timestamp, request, version, services)
+    if (request.shareGroupId === '' || 'errorCode' in found) return found
+    return {
+      ...found,
+      sharePartitions: [await services.shares.partitions.describe(request.shareGroupId, located.partition)]
+    }
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    return { errorCode: errorCodeOf(error) }
+  }
+}
+
+async function find(
+  partition: Partition,
+  timestamp: number,
+  request: Request,
+  version: number,
+  services: Needs
+): Promise<Found | { errorCode: number }> {
+  if (timestamp === EARLIEST || timestamp === EARLIEST_LOCAL || timestamp === EARLIEST_PENDING_UPLOAD) {
+    return timestamp === EARLIEST_PENDING_UPLOAD ? NOTHING : at(partition, partition.logStartOffset)
+  }
+  if (timestamp === LATEST_TIERED) return NOTHING
+  const knowsCode = version >= NOT_AVAILABLE_SINCE
+  const notAvailable = { errorCode: knowsCode ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.LEADER_NOT_AVAILABLE }
+  if (isClient(request)) {
+    const errorCode = await whenAcknowledgedIsCommitted(partition, services.config.get('request.timeout.ms'), services)
+    if (errorCode === ErrorCode.REQUEST_TIMED_OUT) return notAvailable
+    if (errorCode !== ErrorCode.NONE) return { errorCode }
+  }
+  const upto = visibleEnd(partition, request)
+  // Until the first offset of this leader's epoch is committed, the end offset may be lower than the end offset that
+  // clients got from the previous leader (Partition.scala).
+  const mayGoBack = isClient(request) && partition.highWatermark < (partition.epochStartOffset ?? 0)
+  if (timestamp === LATEST) {
+    return mayGoBack ? notAvailable : { ...at(partition, upto), leaderEpoch: partition.leaderEpoch }
+  }
+  const found =
+    timestamp === MAX_TIMESTAMP
+      ? await maxTimestampOffset(partition.log.state, upto)
+      : await offsetForTimestamp(partition.log.state, timestamp, upto)
+  return found ?? (mayGoBack ? notAvailable : NOTHING)
+}
+
+function isClient({ replicaId }: Request): boolean {
+  return replicaId === CONSUMER
+}
+
+function visibleEnd(partition: Partition, request: Request): number {
+  if (!isClient(request)) return partition.logEndOffset
+  return request.isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark
+}
+
+function at(partition: Partition, offset: number): Found {
+  return { timestamp: -1, offset, leaderEpoch: partition.log.epochs.epochForOffset(offset) ?? -1 }
+}

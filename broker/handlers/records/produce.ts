@@ -1,0 +1,386 @@
+// Produce, versions 3-13. Each partition succeeds or fails on its own. With acks=-1, the response waits until the high
+// watermark includes the batch. With the default flush policy, every in-sync replica has then synced the batch. With
+// acks=1, the response waits for the leader's write. With acks=0, there is no response. Version 8 names invalid records
+// (KIP-467), version 10 the new leader (KIP-951), and version 13 uses topic ids.
+import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { isTransactional } from '../../../protocol/records/batch.ts'
+import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
+import type { AppendResult } from '../../../storage/log/log.ts'
+import { usesZstd } from '../../../storage/log/write/validate.ts'
+import { errorCodeOf } from '../../net/error-code.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { appendFromClient, appendNow } from '../../partitions/client-appends.ts'
+import type { Waiter } from '../../partitions/offset-waiters.ts'
+import type { Partition } from '../../partitions/partition.ts'
+import { isInternalTopic, type Located } from '../../partitions/partitions.ts'
+import type { Deadline } from '../../runtime/deadlines.ts'
+import { Later, type Releasable } from '../../runtime/later.ts'
+import { appendInTransaction } from '../../transactions/writes/transactional-append.ts'
+import { endpointOf, type NodeEndpoint } from '../base/endpoints.ts'
+import { handler, type Response } from '../base/handler.ts'
+import type { Services } from '../base/services.ts'
+
+/** The parts of the broker that this file uses. */
+type Needs = Pick<
+  Services,
+  'nodeId' | 'config' | 'hostGateway' | 'clock' | 'logger' | 'metadata' | 'partitions' | 'measures' | 'verification'
+>
+
+type Request = RequestOf<typeof produce>
+type TopicRequest = Request['topicData'][number]
+type PartitionRequest = TopicRequest['partitionData'][number]
+type PartitionResponse = Omit<ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number], never>
+interface TopicResponse {
+  readonly name: string
+  readonly topicId: string
+  readonly partitionResponses: PartitionResponse[]
+}
+
+const ACKS_ALL = -1
+/** The minimum time that a request waits for acknowledgements, even if the client's timeout is shorter. In Kafka, the
+ *  timeout only covers replication after the leader's write. In moldau the timeout also covers the leader's own sync,
+ *  which may take this long. */
+const LEAST_WAIT_MS = 1_000
+const BATCH_HEADER_BYTES = 61
+/** The first Produce version that may contain zstd batches. A client that uses an older version might not be able to
+ *  read zstd back from the topic (KIP-110). */
+const ZSTD_SINCE = 7
+const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
+  ErrorCode.CORRUPT_MESSAGE,
+  ErrorCode.MESSAGE_TOO_LARGE,
+  ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.KAFKA_STORAGE_ERROR
+])
+/** Clients with this client id may write to internal topics (AdminUtils.ADMIN_CLIENT_ID). */
+const ADMIN_CLIENT_ID = '__admin_client'
+
+const NO_ERRORS: PartitionResponse['recordErrors'] = []
+const NO_LEADER: PartitionResponse['currentLeader'] = { leaderId: -1, leaderEpoch: -1 }
+const NO_ENDPOINTS: NodeEndpoint[] = []
+
+export const onProduce = handler(produce, (request, context, services: Needs) => {
+  if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
+  const pending = new Pending(request, context, services)
+  for (let t = 0; t < request.topicData.length; t++) {
+    const topic = request.topicData[t] as TopicRequest
+    const partitionResponses = new Array<PartitionResponse>(topic.partitionData.length)
+    pending.responses[t] = { name: topic.name, topicId: topic.topicId, partitionResponses }
+    for (let p = 0; p < partitionResponses.length; p++) {
+      partitionResponses[p] = append(topic, topic.partitionData[p] as PartitionRequest, pending)
+    }
+  }
+  return pending.answer()
+})
+
+/** A Produce request that waits for acknowledgements. The response is sent when all partitions are acknowledged, or
+ *  when the request times out. */
+class Pending implements Releasable {
+  readonly request: Request
+  readonly context: RequestContext
+  readonly services: Needs
+  readonly responses: TopicResponse[]
+  readonly #acks: Acks[] = []
+  /** Responses for partitions whose batches are not appended yet. */
+  #unappended: Set<PartitionResponse> | null = null
+  #remaining = 0
+  #later: Later<Response<typeof produce>> | null = null
+  #deadline: Deadline | null = null
+
+  constructor(request: Request, context: RequestContext, services: Needs) {
+    this.request = request
+    this.responses = new Array(request.topicData.length)
+    this.context = context
+    this.services = services
+  }
+
+  /** A request that only waits for followers needs its batches no more, because they read them from the log. */
+  release(): boolean {
+    if (this.#unappended?.size || !this.#acks.every(each => each.isSynced)) return false
+    for (const { partitionData } of this.request.topicData) for (const each of partitionData) each.records = null
+    return true
+  }
+
+  acksOf(response: PartitionResponse, partition: Partition, endOffset: number): Acks {
+    const awaited = new Acks(this, response, partition, endOffset)
+    this.#acks.push(awaited)
+    this.#remaining++
+    return awaited
+  }
+
+  /** Called if a batch cannot be appended at once, because its validation takes long, its transaction must be verified,
+   *  or an earlier batch for the partition is still pending. */
+  appending(response: PartitionResponse, partition: Partition, result: Promise<AppendResult>): PartitionResponse {
+    this.#unappended ??= new Set()
+    this.#unappended.add(response)
+    this.#remaining++
+    const done = (take: () => void): void => {
+      if (!this.#unappended?.delete(response)) return // The response was already sent at the time limit.
+      take()
+      this.came()
+    }
+    result.then(
+      appended => done(() => answered(response, appended, partition, this)),
+      error => done(() => failed(response, error, this))
+    )
+    return response
+  }
+
+  answer(): Response<typeof produce> | Later<Response<typeof produce>> {
+    if (this.#remaining === 0) return this.#response()
+    const { partitions } = this.services
+    this.#later = new Later()
+    this.#later.releasable = this
+    this.#deadline = partitions.deadlines.add(Math.max(this.request.timeoutMs, LEAST_WAIT_MS), () => {
+      for (const each of this.#acks) each.giveUp()
+      for (const each of this.#unappended ?? []) fail(each, ErrorCode.REQUEST_TIMED_OUT)
+      this.#unappended = null
+      this.#end()
+    })
+    return this.#later
+  }
+
+  /** Called when one partition has succeeded or failed. */
+  came(): void {
+    if (--this.#remaining > 0 || this.#later === null) return
+    if (this.#deadline !== null) this.services.partitions.deadlines.cancel(this.#deadline)
+    this.#end()
+  }
+
+  #end(): void {
+    let response: Response<typeof produce>
+    try {
+      response = this.#response()
+    } catch (error) {
+      this.#later?.fail(error)
+      return
+    }
+    this.#later?.settle(response)
+  }
+
+  #response(): Response<typeof produce> {
+    const { responses, context, services } = this
+    countFailures(responses, services)
+    if (this.request.acks === 0) return unacknowledged(responses)
+    return { responses, nodeEndpoints: leadersOf(responses, context, services) }
+  }
+}
+
+/** Waits for the acknowledgements of one partition. */
+class Acks implements Waiter {
+  readonly #pending: Pending
+  readonly #response: PartitionResponse
+  readonly #partition: Partition
+  readonly #endOffset: number
+  #isOver = false
+
+  constructor(pending: Pending, response: PartitionResponse, partition: Partition, endOffset: number) {
+    this.#pending = pending
+    this.#response = response
+    this.#partition = partition
+    this.#endOffset = endOffset
+  }
+
+  get isSynced(): boolean {
+    return this.#isOver || this.#partition.log.syncedEndOffset >= this.#endOffset
+  }
+
+  done(errorCode: number): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    const isAll = this.#pending.request.acks === ACKS_ALL
+    if (errorCode !== ErrorCode.NONE) fail(this.#response, errorCode, undefined, this.#partition)
+    else if (isAll && this.#partition.hasTooFewReplicas)
+      fail(this.#response, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    this.#pending.came()
+  }
+
+  giveUp(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    fail(this.#response, ErrorCode.REQUEST_TIMED_OUT)
+  }
+}
+
+function append(topic: TopicRequest, { index, records }: PartitionRequest, pending: Pending): PartitionResponse {
+  const { request, context, services } = pending
+  const byId = context.apiVersion >= 13
+  const located = services.partitions.locate(byId ? null : topic.name, byId ? topic.topicId : null, index)
+  const response = emptyResponse(index)
+  if (located.errorCode === ErrorCode.NONE || located.errorCode === ErrorCode.KAFKA_STORAGE_ERROR) {
+    services.measures.topic(located.topic).produceRequests++
+  }
+  const refusal = refusalOf(located, records, pending)
+  if (refusal !== null) return fail(response, refusal.errorCode, refusal.message, located)
+  const { partition } = located as { partition: Partition }
+  if (request.acks === ACKS_ALL && partition.hasTooFewTakers) return fail(response, ErrorCode.NOT_ENOUGH_REPLICAS)
+  const appendValid =
+    request.transactionalId !== null && isTransactional(records as Buffer, 0)
+      ? appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
+      : appendNow
+  try {
+    const result = appendFromClient(partition, records as Buffer, services.clock, appendValid)
+    return result instanceof Promise
+      ? pending.appending(response, partition, result)
+      : answered(response, result, partition, pending)
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    return failed(response, error, pending)
+  }
+}
+
+function answered(
+  response: PartitionResponse,
+  result: AppendResult,
+  partition: Partition,
+  pending: Pending
+): PartitionResponse {
+  return result.kind === 'refused'
+    ? refused(response, result, partition)
+    : accepted(response, result, partition, pending.request.acks, pending)
+}
+
+function failed(response: PartitionResponse, error: Error, { services }: Pending): PartitionResponse {
+  if (!isFailure(error)) services.logger.error({ err: error, api: produce.name }, 'request-failed')
+  return fail(response, errorCodeOf(error), error.message)
+}
+
+function refusalOf(
+  located: Located,
+  records: Buffer | null,
+  { request, context }: Pending
+): { errorCode: number; message?: string } | null {
+  if (located.errorCode !== ErrorCode.NONE) return located
+  if (isInternalTopic(located.topic) && context.clientId !== ADMIN_CLIENT_ID) {
+    return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `only the broker may write to ${located.topic}` }
+  }
+  if (records === null || records.length < BATCH_HEADER_BYTES) {
+    return {
+      errorCode: ErrorCode.INVALID_RECORD,
+      message: 'a produce request must contain exactly one complete record batch'
+    }
+  }
+  if (context.apiVersion < ZSTD_SINCE && usesZstd(records)) {
+    return { errorCode: ErrorCode.UNSUPPORTED_COMPRESSION_TYPE }
+  }
+  if (request.transactionalId === null && isTransactional(records, 0)) {
+    const message = 'a request with a transactional batch needs a transactional id'
+    return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, message }
+  }
+  return null
+}
+
+function accepted(
+  response: PartitionResponse,
+  result: Exclude<AppendResult, { kind: 'refused' }>,
+  partition: Partition,
+  acks: number,
+  pending: Pending
+): PartitionResponse {
+  if (result.kind === 'appended') {
+    const counts = pending.services.measures.topic(partition.topicPartition.topic)
+    counts.recordsIn += result.lastOffset - result.baseOffset + 1
+    counts.bytesIn += result.bytes
+  }
+  response.baseOffset = result.baseOffset
+  response.logAppendTimeMs = result.logAppendTimeMs
+  response.logStartOffset = partition.logStartOffset
+  if (acks === 0) return response
+  const awaited = pending.acksOf(response, partition, result.lastOffset + 1)
+  if (acks === ACKS_ALL) partition.whenCommitted(result.lastOffset + 1, awaited)
+  else partition.whenWritten(result.lastOffset + 1, awaited)
+  return response
+}
+
+/** Counts the failed partitions in the topic metrics. NOT_LEADER_OR_FOLLOWER is not counted, because the client just
+ *  retries at the new leader. */
+function countFailures(responses: readonly TopicResponse[], { metadata, measures }: Needs): void {
+  for (const { name, topicId, partitionResponses } of responses) {
+    for (const { errorCode } of partitionResponses) {
+      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
+      const { topicsByName, topicsById } = metadata.image
+      const topic = name === '' ? topicsById.get(topicId) : topicsByName.get(name)
+      if (topic !== undefined) measures.topic(topic.name).failedProduceRequests++
+    }
+  }
+}
+
+/** Fills in the response for a refused batch. The response includes the log start offset, which an idempotent producer
+ *  needs (KIP-360). The offset is -1 if the batch was refused before it reached the log
+ *  (ReplicaManager.appendToLocalLog). */
+function refused(
+  response: PartitionResponse,
+  result: AppendResult & { kind: 'refused' },
+  partition: Partition
+): PartitionResponse {
+  response.recordErrors = result.recordErrors.map(each => ({ ...each }))
+  fail(response, result.errorCode, result.errorMessage ?? undefined)
+  if (!WITHOUT_LOG_START.has(result.errorCode)) response.logStartOffset = partition.logStartOffset
+  return response
+}
+
+/** `leader` is the new leader, if this broker knows it. */
+function fail(
+  response: PartitionResponse,
+  errorCode: number,
+  message?: string,
+  leader?: { readonly leaderId: number; readonly leaderEpoch: number }
+): PartitionResponse {
+  response.errorCode = errorCode
+  response.baseOffset = -1
+  response.logAppendTimeMs = -1
+  response.logStartOffset = -1
+  response.errorMessage = message ?? errorMessage(errorCode)
+  if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER && leader) {
+    response.currentLeader = { leaderId: leader.leaderId, leaderEpoch: leader.leaderEpoch }
+  }
+  return response
+}
+
+function emptyResponse(index: number): PartitionResponse {
+  return {
+    index,
+    errorCode: ErrorCode.NONE,
+    baseOffset: -1,
+    logAppendTimeMs: -1,
+    logStartOffset: -1,
+    recordErrors: NO_ERRORS,
+    errorMessage: null,
+    currentLeader: NO_LEADER
+  }
+}
+
+/** With acks=0 there is no response, so an error is signalled by closing the connection. That makes the client refresh
+ *  its metadata. */
+export function unacknowledged(responses: readonly { partitionResponses: readonly PartitionResponse[] }[]): null {
+  const failed = responses.flatMap(topic => topic.partitionResponses).find(each => each.errorCode !== ErrorCode.NONE)
+  if (failed) throw new MoldauError('ERR_CLOSED', `a produce with acks=0 failed: ${failed.errorMessage}`)
+  return null
+}
+
+export function hasTransactionalBatch({ topicData }: Request): boolean {
+  const isInTransaction = ({ records }: PartitionRequest): boolean =>
+    records !== null && records.length >= BATCH_HEADER_BYTES && isTransactional(records, 0)
+  return topicData.some(({ partitionData }) => partitionData.some(isInTransaction))
+}
+
+export function refusedTopic({ name, topicId, partitionData }: TopicRequest, errorCode: number): TopicResponse {
+  return { name, topicId, partitionResponses: partitionData.map(each => fail(emptyResponse(each.index), errorCode)) }
+}
+
+function refuseAll(request: Request, errorCode: number): Response<typeof produce> {
+  const responses = request.topicData.map(topic => refusedTopic(topic, errorCode))
+  return request.acks === 0 ? unacknowledged(responses) : { responses }
+}
+
+/** Returns the addresses of the new leaders that the response names. */
+function leadersOf(responses: readonly TopicResponse[], context: RequestContext, services: Needs): NodeEndpoint[] {
+  let ids: Set<number> | null = null
+  for (const { partitionResponses } of responses) {
+    for (const { currentLeader } of partitionResponses) {
+      if (currentLeader.leaderId >= 0) ids = (ids ?? new Set()).add(currentLeader.leaderId)
+    }
+  }
+  return ids === null ? NO_ENDPOINTS : [...ids].flatMap(id => endpointOf(id, context, services) ?? [])
+}

@@ -1,0 +1,20 @@
+// Renders the table of rights for docs/SECURITY.md. APIs that need the same rights share a line.
+
+import type { Right } from './base/check.ts'
+import { RIGHTS } from './rights.ts'
+
+export function rightsAsMarkdown(): string {
+  const apisByRights = new Map<string, string[]>()
+  for (const [api, { rights }] of Object.entries(RIGHTS)) {
+    const text = Object.values(rights).map(inWords).join('; ') || 'none'
+    apisByRights.set(text, [...(apisByRights.get(text) ?? []), api])
+  }
+  const lines = [...apisByRights].map(([text, apis]) => `| ${apis.join(', ')} | ${text} |`)
+  return ['| API | rights |', '|---|---|', ...lines].join('\n')
+}
+
+/** Operations are spelled as in kafka-acls, for example DescribeConfigs. */
+function inWords({ operation, kind, note }: Right): string {
+  const spelled = operation.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())
+  return `${spelled} on the ${kind.toLowerCase().replace('_', ' ')}${note === '' ? '' : ` (${note})`}`
+}

@@ -1,0 +1,135 @@
+// Opens the HTTP listener, and logs what the start of the broker is waiting for. Both tasks are deferred, so that they
+// do not slow down a normal startup.
+import assert from 'node:assert/strict'
+import type { Outside } from '../broker.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { Listener } from '../config/endpoints.ts'
+import type { Measured, Metrics } from '../metrics/metrics.ts'
+import type { Clock } from '../runtime/clock.ts'
+import type { Logger } from '../runtime/logger.ts'
+import type { LoopTurns } from '../runtime/loop-turns.ts'
+import { tellWhileWaiting } from '../startup/waiting.ts'
+import type { Access } from './access.ts'
+import type { Https } from './https.ts'
+import { passwordWarning, tlsListenerOf } from './https.ts'
+import type { ParentLink } from './parent.ts'
+import type { AddRoutes, HttpServer } from './server.ts'
+
+/** Loading fastify takes half as long as an ordinary start, and blocks the same thread. So fastify is loaded after the
+ *  start, or after this time if the start takes longer. */
+const UNDISTURBED_MS = 1000
+
+export interface LookoutOptions {
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  readonly turns: LoopTurns
+  readonly addRoutes: AddRoutes
+  readonly logger: Logger
+  readonly parent?: ParentLink | undefined
+}
+
+export class Lookout {
+  readonly #o: LookoutOptions
+  readonly #tlsListener: Listener | null
+  #http: Promise<HttpServer | null> = Promise.resolve(null)
+  #endTelling = (): void => {}
+  #goOn = (): void => {}
+  #isClosed = false
+
+  constructor(o: LookoutOptions) {
+    this.#o = o
+    this.#tlsListener = tlsListenerOf(o.config)
+  }
+
+  /** Called when the broker's ports are open. */
+  begin(outside: Outside): void {
+    const { clock, logger } = this.#o
+    this.#endTelling = tellWhileWaiting({ clock, logger, waitingFor: () => outside.waitingFor })
+    this.#o.parent?.on('readiness', () => outside.readiness)
+    this.#giveMetricsToParent(this.#measured(outside, null))
+    const undisturbed = new Promise<void>(resolve => {
+      this.#goOn = resolve
+      clock.after(UNDISTURBED_MS, resolve)
+    })
+    this.#http = undisturbed.then(() => this.#open(outside))
+  }
+
+  /** Called when the broker has started. Resolves with the HTTP server once the server is open, or with null if there
+   *  is no HTTP server. */
+  entered(): Promise<HttpServer | null> {
+    this.#endTelling()
+    this.#goOn()
+    return this.#http
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    const server = await this.entered()
+    await server?.close()
+  }
+
+  #giveMetricsToParent(measured: Measured): void {
+    let metrics: Metrics | undefined
+    this.#o.parent?.on('metrics', async () => {
+      metrics ??= new (await import('../metrics/metrics.ts')).Metrics(measured)
+      return (await metrics.read()).map(String)
+    })
+  }
+
+  #measured(outside: Outside, access: Access | null): Measured {
+    return {
+      ...(access && { httpLogins: access.logins.counts }),
+      turns: this.#o.turns,
+      memory: outside.memory,
+      get connections() {
+        return outside.connectionCount
+      },
+      get replicas() {
+        return outside.assembled
+      }
+    }
+  }
+
+  async #https({ security }: Outside): Promise<Https | null> {
+    if (this.#tlsListener === null) return null
+    const { Https } = await import('./https.ts')
+    const tls = security.tlsOf(this.#tlsListener.name)
+    assert(tls !== null, 'an SSL or SASL_SSL listener has TLS settings')
+    return new Https(tls)
+  }
+
+  async #open(outside: Outside): Promise<HttpServer | null> {
+    const { config, clock, parent, addRoutes, logger } = this.#o
+    const listener = config.get('moldau.http.listener')
+    if (listener === 'off' || this.#isClosed) return null
+    const { openHttp } = await import('./server.ts')
+    const { Access, isWithoutSecurity } = await import('./access.ts')
+    const https = await this.#https(outside)
+    const access = isWithoutSecurity(config) ? null : new Access({ config, clock, broker: outside, https, logger })
+    const measured = this.#measured(outside, access)
+    this.#giveMetricsToParent(measured)
+    const nextFree = !config.isGiven('moldau.http.listener')
+    const { listeners, security } = outside
+    const server = await openHttp({
+      listener,
+      nextFree,
+      broker: outside,
+      measured,
+      limits: outside.limits,
+      access,
+      https,
+      parent,
+      logger,
+      addRoutes: (app, listenerHost, bodies) =>
+        addRoutes(app, { config, listenerHost, listeners, security, access, bodies, logger })
+    })
+    const warning = server && passwordWarning(config, server.host)
+    if (warning !== null) logger.warn({ warning }, 'settings')
+    // Log the address only while the broker is still starting. If the server opens later, the startup banner shows the
+    // address.
+    if (server !== null && outside.readiness === 'starting') {
+      logger.info({ host: server.host, port: server.port }, 'http-open')
+    }
+    return server
+  }
+}

@@ -1,0 +1,184 @@
+// Metrics of all groups: the committed offsets, and how far each group is behind the end of the log, in records and in
+// seconds. The coordinator of a group reports the group's metrics. The metric names are those of kafka_exporter.
+import { isFailure } from '../../protocol/failure.ts'
+import { Holds } from '../../protocol/memory-pool.ts'
+import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
+import { linkTo } from '../controller/links.ts'
+import type { ListedGroup } from '../groups/describe.ts'
+import type { Services } from '../handlers/base/services.ts'
+import type { Partition } from '../partitions/partition.ts'
+import { systemClock } from '../runtime/clock.ts'
+import { inSlices } from '../runtime/slices.ts'
+import { escaped, metricOf } from './exposition.ts'
+import { committedOffsets, type Position, startOffsets } from './group-positions.ts'
+import { distantEnds, type OpenLink } from './remote-end-offsets.ts'
+
+export type GroupSources = Pick<
+  Services,
+  'nodeId' | 'config' | 'clock' | 'metadata' | 'partitions' | 'groups' | 'security' | 'shareState'
+>
+
+interface Group {
+  readonly id: string
+  readonly members: number
+  readonly offsets: readonly Committed[]
+}
+
+interface Committed extends Position {
+  /** Identifies group and partition: `consumergroup="a",topic="b",partition="0"`. */
+  readonly labels: string
+  readonly leaderId: number
+  /** Null as long as the end offset of the partition is not known. */
+  lag: number | null
+  readonly partition: Partition | undefined
+  lagSeconds: number | null
+}
+
+/** The timestamp of a record is only in its batch on the disk, so the batch has to be read. Each request for /metrics
+ *  reads at most BATCHES_MAX batches, and starts no further read after BATCHES_MS. */
+const BATCHES_MAX = 64
+const BATCHES_MS = 50
+/** The maximum number of consecutive transaction markers that are skipped in search of a group's next data batch. */
+const MARKERS_MAX = 32
+
+export class GroupMetrics {
+  /** The offset and time of the next record that each group reads from each partition. */
+  #times = new Map<string, { readonly offset: number; readonly timestampMs: number }>()
+  /** Index of the partition at which the last request for /metrics stopped reading batches. The next request continues
+   *  there, so that every partition is reached. */
+  #from = 0
+
+  async read(sources: GroupSources, openLink: OpenLink = id => linkOf(id, sources)): Promise<Group[]> {
+    const reading: Promise<Group>[] = []
+    const { groups } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
+    await inSlices(systemClock, groups, group => reading.push(groupOf(group, sources)))
+    const found = await Promise.all(reading)
+    const all = found.flatMap(each => each.offsets)
+    const distant = all.filter(each => each.lag === null)
+    const ends = await distantEnds(distant, openLink)
+    for (const each of distant) {
+      const end = ends.get(`${each.topic}-${each.index}`)
+      if (end !== undefined) each.lag = Math.max(0, end - each.offset - each.finished)
+    }
+    await this.#findTimes(all, sources.clock.nowMs())
+    return found
+  }
+
+  async #findTimes(all: readonly Committed[], nowMs: number): Promise<void> {
+    const late = all.filter(each => each.partition !== undefined && each.lag !== null && each.lag > 0)
+    const known = this.#times
+    this.#times = new Map()
+    const untilMs = systemClock.monotonicMs() + BATCHES_MS
+    const start = this.#from % Math.max(1, late.length)
+    let batches = 0
+    for (const each of [...late.slice(start), ...late.slice(0, start)]) {
+      let time = known.get(each.labels)
+      const isCurrent = time?.offset === each.offset && time.timestampMs !== Infinity
+      if (!isCurrent && batches < BATCHES_MAX && systemClock.monotonicMs() < untilMs) {
+        batches++
+        const timestampMs = await timeOfNext(each)
+        if (timestampMs !== null) time = { offset: each.offset, timestampMs }
+      }
+      if (time === undefined) continue
+      this.#times.set(each.labels, time)
+      each.lagSeconds = Math.max(0, nowMs - time.timestampMs) / 1000
+    }
+    this.#from = start + batches
+    for (const each of all) if (each.lag === 0) each.lagSeconds = 0
+  }
+}
+
+const linkOf = (brokerId: number, { metadata, clock, config, security }: GroupSources) =>
+  linkTo(brokerId, { metadata, clock, config, network: security.networkFor(config.interBrokerListener) })
+
+async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSources): Promise<Group> {
+  const { groups, metadata } = sources
+  const offsets: Committed[] = []
+  for (const position of await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)) {
+    const { topic: name, index, offset, finished } = position
+    const topic = metadata.image.topicsByName.get(name)
+    const registered = topic?.partitions[index]
+    if (topic === undefined || registered === undefined || offset < 0) continue
+    const partition = sources.partitions.get(topic.topicId, index)
+    // If this broker leads a partition and has not opened its log, the partition was never used and is empty.
+    const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
+    offsets.push({
+      ...position,
+      labels: `consumergroup="${escaped(id)}",topic="${name}",partition="${index}"`,
+      leaderId: registered.leader,
+      lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, partition?.logStartOffset ?? 0)),
+      partition,
+      lagSeconds: null
+    })
+  }
+  return { id, members: groups.sizeOf(id), offsets }
+}
+
+/**
+ * The timestamp of the first record in the next batch that the group will read. Null if the batch cannot be read.
+ * Infinity if only transaction markers are left: many consumers commit the offset before the markers, and should still
+ * show no lag.
+ */
+async function timeOfNext({ partition, offset }: Committed): Promise<number | null> {
+  if (partition === undefined) return null
+  let from = Math.max(offset, partition.logStartOffset)
+  const holds = new Holds()
+  try {
+    const o = { upto: partition.highWatermark, maxBytes: 1, minOneMessage: true, holds }
+    for (let markers = 0; markers < MARKERS_MAX; markers++) {
+      if (from >= o.upto) return Infinity
+      const { records, endOffset } = await partition.log.read(from, o)
+      const [batch] = records
+      if (batch === undefined) return null
+      from = endOffset
+      if (isControl(batch, 0)) continue
+      const time = timestampTypeOf(batch, 0) === 'LogAppendTime' ? maxTimestamp(batch, 0) : baseTimestamp(batch, 0)
+      return time < 0 ? null : time
+    }
+    return null
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    return null
+  } finally {
+    holds.letGo()
+  }
+}
+
+export function* groupPieces(groups: readonly Group[]): Generator<string> {
+  const all = groups.flatMap(each => each.offsets)
+  yield* metricOf(
+    { name: 'kafka_consumergroup_members', type: 'gauge', help: 'Members of the group.' },
+    groups,
+    ({ id, members }) => `{consumergroup="${escaped(id)}"} ${members}\n`
+  )
+  yield* metricOf(
+    { name: 'kafka_consumergroup_current_offset', type: 'gauge', help: 'The committed offset of the group.' },
+    all,
+    ({ labels, offset }) => `{${labels}} ${offset}\n`
+  )
+  yield* metricOf(
+    { name: 'kafka_consumergroup_lag', type: 'gauge', help: 'Records after the committed offset.' },
+    all.filter(each => each.lag !== null),
+    ({ labels, lag }) => `{${labels}} ${lag}\n`
+  )
+  yield* metricOf(
+    { name: 'kafka_consumergroup_lag_sum', type: 'gauge', help: 'Records after the committed offsets, by topic.' },
+    groups.flatMap(sumsOf),
+    line => line
+  )
+  yield* metricOf(
+    {
+      name: 'moldau_group_lag_seconds',
+      type: 'gauge',
+      help: 'Age of the first record after the committed offset, 0 if there is none.'
+    },
+    all.filter(each => each.lagSeconds !== null),
+    ({ labels, lagSeconds }) => `{${labels}} ${lagSeconds}\n`
+  )
+}
+
+function sumsOf({ id, offsets }: Group): string[] {
+  const sums = new Map<string, number>()
+  for (const { topic, lag } of offsets) if (lag !== null) sums.set(topic, (sums.get(topic) ?? 0) + lag)
+  return [...sums].map(([topic, lag]) => `{consumergroup="${escaped(id)}",topic="${topic}"} ${lag}\n`)
+}

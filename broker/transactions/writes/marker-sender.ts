@@ -1,0 +1,89 @@
+// Sends the marker of a prepared transaction to the leaders of its partitions (TransactionMarkerChannelManager.scala).
+import type { Marker } from '../../../protocol/cluster/marker.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { NO_LEADER } from '../../../replication/metadata/partition.ts'
+import { BrokerCalls, type CallOptions } from '../../coordination/broker-calls.ts'
+import type { PartitionSet } from '../transaction.ts'
+import type { MarkerResult, MarkerTopics, MarkerWriter } from './marker-writer.ts'
+
+const VERSION = 2
+
+export interface MarkerSenderOptions extends CallOptions {
+  readonly nodeId: BrokerId
+  readonly metadata: MetadataCache
+  readonly writer: MarkerWriter
+}
+
+export class MarkerSender {
+  readonly #o: MarkerSenderOptions
+  readonly #calls: BrokerCalls<RequestOf<typeof writeTxnMarkers>['markers'][number], MarkerResult>
+
+  constructor(options: MarkerSenderOptions) {
+    this.#o = options
+    this.#calls = new BrokerCalls(options, async (link, markers) => {
+      const response = await link.send(writeTxnMarkers, VERSION, { markers })
+      options.denials.note(writeTxnMarkers.name, response.markers[0]?.topics[0]?.partitions[0]?.errorCode)
+      return response.markers.map(({ topics }) => topics)
+    })
+  }
+
+  /** Makes one attempt. Resolves with the partitions in which the marker may still be missing. */
+  async send(marker: Marker, partitions: PartitionSet): Promise<PartitionSet> {
+    const missing = new Map<string, Set<number>>()
+    const attempts = Array.from(this.#byLeader(partitions), ([leader, topics]) => ({
+      topics,
+      response: this.#sendTo(leader, marker, topics)
+    }))
+    for (const { topics, response } of attempts) {
+      const result = await response
+      for (const [t, { name, partitionIndexes }] of topics.entries()) {
+        for (const [p, index] of partitionIndexes.entries()) {
+          if (isDone(result?.[t]?.partitions[p]?.errorCode)) continue
+          missing.set(name, (missing.get(name) ?? new Set<number>()).add(index))
+        }
+      }
+    }
+    return missing
+  }
+
+  close(): void {
+    this.#calls.close()
+  }
+
+  /** Groups the partitions by leader, and leaves out the partitions of deleted topics. */
+  #byLeader(partitions: PartitionSet): Map<BrokerId, MarkerTopics> {
+    const byLeader = new Map<BrokerId, { name: string; partitionIndexes: number[] }[]>()
+    for (const [name, indexes] of partitions) {
+      const topic = this.#o.metadata.image.topicsByName.get(name)
+      for (const index of indexes) {
+        const leader = topic?.partitions[index]?.leader
+        if (leader === undefined) continue
+        const topics = byLeader.get(leader) ?? []
+        byLeader.set(leader, topics)
+        const last = topics.at(-1)
+        if (last?.name === name) last.partitionIndexes.push(index)
+        else topics.push({ name, partitionIndexes: [index] })
+      }
+    }
+    return byLeader
+  }
+
+  #sendTo(leader: BrokerId, marker: Marker, topics: MarkerTopics): Promise<MarkerResult | null> | null {
+    if (leader === NO_LEADER) return null
+    if (leader === this.#o.nodeId) return this.#o.writer.write(marker, topics)
+    return this.#calls.call(leader, { ...marker, transactionResult: marker.commits, topics })
+  }
+}
+
+/**
+ * Whether the marker needs no retry. INVALID_PRODUCER_EPOCH counts as done, because no retry could succeed: either this
+ * coordinator has been replaced, and so cannot complete the transaction anyway, or an admin tool has ended the
+ * transaction in that partition with its own marker.
+ */
+function isDone(errorCode: number | undefined): boolean {
+  return errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
+}

@@ -1,0 +1,150 @@
+// `moldau dev`: a cluster of real brokers on this machine, to try out failures. Ctrl-C stops all brokers cleanly, and a
+// second Ctrl-C ends them at once. If a broker cannot start, the command ends with that broker's error.
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { onEndSignals } from '../../../broker/runtime/signals.ts'
+import { firstSteps } from '../../../broker/startup/greeting.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { kafkajsCode } from '../../admin/secure/client-settings.ts'
+import { pathText } from '../../commands/print.ts'
+import { LocalCluster } from '../processes/cluster.ts'
+import { layOut, type NodeLayout } from '../processes/layout.ts'
+import { Orders } from './command-queue.ts'
+import { parseCommand } from './commands.ts'
+import { holdDirectory } from './lock.ts'
+import { nodeName, say, sayPlainly, showLine } from './output.ts'
+import { type SecuredCluster, secureCluster } from './secure.ts'
+
+export interface DevOptions {
+  readonly brokers: number
+  readonly data: string
+  readonly port: number | null
+  readonly set: readonly string[]
+  readonly secure?: boolean
+  /** The command line of a broker. */
+  readonly command: readonly string[]
+}
+
+/** Runs the cluster. Resolves when it has stopped. */
+export async function dev(options: DevOptions): Promise<void> {
+  const { brokers, data, port, set, secure = false } = options
+  const secrets = join(data, 'secrets')
+  if (!secure && existsSync(secrets)) {
+    const advice = 'start it with --secure, or use another --data directory'
+    throw new MoldauError('ERR_WRONG_DIRECTORY', `directory ${resolve(data)}: it contains a secured cluster; ${advice}`)
+  }
+  let release = async (): Promise<void> => {}
+  const hold = async (directory: string) => {
+    release = (await holdDirectory(directory)).release
+  }
+  try {
+    const nodes = await layOut({ directory: data, brokers, port, set, secure, withConsole: true, hold })
+    const secured = secure ? await secureCluster(nodes, secrets) : null
+    await run(secured?.nodes ?? nodes, secured, options)
+  } finally {
+    await release()
+  }
+  say('has stopped')
+  process.exit(0)
+}
+
+async function run(
+  nodes: readonly NodeLayout[],
+  secured: SecuredCluster | null,
+  { data, command }: DevOptions
+): Promise<void> {
+  let isReady = false
+  let fail: (reason: string) => void = () => {}
+  const failed = new Promise<never>((_, reject) => {
+    fail = reason => reject(new MoldauError('ERR_CLOSED', reason))
+  })
+  const cluster = new LocalCluster({
+    nodes,
+    command,
+    network: secured?.network,
+    onLine: showLine,
+    onFailed: (nodeId, reason) => {
+      if (!isReady) return fail(`node ${nodeId}: ${reason}`)
+      say(`${nodeName(nodeId)} has failed: ${reason}`)
+    }
+  })
+  const orders = new Orders(cluster)
+  const ended = endOnSignals(cluster)
+  const startedAt = performance.now()
+  try {
+    const started = cluster.start()
+    if ((await Promise.race([started.then(() => 'ready'), failed, ended.asked])) === 'ready') {
+      isReady = true
+      greet(cluster, secured, data, performance.now() - startedAt)
+      listen(orders, ended.ask)
+    }
+    await ended.asked
+    orders.end()
+    say('stopping')
+    await Promise.all([cluster.stop(), started.catch(() => {})])
+  } catch (error) {
+    await cluster.kill()
+    throw error
+  }
+}
+
+function greet(cluster: LocalCluster, secured: SecuredCluster | null, data: string, tookMs: number): void {
+  const count = cluster.processes.length
+  say(
+    `is ready: ${count} ${count === 1 ? 'broker' : 'brokers'} on ${cluster.bootstrap} after ${(tookMs / 1000).toFixed(1)} s`
+  )
+  const servers = cluster.layout.map(each => `'${each.host}:${each.port}'`).join(', ')
+  sayPlainly(`  data    ${resolve(data)}`)
+  const [first] = cluster.layout
+  if (secured === null) {
+    sayPlainly(firstSteps(`localhost:${first?.port}`, process.env).trimEnd())
+    sayPlainly(`          new Kafka({ brokers: [${servers}] }) with kafkajs`)
+  } else {
+    showLogin(secured)
+  }
+  if (first?.consolePort) sayPlainly(`  console http://localhost:${first.consolePort}`)
+  sayPlainly('  type    kill 2, start 2, pause 2, resume 2, status, help')
+  sayPlainly('  stop    Ctrl-C')
+}
+
+function showLogin({ administrator, login }: SecuredCluster): void {
+  const { name, passwordFile, javaFile, librdkafkaFile } = administrator
+  sayPlainly(firstSteps({ config: pathText(javaFile) }, process.env).trimEnd())
+  sayPlainly(`  Java    ${pathText(javaFile)}`)
+  sayPlainly(`  kcat    -F ${pathText(librdkafkaFile)}`)
+  sayPlainly(`  kafkajs ${kafkajsCode(login, passwordFile).trimEnd().replaceAll('\n', '\n          ')}`)
+  sayPlainly(`  login   ${name}, with the password in ${pathText(passwordFile)}`)
+}
+
+interface Ending {
+  readonly asked: Promise<'asked'>
+  readonly ask: () => void
+}
+
+function endOnSignals(cluster: LocalCluster): Ending {
+  let wasAsked = false
+  let ask: () => void = () => {}
+  const asked = new Promise<'asked'>(resolve => {
+    ask = () => {
+      wasAsked = true
+      resolve('asked')
+    }
+  })
+  onEndSignals(process, ['SIGINT', 'SIGTERM', 'SIGHUP'], code => {
+    if (!wasAsked) return ask()
+    say('exits at once')
+    void cluster.kill().then(() => process.exit(code))
+  })
+  return { asked, ask: () => ask() }
+}
+
+/** Reads one command per line. Without a terminal the cluster runs until it is stopped. */
+function listen(orders: Orders, quit: () => void): void {
+  process.stdin.on('error', () => {})
+  createInterface({ input: process.stdin }).on('line', line => {
+    const command = parseCommand(line)
+    if (command.verb === 'quit') return quit()
+    orders.take(command)
+  })
+}

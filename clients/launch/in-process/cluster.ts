@@ -1,0 +1,196 @@
+// Several real brokers in this JavaScript process, to test programs against broker failures. They use real sockets on
+// free ports and real files. stop() ends the brokers and removes their temporary directory.
+import { mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
+import { removeTemporaryDirectory } from '../../temporary-directory.ts'
+import { freePorts } from '../processes/free-ports.ts'
+import { checkBrokers } from '../processes/layout.ts'
+import { Links } from './links.ts'
+import { durationOf, MovingClock } from './moving-clock.ts'
+import { InProcessNode } from './node.ts'
+import { type Access, accessTo, createTopicsIn, type Inspection, inspectionOf } from './records.ts'
+import { RequestFaults } from './request-faults.ts'
+
+export interface StartClusterOptions {
+  /** From 1 to 9; the default is 3. */
+  readonly brokers?: number
+  /** If a directory is given here, stop() keeps it. By default, the cluster uses a temporary directory, which stop()
+   *  removes. */
+  readonly dataDirectory?: string
+  /** Settings for all brokers, by Kafka's names. */
+  readonly settings?: Readonly<Record<string, string | number | boolean>>
+  /** Topics to create, as NAME:PARTITIONS: `['orders:3', 'payments:6:compact']`. */
+  readonly topics?: readonly string[]
+  /** The default is 'silent'. */
+  readonly logLevel?: LogLevel
+}
+
+export interface RunningCluster extends Inspection {
+  /** `host:port,host:port,...` of all brokers. */
+  readonly bootstrap: string
+  readonly nodes: readonly InProcessNode[]
+  node(nodeId: number): InProcessNode
+  /** Ends the broker as kill -9 does: its sockets are reset. Resolves when the broker can be started again. */
+  kill(nodeId: number): Promise<void>
+  /** Pauses the broker as SIGSTOP does, until `resume` is called. */
+  pause(nodeId: number): void
+  resume(nodeId: number): void
+  /** Stops the broker cleanly if it is running, and starts it again with its existing data. Resolves when the broker is
+   *  in service. Rejects if the cluster is stopped before that. */
+  restart(nodeId: number): Promise<void>
+  /** Divides the nodes into groups. Only nodes in the same group reach each other. This replaces the groups of an
+   *  earlier call. Connections that were stopped by `cut` stay stopped. */
+  partition(...groups: readonly (readonly number[])[]): void
+  /** Stops all data from one node to another. Data in the opposite direction still arrives. */
+  cut(from: number, to: number): void
+  /** Ends the effects of `partition` and of every `cut`. Data that was held back is then delivered. */
+  heal(): void
+  /** Makes the next client requests fail or wait, whichever broker receives them. */
+  readonly faults: Pick<RequestFaults, 'fail' | 'delay' | 'clear'>
+  /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
+   *  milliseconds. Resolves when retention has deleted the records that are too old at the new time. */
+  advance(time: string | number): Promise<void>
+  stop(): Promise<void>
+}
+
+const NOTICE_ROUNDS = 100
+const NOTICE_PAUSE_MS = 5
+const HOST = '127.0.0.1'
+
+/** Resolves when all brokers are ready. Rejects with a MoldauError for an invalid number of brokers, invalid settings
+ *  or an unusable directory. */
+export async function startCluster(options: StartClusterOptions = {}): Promise<RunningCluster> {
+  const brokers = options.brokers ?? 3
+  checkBrokers('brokers', brokers)
+  const ports = await freePorts(2 * brokers)
+  const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
+  const logger = createLogger({ level: options.logLevel ?? 'silent' })
+  const links = new Links()
+  const faults = new RequestFaults()
+  const dataClock = new MovingClock()
+  const nodes = Array.from({ length: brokers }, (_, index) => {
+    const nodeId = index + 1
+    const dataDirectory = join(directory, `data-${nodeId}`)
+    const settings = settingsOf({ nodeId, brokers, ports, dataDirectory, more: options.settings ?? {} })
+    const port = ports[index] as number
+    return new InProcessNode({
+      nodeId,
+      host: HOST,
+      port,
+      dataDirectory,
+      settings,
+      links,
+      dataClock,
+      faults,
+      logger: logger.child({ nodeId })
+    })
+  })
+  const stop = async (): Promise<void> => {
+    links.heal()
+    for (const each of nodes) each.resume()
+    await Promise.all(nodes.map(each => each.stop()))
+    if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
+  }
+  try {
+    await Promise.all(nodes.map(each => each.start()))
+    await createTopicsIn(accessOf(nodes), options.topics ?? [])
+  } catch (error) {
+    await Promise.all(nodes.map(each => each.kill()))
+    if (options.dataDirectory === undefined) removeTemporaryDirectory(directory)
+    throw error
+  }
+  return runningCluster({ nodes, links, faults, dataClock, stop })
+}
+
+function accessOf(nodes: readonly InProcessNode[]): Access {
+  return accessTo(nodes.flatMap(each => each.broker ?? []))
+}
+
+interface Parts {
+  readonly nodes: readonly InProcessNode[]
+  readonly links: Links
+  readonly faults: RequestFaults
+  readonly dataClock: MovingClock
+  readonly stop: () => Promise<void>
+}
+
+function runningCluster({ nodes, links, faults, dataClock, stop }: Parts): RunningCluster {
+  const node = (nodeId: number): InProcessNode => {
+    const found = nodes.find(each => each.nodeId === nodeId)
+    if (found === undefined) throw new RangeError(`there is no node ${nodeId}`)
+    return found
+  }
+  let isOver = false
+  return {
+    bootstrap: nodes.map(each => each.bootstrap).join(','),
+    ...inspectionOf(accessOf(nodes)),
+    faults,
+    async advance(time) {
+      dataClock.advance(durationOf(time))
+      await Promise.all(nodes.map(each => each.broker?.services.catalog.deleteOldSegments()))
+    },
+    nodes,
+    node,
+    async kill(nodeId) {
+      await node(nodeId).kill()
+      await untilNotController(nodeId, nodes)
+    },
+    pause: nodeId => node(nodeId).pause(),
+    resume: nodeId => node(nodeId).resume(),
+    async restart(nodeId) {
+      await node(nodeId).stop()
+      if (isOver) throw new Error(`the cluster was stopped before node ${nodeId} could start again`)
+      await node(nodeId).start()
+    },
+    partition(...groups) {
+      for (const nodeId of groups.flat()) node(nodeId)
+      links.part(groups)
+    },
+    cut: (from, to) => links.cut(node(from).nodeId, node(to).nodeId),
+    heal: () => links.heal(),
+    stop() {
+      isOver = true
+      return stop()
+    }
+  }
+}
+
+/** Waits until no running node reports this node as the controller. kafkajs asks the controller for its producer id,
+ *  and gives up if the connection is refused. The wait has a timeout, because a node that is cut off from the others
+ *  never learns of the new controller. */
+async function untilNotController(nodeId: number, nodes: readonly InProcessNode[]): Promise<void> {
+  const namesIt = ({ state, broker }: InProcessNode): boolean =>
+    state === 'running' && broker?.services.controller.activeControllerId === nodeId
+  for (let round = 0; round < NOTICE_ROUNDS && nodes.some(namesIt); round++) {
+    await new Promise(resolve => setTimeout(resolve, NOTICE_PAUSE_MS))
+  }
+}
+
+interface NodeFacts {
+  readonly nodeId: number
+  readonly brokers: number
+  readonly ports: readonly number[]
+  readonly dataDirectory: string
+  readonly more: Readonly<Record<string, string | number | boolean>>
+}
+
+function settingsOf({ nodeId, brokers, ports, dataDirectory, more }: NodeFacts): string[] {
+  const controllers = ports.slice(brokers)
+  const copies = Math.min(3, brokers)
+  const settings = {
+    'node.id': nodeId,
+    'controller.quorum.voters': controllers.map((port, index) => `${index + 1}@${HOST}:${port}`).join(','),
+    listeners: `PLAINTEXT://${HOST}:${ports[nodeId - 1]},CONTROLLER://${HOST}:${controllers[nodeId - 1]}`,
+    'controller.listener.names': 'CONTROLLER',
+    'log.dirs': dataDirectory,
+    'default.replication.factor': copies,
+    'min.insync.replicas': Math.max(1, copies - 1),
+    'offsets.topic.replication.factor': copies,
+    'group.initial.rebalance.delay.ms': 0,
+    'moldau.http.listener': 'off',
+    ...more
+  }
+  return Object.entries(settings).map(([key, value]) => `${key}=${value}`)
+}

@@ -1,0 +1,151 @@
+// One broker of a cluster in this process. The broker can be started, killed, paused and stopped cleanly, and started
+// again on the same directory. Each run has its own clock, file system and network.
+import { type Broker, startBroker } from '../../../broker/broker.ts'
+import { loadConfig } from '../../../broker/config/config.ts'
+import { HANDLERS } from '../../../broker/handlers/index.ts'
+import { nodeNetwork } from '../../../broker/net/network.ts'
+import { type Clock, keepingAlive, systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
+import type { Logger } from '../../../broker/runtime/logger.ts'
+import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
+import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { withUnixRules } from '../../../storage/files/files-windows.ts'
+import { Disk } from './files.ts'
+import { clockOf, Life } from './life.ts'
+import type { Links } from './links.ts'
+import { LifeNetwork } from './network.ts'
+import type { RequestFaults } from './request-faults.ts'
+
+export interface NodeOptions {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+  readonly dataDirectory: string
+  /** Settings in the form `key=value`. */
+  readonly settings: readonly string[]
+  readonly links: Links
+  /** The clock for records and group members. */
+  readonly dataClock: Clock
+  readonly faults: RequestFaults
+  readonly logger: Logger
+}
+
+export type InProcessState = 'down' | 'starting' | 'running' | 'paused' | 'stopping'
+
+export class InProcessNode {
+  readonly nodeId: number
+  readonly port: number
+  readonly bootstrap: string
+  readonly dataDirectory: string
+  readonly #options: NodeOptions
+  #life: Life | null = null
+  #disk: Disk | null = null
+  #broker: Broker | null = null
+  #state: InProcessState = 'down'
+  #released: Promise<void> = Promise.resolve()
+  #stopping: Promise<void> = Promise.resolve()
+
+  constructor(options: NodeOptions) {
+    this.#options = options
+    this.nodeId = options.nodeId
+    this.port = options.port
+    this.bootstrap = `${options.host}:${options.port}`
+    this.dataDirectory = options.dataDirectory
+  }
+
+  get state(): InProcessState {
+    return this.#state
+  }
+
+  /** The broker of the current run, if there is one. */
+  get broker(): Broker | null {
+    return this.#broker
+  }
+
+  /** Resolves when the broker is registered, unfenced and ready for clients. */
+  async start(): Promise<void> {
+    if (this.#state !== 'down') return
+    this.#state = 'starting'
+    const { nodeId, links, logger, settings, dataClock, faults } = this.#options
+    const life = new Life()
+    const before = this.#released
+    const disk = new Disk(life, new NodeFiles(), openLevelStore)
+    this.#life = life
+    this.#disk = disk
+    const died = new Promise<never>((_, reject) => {
+      life.onEnd(() => reject(new Error(`node ${nodeId} was killed before it was ready`)))
+    })
+    died.catch(() => {})
+    await Promise.race([before, died])
+    const starting = startBroker({
+      config: loadConfig({ set: settings, setOrigin: 'settings' }).config,
+      logger,
+      clock: clockOf(life, systemClock),
+      dataClock: clockOf(life, dataClock),
+      handlers: faults.wrap(HANDLERS),
+      random: systemRandom,
+      files: withUnixRules(disk.files, clockOf(life, systemClock)),
+      network: new LifeNetwork(life, nodeId, links, nodeNetwork),
+      openKeyStore: disk.openKeyStore,
+      onFatal: error => {
+        logger.fatal({ err: error, nodeId }, 'broker-failed')
+        void this.kill()
+      }
+    })
+    try {
+      this.#broker = await Promise.race([starting, died])
+    } catch (error) {
+      if (!life.isDead) await this.kill()
+      throw error
+    }
+    if (this.#state === 'starting') this.#state = 'running'
+  }
+
+  /** Ends the broker as kill -9 does: its sockets are reset, and it does nothing more. Resolves when another run can
+   *  open its directory. */
+  kill(): Promise<void> {
+    const disk = this.#disk
+    if (this.#state === 'down' || disk === null) return this.#released
+    this.#state = 'down'
+    this.#broker = null
+    this.#life?.end()
+    this.#released = Promise.all([this.#released, disk.released()]).then(() => {})
+    return this.#released
+  }
+
+  /** Pauses the broker as SIGSTOP does: the system keeps its connections open, and the broker does not respond. */
+  pause(): void {
+    if (this.#state !== 'running') return
+    this.#state = 'paused'
+    this.#life?.pause()
+  }
+
+  resume(): void {
+    if (this.#state !== 'paused') return
+    this.#state = 'running'
+    this.#life?.resume()
+  }
+
+  /** Stops the broker cleanly: it moves its leaderships and finishes accepted requests. Resolves when the broker has
+   *  ended, even if it is killed during the stop. */
+  async stop(): Promise<void> {
+    this.resume()
+    const [broker, life] = [this.#broker, this.#life]
+    if (this.#state === 'stopping') return await this.#stopping
+    if (broker === null || life === null || this.#state !== 'running') return await this.kill()
+    this.#state = 'stopping'
+    this.#stopping = this.#endInOrder(broker, life)
+    await this.#stopping
+  }
+
+  async #endInOrder(broker: Broker, life: Life): Promise<void> {
+    // If the broker is killed while it stops, the result of the stop does not matter.
+    const died = new Promise<void>(resolve => {
+      life.onEnd(resolve)
+    })
+    try {
+      await keepingAlive(Promise.race([broker.stop(), died]))
+    } finally {
+      await (life.isDead ? this.#released : this.kill())
+    }
+  }
+}

@@ -1,0 +1,134 @@
+// Functions with which a test examines a cluster. They return the records of a topic, or wait until a group has read
+// them.
+
+import type { Broker } from '../../../broker/broker.ts'
+import { parseFirstTopics } from '../../../broker/config/first-topics.ts'
+import type { Properties } from '../../../broker/config/security-properties.ts'
+import type { Address } from '../../../broker/net/network.ts'
+import { clientNetwork } from '../../../broker/security/client-network.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { type TopicRecord, topicRecord } from '../../records/topic-record.ts'
+import { groupInfo, positionsOf } from '../../remote/groups.ts'
+import { boundsOf } from '../../remote/places.ts'
+import { readSpans, type Span } from '../../remote/reader.ts'
+import { Remote, ResponseError } from '../../remote/remote.ts'
+import { topicsOf } from '../../remote/topics.ts'
+
+export interface Inspection {
+  /** All records of a topic, by partition and offset. */
+  records(topic: string): Promise<readonly TopicRecord[]>
+  /** Resolves when the committed offsets of a group have reached the end of every partition that the group reads.
+   *  Rejects after the timeout, which is 10 seconds by default. The error names the partitions in which the group is
+   *  still behind. */
+  caughtUp(group: string, options?: { readonly timeoutMs?: number }): Promise<void>
+}
+
+/** How the functions of this file reach a cluster. */
+export interface Access {
+  readonly addresses: readonly Address[]
+  readonly properties: () => Properties
+}
+
+/** Uses the listener and the login that the brokers use among each other, so that TLS and ACLs need no further options. */
+export function accessTo(brokers: readonly Broker[]): Access {
+  const { config, security } = (brokers[0] as Broker).services
+  const inner = brokers.flatMap(each => each.listeners.filter(({ name }) => name === config.interBrokerListener))
+  return {
+    addresses: inner.map(({ host, port }) => ({ host: host || 'localhost', port })),
+    properties: () => security.interBrokerProperties()
+  }
+}
+
+const PAUSE_MS = 20
+const LIMIT_MS = 10_000
+
+export function inspectionOf(access: Access): Inspection {
+  return {
+    records: topic => withRemote(access, remote => recordsOf(remote, topic)),
+    caughtUp: (group, { timeoutMs = LIMIT_MS } = {}) => withRemote(access, remote => waitFor(remote, group, timeoutMs))
+  }
+}
+
+async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T>): Promise<T> {
+  const network = await clientNetwork(access.properties())
+  const remote = await Remote.connect({ addresses: access.addresses, network, clientId: 'moldau-test' })
+  try {
+    return await work(remote)
+  } finally {
+    remote.close()
+  }
+}
+
+/** Creates the topics that do not exist. */
+export async function createTopicsIn(access: Access, list: readonly string[]): Promise<void> {
+  const topics = parseFirstTopics(list.join(','), 'topics').map(({ name, partitions, replicas, settings }) => ({
+    name,
+    numPartitions: partitions,
+    replicationFactor: replicas,
+    configs: [...settings].map(([key, value]) => ({ name: key, value }))
+  }))
+  if (topics.length === 0) return
+  await withRemote(access, async remote => {
+    const response = await remote.any(createTopics, { topics, timeoutMs: LIMIT_MS })
+    for (const { name, errorCode, errorMessage } of response.topics) {
+      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
+      throw new ResponseError(errorCode, `topic ${name}`, errorMessage)
+    }
+  })
+}
+
+async function recordsOf(remote: Remote, name: string): Promise<readonly TopicRecord[]> {
+  const [topic] = await topicsOf(remote, [name])
+  const partitions = (topic?.partitions ?? []).map(({ partition }) => ({ topic: name, partition }))
+  const bounds = await boundsOf(remote, partitions, 'read_committed')
+  const spans = bounds.map(({ partition, start, end }) => ({ topic: name, partition, from: start, to: end }))
+  const found: TopicRecord[] = []
+  for await (const { partition, records } of readSpans(remote, spans)) {
+    for (const record of records) found.push(topicRecord(partition, record))
+  }
+  return found.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
+}
+
+async function waitFor(remote: Remote, group: string, timeoutMs: number): Promise<void> {
+  const endMs = performance.now() + timeoutMs
+  for (;;) {
+    const left = await unreadOf(remote, group)
+    if (left !== null && left.length === 0) return
+    if (performance.now() > endMs) {
+      const what = left === null ? 'it has neither members nor offsets' : left.join(', ')
+      throw new Error(`group ${group} did not catch up within ${timeoutMs} ms: ${what}`)
+    }
+    await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+  }
+}
+
+/** Returns the partitions that the group has not read to the end. Returns null if the group reads no partition. */
+async function unreadOf(remote: Remote, group: string): Promise<readonly string[] | null> {
+  const info = await groupInfo(remote, group)
+  const committed = await positionsOf(remote, info)
+  const read = new Map<string, TopicPartition>()
+  for (const { topic, partition } of [...committed, ...info.members.flatMap(each => each.partitions)]) {
+    read.set(`${topic}-${partition}`, { topic, partition })
+  }
+  if (read.size === 0) return null
+  const bounds = await boundsOf(remote, [...read.values()], 'read_committed')
+  const unread: string[] = []
+  for (const { topic, partition, start, end } of bounds) {
+    const from = committed.find(each => each.topic === topic && each.partition === partition)?.offset ?? start
+    if (from < end && (await hasRecord(remote, { topic, partition, from, to: end }))) {
+      unread.push(`${topic}-${partition} is at ${from} of ${end}`)
+    }
+  }
+  return unread
+}
+
+/** True if the span contains a record that a consumer would receive. Transaction markers and aborted records also take
+ *  up offsets, but a consumer need not commit past them. */
+async function hasRecord(remote: Remote, span: Span): Promise<boolean> {
+  for await (const { records } of readSpans(remote, [span], { isolation: 'read_committed' })) {
+    if (records.length > 0) return true
+  }
+  return false
+}

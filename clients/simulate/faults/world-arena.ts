@@ -1,0 +1,227 @@
+// Causes faults in a simulated cluster.
+import type { Fault as DiskFault } from '../../../storage/files/disk-faults.ts'
+import { unixPath } from '../../../storage/files/files-memory.ts'
+import { checkFailedAlone } from '../checkers/directories.ts'
+import type { Ledger } from '../checkers/ledger.ts'
+import { DATA_DIRECTORY } from '../world/layout.ts'
+import type { SimNode } from '../world/node.ts'
+import type { Dice } from '../world/random.ts'
+import type { World } from '../world/world.ts'
+import type { Arena, Death, LinkFault } from './arena.ts'
+
+/** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
+export const DISK_RESERVE_BYTES = 20_000_000
+const WHOLE_DISK = '/'
+const SLOWNESS = 100
+const SLOW_LINK_MS = 1500
+const SYNCED_ENDS_BYTES_MAX = 65_536
+const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
+
+export class WorldArena implements Arena {
+  readonly #world: World
+  readonly #clientHosts: readonly string[]
+  readonly #dice: Dice
+
+  readonly #ledgers: ReadonlyMap<string, Ledger>
+  /** The fault that makes reads fail, for each node with an unreadable disk. */
+  readonly #unreadable = new Map<number, DiskFault>()
+  /** The free space of each node whose disk is full. */
+  readonly #freeBytes = new Map<number, number>()
+  /** For each killed process, the recovery points of its partitions. The keys have the form `node/process`. */
+  readonly #recoveryPoints = new Map<string, ReadonlyMap<string, number>>()
+  /** The damaged node's faulty directories, including those whose fault has ended. */
+  #faulty: string[] = []
+
+  constructor(world: World, clientHosts: readonly string[], ledgers: ReadonlyMap<string, Ledger>) {
+    this.#world = world
+    this.#ledgers = ledgers
+    this.#clientHosts = clientHosts
+    this.#dice = world.dice.of('arena')
+  }
+
+  get nodeCount(): number {
+    return this.#world.nodes.length
+  }
+
+  isUp(index: number): boolean {
+    return this.#node(index).process !== null
+  }
+
+  machineOf(index: number): number[] {
+    const { machine } = this.#node(index).plan
+    return this.#world.nodes.filter(({ plan }) => plan.machine === machine).map(({ id }) => id - 1)
+  }
+
+  isPaused(index: number): boolean {
+    return this.#node(index).process?.isPaused === true
+  }
+
+  kill(index: number, death: Death): void {
+    const node = this.#node(index)
+    if (node.services !== null) {
+      const logs = [...node.services.catalog.all()]
+      const name = ({ topicPartition: { topic, partition } }: (typeof logs)[number]): string => `${topic}-${partition}`
+      this.#recoveryPoints.set(`${index}/${node.lives}`, new Map(logs.map(log => [name(log), log.state.recoveryPoint])))
+    }
+    if (death === 'kill') node.kill()
+    else if (death === 'crash') node.crash('mixed')
+    else node.powerOff('drop')
+  }
+
+  async start(index: number): Promise<boolean> {
+    return (await this.#node(index).start()) === 'up'
+  }
+
+  async stop(index: number): Promise<void> {
+    await this.#node(index).stop()
+  }
+
+  pause(index: number): void {
+    this.#node(index).pause()
+  }
+
+  resume(index: number): void {
+    this.#node(index).resume()
+  }
+
+  setLink(from: number, to: number, how: LinkFault, isOn: boolean): void {
+    const { network } = this.#world
+    for (const one of this.#hosts(from)) {
+      for (const other of this.#hosts(to)) {
+        if (how === 'slow') network.delay(one, other, isOn ? this.#dice.between(20, SLOW_LINK_MS) : 0)
+        else if (isOn) network.cut(one, other)
+        else network.heal(one, other)
+      }
+    }
+  }
+
+  reset(index: number): void {
+    const { network, nodes } = this.#world
+    const { host } = this.#node(index)
+    for (const other of [...nodes.map(each => each.host), ...this.#clientHosts]) {
+      if (other !== host) network.reset(host, other)
+    }
+  }
+
+  setDiskFull(index: number, isFull: boolean): void {
+    const { disk } = this.#node(index)
+    const freeBytes = this.#freeBytes.get(index) ?? this.#drawFreeBytes()
+    if (isFull) {
+      this.#freeBytes.set(index, freeBytes)
+      this.#faulty.push(WHOLE_DISK)
+      disk.fill(freeBytes)
+    } else {
+      this.#freeBytes.delete(index)
+      disk.makeRoom()
+    }
+  }
+
+  /** Chooses how much space a full disk still has. In half of the cases the free space is less than the broker's
+   *  reserve, and the broker continues. In the other cases there is almost no space, so the broker's next writes fail
+   *  and the broker ends. */
+  #drawFreeBytes(): number {
+    if (this.#dice.isOneIn(2)) return DISK_RESERVE_BYTES / 2
+    return this.#dice.isOneIn(2) ? 0 : this.#dice.below(20_000)
+  }
+
+  setDiskUnreadable(index: number, isUnreadable: boolean): void {
+    const { disk } = this.#node(index)
+    const fault = this.#unreadable.get(index) ?? { operation: 'read', path: '.log', code: 'EIO' }
+    this.#unreadable.set(index, fault)
+    this.#faulty.push(WHOLE_DISK)
+    if (isUnreadable) disk.inject(fault)
+    else disk.withdraw(fault)
+  }
+
+  setDiskSlow(index: number, isSlow: boolean): void {
+    this.#node(index).disk.slowness = isSlow ? SLOWNESS : 1
+  }
+
+  failSync(index: number): () => boolean {
+    const { disk } = this.#node(index)
+    const path = this.#dice.pick(['.log', 'journal', '', DATA_DIRECTORY])
+    const fault: DiskFault = { operation: 'sync', path, code: 'EIO', times: 1 }
+    this.#faulty.push(WHOLE_DISK)
+    disk.inject(fault)
+    return () => disk.withdraw(fault)
+  }
+
+  failDirectory(index: number): () => void {
+    const { disk, plan } = this.#node(index)
+    if (plan.directories.length === 1) return () => {}
+    const directory = this.#dice.pick(plan.directories.slice(1))
+    const repair = disk.failDirectory(directory)
+    this.#faulty.push(directory)
+    return () => {
+      repair()
+      if (!this.hasOfflineDirectory(index) || this.#dice.isOneIn(2)) return
+      for (const ledger of this.#ledgers.values()) ledger.mirrors.get(plan.id)?.keepDurable(ledger.end)
+      disk.replaceAtStart(directory)
+    }
+  }
+
+  hasOfflineDirectory(index: number): boolean {
+    return this.#node(index).offlineDirectories.length > 0
+  }
+
+  /** Checks that only faulty directories are offline. `damaged` is the index of the only node that has had disk faults
+   *  since the cluster last recovered. It is -1 if no node has had any. */
+  checkDirectories(damaged: number): void {
+    if (damaged < 0) this.#faulty = []
+    for (const [index, { id, status, services, offlineDirectories }] of this.#world.nodes.entries()) {
+      if (status !== 'up' || services === null || offlineDirectories.length === 0) continue
+      const logs = [...services.catalog.all()].filter(log => log.state.isOffline).map(log => log.state.directory)
+      checkFailedAlone(id, [...offlineDirectories, ...logs], index === damaged ? this.#faulty : [])
+    }
+  }
+
+  wipe(index: number): void {
+    this.#node(index).wipe()
+  }
+
+  /** Changes a bit between the recovery point and the recorded synced end, because recovery can detect the damage
+   *  there. Recovery does not read records before the recovery point, and damage after the synced end looks like a torn
+   *  write. */
+  flipBit(index: number): boolean {
+    const { disk, id, lives, plan } = this.#node(index)
+    this.#faulty.push(WHOLE_DISK)
+    const directory = plan.directories[lives % plan.directories.length] as string
+    const text = Buffer.alloc(SYNCED_ENDS_BYTES_MAX)
+    const synced = recordedEnds(text.toString('utf8', 0, disk.readAt(`${directory}/${SYNCED_ENDS}`, text, 0)))
+    const places = [...this.#ledgers.values()]
+      .flatMap(({ name, mirrors }) => {
+        const from = this.#recoveryPoints.get(`${index}/${lives}`)?.get(name)
+        const to = synced.get(name)
+        return from === undefined || to === undefined ? [] : (mirrors.get(id)?.placesWithin(from, to) ?? [])
+      })
+      .filter(({ path }) => unixPath(path).startsWith(directory))
+    if (places.length === 0 || this.#dice.isOneIn(4)) {
+      return disk.flipBit(this.#dice.pick(['.index', '.timeindex', '.snapshot'])) !== null
+    }
+    const { path, position } = this.#dice.pick(places)
+    // The checksum does not cover the offset and the epoch. So the bit to flip is chosen after these fields.
+    return disk.flipBitAt(path, position + 17 + this.#dice.below(50))
+  }
+
+  jumpClock(index: number, ms: number): void {
+    this.#node(index).jumpClock(ms)
+  }
+
+  #node(index: number): SimNode {
+    return this.#world.nodes[index] as SimNode
+  }
+
+  #hosts(index: number): readonly string[] {
+    return index < this.nodeCount ? [this.#node(index).host] : this.#clientHosts
+  }
+}
+
+/** Parses a checkpoint file: a version, a count, and `topic partition offset` in each line. */
+function recordedEnds(text: string): Map<string, number> {
+  const ends = new Map<string, number>()
+  for (const line of text.split('\n').slice(2)) {
+    const [topic, partition, offset] = line.split(' ')
+    if (offset !== undefined) ends.set(`${topic}-${partition}`, Number(offset))
+  }
+  return ends
+}

@@ -1,0 +1,218 @@
+// The disk of one simulated node. The disk outlives the node's processes. Operations take time, a power failure loses
+// unsynced data, and the disk can be full, slow, stuck or damaged. The lock of the log directory and the coordinators'
+// cache are on this disk too.
+
+import { dirname } from 'node:path'
+import { MemoryKeyStores, type OpenKeyStore } from '../../../storage/catalog/snapshot-cache.ts'
+import type { FailingOperation, Fault } from '../../../storage/files/disk-faults.ts'
+import type { Files } from '../../../storage/files/files.ts'
+import { MemoryFiles, type System, unixPath } from '../../../storage/files/files-memory.ts'
+import { WindowsFiles } from '../../../storage/files/files-windows.ts'
+import type { CrashKind } from '../../../storage/files/memory-disk.ts'
+import type { Agenda } from './agenda.ts'
+import { DurableJournals } from './durable-journal.ts'
+import type { SimProcess } from './process.ts'
+import type { Dice } from './random.ts'
+import type { Trace } from './trace.ts'
+
+/** How long operations take on a healthy disk, in microseconds. */
+const TIMES_US: Record<FailingOperation, readonly [least: number, most: number]> = {
+  open: [5, 30],
+  write: [5, 30],
+  read: [20, 150],
+  truncate: [5, 30],
+  sync: [150, 2500],
+  rename: [5, 30],
+  delete: [5, 60],
+  list: [5, 30],
+  stat: [2, 15]
+}
+
+export interface DiskParts {
+  readonly agenda: Agenda
+  readonly trace: Trace
+  readonly dice: Dice
+  /** Directories that exist on an empty disk. */
+  readonly directories: readonly string[]
+  /** Linux by default. */
+  readonly system?: System
+}
+
+export class SimDisk {
+  readonly #o: DiskParts
+  #files: MemoryFiles
+  #journals!: DurableJournals
+  #stores = new MemoryKeyStores()
+  #process: SimProcess | null = null
+  /** The duration of every operation is multiplied by this number. */
+  slowness = 1
+  #stuckUntilUs = 0
+  readonly #toReplace = new Set<string>()
+
+  constructor(parts: DiskParts) {
+    this.#o = parts
+    this.#files = this.#empty()
+  }
+
+  #empty(system = this.#o.system): MemoryFiles {
+    const files = new MemoryFiles({
+      system: system ?? 'linux',
+      later: (complete, operation) => this.#later(complete, operation),
+      nowMs: () => Math.floor(this.#o.agenda.nowUs / 1000)
+    })
+    this.#listen(files)
+    return files
+  }
+
+  #listen(files: MemoryFiles): void {
+    const { trace } = this.#o
+    this.#journals = new DurableJournals(files)
+    files.onOperation = (operation, file, bytes) => {
+      if (operation === 'sync') this.#journals.synced(file)
+      trace.addText(operation)
+      trace.addText(file)
+      trace.add(bytes)
+    }
+  }
+
+  #later(complete: () => void, operation: FailingOperation): void {
+    const { agenda, dice } = this.#o
+    const process = this.#process
+    const [least, most] = TIMES_US[operation]
+    const us = dice.between(least, most) * this.slowness + Math.max(0, this.#stuckUntilUs - agenda.nowUs)
+    agenda.after(us, () => process?.run('io', complete))
+  }
+
+  /** Gives a new process access to the disk. */
+  async attach(process: SimProcess): Promise<{ files: Files; openKeyStore: OpenKeyStore }> {
+    this.#process = process
+    const files = this.#files
+    for (const each of this.#o.directories) await files.mkdir(each)
+    await files.syncDirectory('/')
+    for (const directory of this.#toReplace) {
+      await files.removeDirectory(directory).catch(() => {}) // The directory may have failed again.
+      await files.syncDirectory(dirname(directory))
+      this.#toReplace.delete(directory)
+    }
+    return {
+      files: files.system === 'windows' ? new WindowsFiles(files, process.clock) : files,
+      openKeyStore: this.#stores.open
+    }
+  }
+
+  /** Called when the process has ended and the machine continues. Written data stays, but a power failure can still
+   *  destroy unsynced data. */
+  processDied(): void {
+    this.#process = null
+    this.#files = this.#files.abandon()
+    this.#listen(this.#files)
+    this.#stores.crash(count => count)
+  }
+
+  /** Called after a power failure. All or some of the unsynced data is lost. */
+  powerLost(kind: Exclude<CrashKind, 'keep'>): void {
+    this.#process = null
+    this.#files = this.#files.crash(this.#o.dice, kind)
+    this.#listen(this.#files)
+    this.#stores.crash(count => (kind === 'drop' ? 0 : this.#o.dice.below(count + 1)))
+    this.#stuckUntilUs = 0
+  }
+
+  /** Replaces the disk by an empty one, which may follow the rules of another system. */
+  wipe(system?: System): void {
+    this.#files = this.#empty(system)
+    this.#stores = new MemoryKeyStores()
+  }
+
+  /** Replaces one directory by an empty one when the next process starts. */
+  replaceAtStart(directory: string): void {
+    this.#toReplace.add(directory)
+  }
+
+  /** Makes all operations in a directory fail. The returned function ends this fault. */
+  failDirectory(path: string): () => void {
+    const operations = Object.keys(TIMES_US) as FailingOperation[]
+    const faults = operations.map((operation): Fault => ({ operation, path, code: 'EIO' }))
+    for (const fault of faults) this.inject(fault)
+    return () => {
+      for (const fault of faults) this.withdraw(fault)
+    }
+  }
+
+  /** From now on, the operation named in `fault` fails for every file whose path contains the fault's path. */
+  inject(fault: Fault): void {
+    this.#files.inject(fault)
+  }
+
+  /** Ends the effect of `inject`. Returns true if the fault was limited to a number of failures, and all these failures
+   *  have happened. */
+  withdraw(fault: Fault): boolean {
+    this.#files.heal(fault)
+    return fault.times === 0
+  }
+
+  /** Fills the disk. Only `freeBytes` bytes are free afterwards. */
+  fill(freeBytes: number): void {
+    this.#files.totalBytes = this.#files.usedBytes + freeBytes
+  }
+
+  /** Ends the effect of `fill`. */
+  makeRoom(): void {
+    this.#files.totalBytes = MemoryFiles.UNLIMITED_BYTES
+  }
+
+  /** Operations that begin within the next `ms` milliseconds end only after that time. */
+  stall(ms: number): void {
+    this.#stuckUntilUs = this.#o.agenda.nowUs + ms * 1000
+  }
+
+  /** Resets space, speed and faults. Lost data stays lost. */
+  heal(): void {
+    this.#files.heal()
+    this.#files.totalBytes = MemoryFiles.UNLIMITED_BYTES
+    this.slowness = 1
+    this.#stuckUntilUs = 0
+  }
+
+  /** Changes one bit in a random file whose path contains `part`. Returns the path, or null if there is no such
+   *  file. */
+  flipBit(part: string): string | null {
+    const candidates = this.#files.filesUnder('/').filter(each => each.includes(part))
+    const file = candidates.length > 0 ? this.#o.dice.pick(candidates) : null
+    const size = file === null ? 0 : (this.#files.sizeOf(file) ?? 0)
+    if (file === null || size === 0) return null
+    this.#files.flipBit(file, this.#o.dice.below(size * 8))
+    return file
+  }
+
+  /** Changes one bit of the given byte. Returns false if the byte does not exist. */
+  flipBitAt(file: string, position: number): boolean {
+    return this.#files.flipBit(file, position * 8 + this.#o.dice.below(8))
+  }
+
+  get usedBytes(): number {
+    return this.#files.usedBytes
+  }
+
+  /** Returns the content of a file for a checker, including unsynced data. Null if the file does not exist. */
+  read(file: string): Buffer | null {
+    return this.#files.readFileSync(file)
+  }
+
+  /** Reads a part of a file, including unsynced data, and returns the number of bytes. Faults of the disk have no
+   *  effect. */
+  readAt(file: string, buffer: Buffer, position: number): number {
+    return this.#files.readWithoutFaults(file, buffer, position)
+  }
+
+  /** Like `readAt`, but reads only data that would certainly survive a power failure, in the file or in the
+   *  journal. */
+  durableAt(file: string, buffer: Buffer, position: number): number {
+    if (this.#journals.read(unixPath(file), buffer, position)) return buffer.length
+    return this.#files.readDurable(file, buffer, position)
+  }
+
+  filesUnder(directory: string): string[] {
+    return this.#files.filesUnder(directory)
+  }
+}

@@ -1,0 +1,190 @@
+// Statistics of runs: how often each kind of fault occurred, which kinds coincided, how many records were acknowledged,
+// and how long the cluster was under load. The statistics of several runs can be added.
+import { FAULT_KINDS, type Fault, type FaultKind } from './fault-kinds.ts'
+
+/** A fault that occurred, with times in milliseconds of the run. */
+export interface Struck {
+  readonly kind: FaultKind
+  /** The index of the affected node, or of the first node if the fault affected several nodes. */
+  readonly node: number
+  readonly fromMs: number
+  /** The end of the fault. Infinity while the fault lasts. */
+  readonly toMs: number
+  /** The fault as it was chosen from the seed. Its `node` may differ from the node that was affected. */
+  readonly fault?: Fault
+}
+
+export interface Statistics {
+  runs: number
+  simulatedMs: number
+  events: number
+  /** CPU time that the simulation has used on the real machine. */
+  cpuMs: number
+  ackedRecords: number
+  ackedAttempts: number
+  refusedAttempts: number
+  unknownAttempts: number
+  committedBatches: number
+  elections: number
+  quorumEpochs: number
+  generations: number
+  transactions: number
+  committedTransactions: number
+  timedOutTransactions: number
+  /** How often a member of a consumer or streams group was assigned additional partitions or tasks. */
+  assignments: number
+  /** Conversions of a group between the classic and the consumer protocol. */
+  migrations: number
+  seeks: number
+  /** Records delivered to the workers of the queue. */
+  deliveries: number
+  deadLetters: number
+  /** Successful changes by the simulated administrator. */
+  operations: number
+  /** Committed changes of the voter set. */
+  voterChanges: number
+  /** Voters that were removed after their node had got an empty disk. */
+  votersReplaced: number
+  roleChanges: number
+  directoryMoves: number
+  /** Fetches in which a consumer got records from a follower. */
+  followerReads: number
+  /** How often a broker got an empty disk because a flipped bit kept it from starting. */
+  disksReplaced: number
+  /** Metadata snapshots written by all brokers. */
+  snapshotsWritten: number
+  /** Metadata snapshots fetched by brokers whose log ended before the leader's log start offset. */
+  snapshotsFetched: number
+  /** Time in which the clients had work to do and got acknowledgements. */
+  underLoadMs: number
+  readonly faults: Record<FaultKind, number>
+  /** How often two kinds of faults coincided. The key contains both kinds, separated by a space, in the order of
+   *  FAULT_KINDS. */
+  readonly overlaps: Record<string, number>
+}
+
+export function noStatistics(): Statistics {
+  return {
+    runs: 0,
+    simulatedMs: 0,
+    events: 0,
+    cpuMs: 0,
+    ackedRecords: 0,
+    ackedAttempts: 0,
+    refusedAttempts: 0,
+    unknownAttempts: 0,
+    committedBatches: 0,
+    elections: 0,
+    quorumEpochs: 0,
+    generations: 0,
+    transactions: 0,
+    committedTransactions: 0,
+    timedOutTransactions: 0,
+    assignments: 0,
+    migrations: 0,
+    seeks: 0,
+    deliveries: 0,
+    deadLetters: 0,
+    disksReplaced: 0,
+    underLoadMs: 0,
+    operations: 0,
+    voterChanges: 0,
+    votersReplaced: 0,
+    roleChanges: 0,
+    directoryMoves: 0,
+    followerReads: 0,
+    snapshotsWritten: 0,
+    snapshotsFetched: 0,
+    faults: Object.fromEntries(FAULT_KINDS.map(kind => [kind, 0])) as Record<FaultKind, number>,
+    overlaps: {}
+  }
+}
+
+export function countFaults(statistics: Statistics, struck: readonly Struck[]): void {
+  const sorted = [...struck].sort((a, b) => a.fromMs - b.fromMs)
+  for (const [index, first] of sorted.entries()) {
+    statistics.faults[first.kind]++
+    for (let at = index + 1; at < sorted.length; at++) {
+      const second = sorted[at] as Struck
+      if (second.fromMs > first.toMs) break
+      if (second.kind === first.kind) continue
+      const pair = pairOf(first.kind, second.kind)
+      statistics.overlaps[pair] = (statistics.overlaps[pair] ?? 0) + 1
+    }
+  }
+}
+
+function pairOf(one: FaultKind, other: FaultKind): string {
+  return FAULT_KINDS.indexOf(one) < FAULT_KINDS.indexOf(other) ? `${one} ${other}` : `${other} ${one}`
+}
+
+export function addUp(sum: Statistics, one: Statistics): void {
+  for (const [key, value] of Object.entries(one)) {
+    if (typeof value === 'number') (sum as unknown as Record<string, number>)[key] = numberAt(sum, key) + value
+  }
+  for (const [kind, count] of Object.entries(one.faults)) sum.faults[kind as FaultKind] += count
+  for (const [pair, count] of Object.entries(one.overlaps)) sum.overlaps[pair] = (sum.overlaps[pair] ?? 0) + count
+}
+
+function numberAt(statistics: Statistics, key: string): number {
+  return (statistics as unknown as Record<string, number>)[key] ?? 0
+}
+
+export function countOf(statistics: Statistics): number {
+  return Object.values(statistics.faults).reduce((sum, count) => sum + count, 0)
+}
+
+/** Returns the statistics of one run in one line. */
+export function inOneLine(s: Statistics): string {
+  const seconds = s.simulatedMs / 1000
+  return (
+    `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, ` +
+    `${percent(s.underLoadMs, s.simulatedMs)} under load, ${s.elections} elections, ${s.quorumEpochs} quorum epochs, ` +
+    `${s.generations} generations, ${s.operations} operations, ${s.snapshotsWritten} snapshots written and ${s.snapshotsFetched} fetched, ` +
+    `${s.transactions} transactions, ${s.assignments} assignments, ${s.deliveries} deliveries, ` +
+    `${s.events} events, ${(s.cpuMs / Math.max(1, seconds)).toFixed(2)} ms/s`
+  )
+}
+
+/** Returns the full statistics of several runs. `kinds` may include faults that never occurred. */
+export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.faults[kind] > 0)): string {
+  const width = Math.max(0, ...kinds.map(kind => kind.length))
+  const pairs = kinds.flatMap((one, index) => kinds.slice(index + 1).map(other => `${one} ${other}`))
+  const rarest = pairs.reduce<[string, number]>(
+    (least, pair) => ((s.overlaps[pair] ?? 0) < least[1] ? [pair, s.overlaps[pair] ?? 0] : least),
+    ['', Number.POSITIVE_INFINITY]
+  )
+  const lines = [
+    `${s.runs} runs, ${(s.simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${s.events} events, ` +
+      `${(s.cpuMs / 1000).toFixed(1)} s of CPU (${(s.cpuMs / Math.max(1, s.simulatedMs / 1000)).toFixed(2)} ms per second)`,
+    `${s.ackedRecords} records acked; attempts: ${s.ackedAttempts} acked, ${s.refusedAttempts} refused, ${s.unknownAttempts} unknown`,
+    `under load for ${percent(s.underLoadMs, s.simulatedMs)} of the time; ${s.elections} elections, ` +
+      `${s.quorumEpochs} quorum epochs, ${s.generations} group generations, ` +
+      `${s.operations} operations`,
+    `${s.transactions} transactions: ${s.committedTransactions} committed, ${s.timedOutTransactions} timed out`,
+    `${s.assignments} assignments, ${s.migrations} migrations and ${s.seeks} seeks in consumer and streams groups`,
+    `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
+    `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,
+    `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
+    `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
+    `${countOf(s)} faults:`,
+    ...kinds.map(kind => `  ${kind.padEnd(width)} ${String(s.faults[kind]).padStart(7)}  ${overlapsOf(s, kind, kinds)}`)
+  ]
+  if (s.disksReplaced > 0)
+    lines.push(`${s.disksReplaced} brokers did not start after a bit had flipped, and got an empty disk`)
+  if (pairs.length > 0) lines.push(`rarest pair: ${rarest[0]}, ${rarest[1]} times`)
+  return lines.join('\n')
+}
+
+function overlapsOf(s: Statistics, kind: FaultKind, kinds: readonly FaultKind[]): string {
+  const counts = kinds.filter(other => other !== kind).map(other => s.overlaps[pairOf(kind, other)] ?? 0)
+  return counts.length === 0 ? '' : `overlapped with each of the other kinds at least ${Math.min(...counts)} times`
+}
+
+function percent(part: number, whole: number): string {
+  return `${((100 * part) / Math.max(1, whole)).toFixed(0)} %`
+}
+
+export function addUnderLoad(s: Statistics, now: { isBusy: boolean; hasAcks: boolean; ms: number }): void {
+  if (now.isBusy && now.hasAcks) s.underLoadMs += now.ms
+}

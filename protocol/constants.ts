@@ -1,0 +1,31 @@
+// Numbers and names that Kafka's protocol fixes, and that several folders need.
+import type { Uuid } from './types.ts'
+
+/** The isolation level of a consumer that reads only committed records. */
+export const READ_COMMITTED = 1
+
+/** Timestamps in ListOffsets that ask for the log end offset, the log start offset, and the record with the largest
+ *  timestamp. */
+export const LATEST = -1
+export const EARLIEST = -2
+export const MAX_TIMESTAMP = -3
+
+/** ConfigResource.Type: the meaning of resourceType in requests about settings, and in a config record. */
+export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
+
+/** The topic with groups and their offsets. */
+export const CONSUMER_OFFSETS = '__consumer_offsets'
+/** The topic with the state of each transactional id. */
+export const TRANSACTION_STATE = '__transaction_state'
+export const SHARE_GROUP_STATE = '__share_group_state'
+/** Topics that the broker writes. Clients may read them, and only admin tools may change them. */
+export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE])
+/** The name of the metadata log. No topic may have this name. */
+export const METADATA_TOPIC = '__cluster_metadata'
+/** Uuid.METADATA_TOPIC_ID: the 128-bit number 1. */
+export const METADATA_TOPIC_ID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
+
+/** Special directory ids (DirectoryId.java): the 128-bit numbers 1 and 2. The first hundred ids are reserved and never
+ *  generated. */
+export const UNASSIGNED_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
+export const LOST_DIRECTORY: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'

@@ -1,0 +1,214 @@
+// Measures the figures of docs/CONSOLE.md, docs/metrics.md and docs/TESTING.md. Needs Linux, and Chromium for the parts
+// `idle` and `search`.
+//   node build/scripts/bench/costs.js [start] [scrape] [idle] [search] [load]     all parts by default
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { get } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { chromium, type Page } from 'playwright-core'
+import { createEach } from '../../clients/admin/topics.ts'
+import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
+import { layOutAnywhere } from '../../clients/launch/processes/layout.ts'
+import { parseAddresses } from '../../clients/remote/addresses.ts'
+import { Remote } from '../../clients/remote/remote.ts'
+import { RecordWriter } from '../../clients/remote/writer.ts'
+import { cpuSecondsOf } from './accounts.ts'
+
+const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+const RECORD = { topic: 'orders', key: null, value: Buffer.alloc(100, 'x') }
+
+interface Scene {
+  readonly remote: Remote
+  readonly writer: RecordWriter
+  readonly address: string
+  readonly pid: number
+}
+
+function report(what: string, values: readonly number[]): void {
+  const sorted = [...values].sort((a, b) => a - b).map(each => each.toFixed(1))
+  const range = sorted.length > 1 ? ` (median of ${sorted.length}, from ${sorted[0]} to ${sorted.at(-1)})` : ''
+  process.stdout.write(`${what}: ${sorted[sorted.length >> 1]}${range}\n`)
+}
+
+function download(url: string): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    get(url, response =>
+      response.statusCode === 200 ? resolve(buffer(response)) : reject(new Error(`${url}: ${response.statusCode}`))
+    ).on('error', reject)
+  })
+}
+
+async function timeOf(action: () => Promise<unknown>): Promise<number> {
+  const beginMs = performance.now()
+  await action()
+  return performance.now() - beginMs
+}
+
+async function withBroker(measure: (scene: Scene) => Promise<void>): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'moldau-costs-'))
+  const nodes = await layOutAnywhere({ directory, brokers: 1, withConsole: true })
+  const cluster = new LocalCluster({ nodes, command: [process.execPath, COMMAND] })
+  try {
+    await cluster.start()
+    const remote = await Remote.connect({ addresses: parseAddresses(cluster.bootstrap, 'costs') })
+    await createEach(remote, [{ name: 'orders', partitions: 1 }])
+    const writer = await RecordWriter.open(remote, { compression: 'none' })
+    const address = `http://127.0.0.1:${nodes[0]?.consolePort}`
+    // The HTTP listener opens after the Kafka listener.
+    await sleep(3000)
+    await measure({ remote, writer, address, pid: cluster.process(1).pid ?? Number.NaN })
+    remote.close()
+  } finally {
+    await cluster.kill()
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+async function withPage(measure: (page: Page) => Promise<void>): Promise<void> {
+  const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium'
+  const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] })
+  await measure(await browser.newPage()).finally(() => browser.close())
+}
+
+/** Measures `startBroker()`. Each round runs in a new process, so that the times include loading and compiling the
+ *  code. */
+function start(): void {
+  const program = `
+    import { Kafka } from 'kafkajs'
+    const importMs = performance.now()
+    const { startBroker } = await import('moldau')
+    const times = [performance.now() - importMs]
+    for (let i = 0; i < 2; i++) {
+      const beginMs = performance.now()
+      const broker = await startBroker({ topics: ['orders:1'] })
+      const producer = new Kafka({ brokers: [broker.bootstrap], logLevel: 0 }).producer()
+      await producer.connect()
+      await producer.send({ topic: 'orders', messages: [{ value: 'first' }] })
+      times.push(performance.now() - beginMs)
+      await producer.disconnect()
+      await broker.stop()
+    }
+    console.log(JSON.stringify(times))`
+  const options = { cwd: new URL('../../..', import.meta.url), encoding: 'utf8' } as const
+  const rounds = Array.from({ length: 9 }, () =>
+    JSON.parse(execFileSync(process.execPath, ['--input-type=module', '-e', program], options))
+  )
+  const names = ['import', 'first startBroker() to an accepted produce', 'second startBroker() to an accepted produce']
+  for (const [index, name] of names.entries())
+    report(
+      `${name}, ms`,
+      rounds.map(times => times[index])
+    )
+}
+
+async function scrape({ remote, writer, address, pid }: Scene): Promise<void> {
+  const topics = Array.from({ length: 100 }, (_, index) => ({ name: `topic-${index}`, partitions: 100 }))
+  for (const topic of topics) await createEach(remote, [topic])
+  for (const { name } of topics) await writer.write({ ...RECORD, topic: name })
+  await writer.flush()
+  await sleep(3000)
+  const once = () => download(`${address}/metrics`)
+  const before = cpuSecondsOf(pid)
+  const times: number[] = []
+  for (let i = 0; i < 21; i++) times.push(await timeOf(once))
+  report('scrape of 10,000 partitions, ms', times)
+  report('CPU of a scrape, ms', [((cpuSecondsOf(pid) - before) * 1000) / times.length])
+  report('size of a scrape, MB', [(await once()).length / 1e6])
+  const longest: number[] = []
+  for (let i = 0; i < 21; i++) {
+    let isDone = false
+    void once().finally(() => {
+      isDone = true
+    })
+    const waits: number[] = []
+    while (!isDone) waits.push(await timeOf(() => download(`${address}/livez`)))
+    longest.push(Math.max(...waits))
+  }
+  report('slowest /livez during a scrape, ms', longest)
+}
+
+async function idle({ address, pid }: Scene, page: Page): Promise<void> {
+  for (const hash of [null, '#/', '#/topics/orders?view=live']) {
+    if (hash !== null) await page.goto(`${address}/${hash}`)
+    await sleep(15_000)
+    const before = cpuSecondsOf(pid)
+    const seconds = (await timeOf(() => sleep(30_000))) / 1000
+    report(`idle broker with ${hash === null ? 'no page' : `the page ${hash}`}, % of a core`, [
+      ((cpuSecondsOf(pid) - before) / seconds) * 100
+    ])
+  }
+}
+
+async function search({ writer, address }: Scene, page: Page): Promise<void> {
+  await writer.write({ ...RECORD, value: Buffer.from('the oldest order') })
+  for (let i = 1; i < 1_000_000; i++) await writer.write(RECORD)
+  await writer.flush()
+  await page.goto(`${address}/#/topics/orders?search=oldest`)
+  const ms = await timeOf(() => page.getByText('the oldest order').waitFor({ timeout: 120_000 }))
+  report('search through a million records, s', [ms / 1000])
+}
+
+/** Measures how much the console and /metrics slow down a producer. The HTTP requests are sent without a browser, which
+ *  would compete with the producer for the cores. One-second periods with and without these requests alternate, because
+ *  the speed of a disk drifts. */
+async function load({ writer, address }: Scene): Promise<void> {
+  const cursors = new Array<string>(10).fill('')
+  const view = async (cursor: string, index: number): Promise<void> => {
+    const page = await download(`${address}/api/topics/orders/records/live${cursor}`)
+    cursors[index] = `?cursor=${/live:[\d:]+/.exec(page.toString('latin1'))?.[0]}`
+    // A real page reloads the figures of its topic every five seconds, so two of the ten simulated pages reload these
+    // figures each second.
+    if (index < 2) await download(`${address}/api/topics/orders`)
+  }
+  const rateWith = async (requests: Promise<unknown> | null): Promise<number> => {
+    const beginMs = performance.now()
+    let records = 0
+    while (performance.now() - beginMs < 1000) {
+      for (let i = 0; i < 100; i++, records++) await writer.write(RECORD)
+      await writer.flush()
+    }
+    const rate = (records * 1000) / (performance.now() - beginMs)
+    await requests
+    return rate
+  }
+  const rounds = []
+  for (let round = -4; round < 31; round++) {
+    const viewed = await rateWith(Promise.all(cursors.map(view)))
+    const alone = await rateWith(null)
+    const scraped = await rateWith(download(`${address}/metrics`))
+    if (round >= 0) rounds.push({ viewed, alone, scraped })
+  }
+  report(
+    'producer alone, records/s',
+    rounds.map(each => each.alone)
+  )
+  report(
+    'slower with ten live views, %',
+    rounds.map(each => 100 * (1 - each.viewed / each.alone))
+  )
+  report(
+    'slower with a scrape each second, %',
+    rounds.map(each => 100 * (1 - each.scraped / each.alone))
+  )
+}
+
+const PARTS: Readonly<Record<string, () => Promise<void> | void>> = {
+  start,
+  scrape: () => withBroker(scrape),
+  idle: () => withBroker(scene => withPage(page => idle(scene, page))),
+  search: () => withBroker(scene => withPage(page => search(scene, page))),
+  load: () => withBroker(load)
+}
+
+for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)) {
+  const part = PARTS[name]
+  if (part === undefined) {
+    process.stderr.write(`usage: node build/scripts/bench/costs.js [${Object.keys(PARTS).join('] [')}]\n`)
+    process.exit(2)
+  }
+  await part()
+}

@@ -1,0 +1,146 @@
+// Base class of a segment's three indexes (offsets, timestamps, aborted transactions): sorted entries of fixed size. An
+// index is loaded on first use and kept in memory while the segment is in use. The index is written to its file when
+// the segment is rolled, at checkpoints, and when the log is closed. moldau writes only the entries. Kafka preallocates
+// 10 MB, so a file from Kafka may end with zeros, which are dropped on loading. An index has no checksum, so after a
+// crash only the entries below the recovery point are used.
+import assert from 'node:assert/strict'
+import type { Files } from '../../files/files.ts'
+
+const FIRST_CAPACITY_ENTRIES = 16
+
+export abstract class IndexFile {
+  path: string
+  readonly #files: Files
+  readonly #entryBytes: number
+  /** The entries in memory; null while the index is not loaded. */
+  #bytes: Buffer | null = null
+  #count = 0
+  /** Number of leading entries that are already in the file. */
+  #written = 0
+  /** True if the file may contain more than `#written` entries, so that it must be truncated. */
+  #isCut = false
+  #isSynced = true
+  /** True if the file contains invalid entries, so that the index must be rebuilt from the log. */
+  isBroken = false
+
+  constructor(files: Files, path: string, entryBytes: number) {
+    this.#files = files
+    this.path = path
+    this.#entryBytes = entryBytes
+  }
+
+  /** True if entry `index` and the previous entry are in the right order. */
+  protected abstract isOrdered(bytes: Buffer, index: number): boolean
+
+  /** True if `rest`, the bytes after the last valid entry, is harmless padding and not a sign of damage. */
+  protected isPadding(rest: Buffer): boolean {
+    return rest.every(byte => byte === 0)
+  }
+
+  get count(): number {
+    if (!this.#bytes) this.load()
+    return this.#count
+  }
+
+  get sizeInBytes(): number {
+    return this.count * this.#entryBytes
+  }
+
+  get isLoaded(): boolean {
+    return this.#bytes !== null
+  }
+
+  /** True if all entries are written to the file and synced. */
+  get isDurable(): boolean {
+    return this.#isSynced && !this.#isCut && this.#written === this.#count
+  }
+
+  protected get bytes(): Buffer {
+    if (!this.#bytes) this.load()
+    return this.#bytes as Buffer
+  }
+
+  /** Removes all entries, for a new segment or before the index is rebuilt. */
+  reset(): void {
+    this.#bytes = Buffer.alloc(FIRST_CAPACITY_ENTRIES * this.#entryBytes)
+    this.#count = 0
+    this.#written = 0
+    this.#isCut = true
+    this.isBroken = false
+  }
+
+  load(): void {
+    assert(this.#bytes === null)
+    const bytes = this.#files.readFileSync(this.path) ?? Buffer.alloc(0)
+    const inFile = Math.floor(bytes.length / this.#entryBytes)
+    let count = 0
+    while (count < inFile && this.isOrdered(bytes, count)) count++
+    const rest = bytes.subarray(count * this.#entryBytes)
+    this.#bytes = bytes
+    this.#count = count
+    this.#written = count
+    if (rest.length > 0) {
+      this.#isCut = true
+      this.isBroken = !this.isPadding(rest)
+    }
+  }
+
+  /** Makes room for a new entry and returns its position in `bytes`, where the caller has to write the entry. */
+  protected push(): number {
+    let bytes = this.bytes
+    const position = this.#count * this.#entryBytes
+    if (position + this.#entryBytes > bytes.length) {
+      const capacity = Math.max(FIRST_CAPACITY_ENTRIES * this.#entryBytes, bytes.length * 2)
+      const grown = Buffer.alloc(capacity)
+      bytes.copy(grown, 0, 0, position)
+      this.#bytes = bytes = grown
+    }
+    this.#count++
+    return position
+  }
+
+  protected cutTo(count: number): void {
+    assert(count <= this.#count)
+    this.#count = count
+    if (this.#written > count) {
+      this.#written = count
+      this.#isCut = true
+    }
+  }
+
+  /** Writes new entries to the file. They are durable only after `sync`. */
+  write(): void {
+    if (!this.#bytes || (this.#written === this.#count && !this.#isCut)) return
+    const fd = this.#files.open(this.path, 'create')
+    try {
+      const from = this.#written * this.#entryBytes
+      const upto = this.#count * this.#entryBytes
+      if (this.#isCut) this.#files.ftruncate(fd, from)
+      // A write that fails for lack of space may leave some of the entries in the file.
+      this.#isCut = true
+      if (upto > from) this.#files.writev(fd, [this.#bytes.subarray(from, upto)], from)
+    } finally {
+      this.#files.close(fd, true)
+    }
+    this.#written = this.#count
+    this.#isCut = false
+    this.#isSynced = false
+  }
+
+  /** Syncs the bytes that `write` has written to disk. */
+  async sync(urgent = false): Promise<void> {
+    if (this.#isSynced) return
+    const fd = this.#files.open(this.path, 'create')
+    this.#isSynced = true
+    try {
+      await this.#files.fdatasync(fd, urgent)
+    } finally {
+      this.#files.close(fd, true)
+    }
+  }
+
+  /** Releases the memory if all entries are in the file. */
+  unload(): void {
+    if (this.#written === this.#count && !this.#isCut) this.#bytes = null
+  }
+}

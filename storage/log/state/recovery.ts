@@ -1,0 +1,465 @@
+// Recovers a log at startup (LogLoader.java). After a clean shutdown, recovery reads only file names and sizes, the
+// epochs and one producer snapshot. For an empty log, file names and sizes are enough. After a crash, recovery checks
+// every batch beyond the recovery point and rebuilds indexes, epochs and producer state from there. The log ends before
+// the first invalid batch. If that batch is beyond the synced end in the checkpoint file, the batch is an incomplete
+// write (a torn tail) and is truncated. If the batch is below the synced end, the log is corrupt: the log is not
+// opened, and nothing is changed. Valid batches that follow the log end are set aside, never deleted. The checked data
+// counts as durable only after a sync, either here or later by the log's writer.
+import path from 'node:path'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { baseOffset, partitionLeaderEpoch, sizeInBytes } from '../../../protocol/records/batch.ts'
+import type { Offset } from '../../../protocol/types.ts'
+import { isOutOfSpace } from '../../files/files.ts'
+import { ProducerSnapshots } from '../producers/producer-snapshots.ts'
+import { ProducerStates } from '../producers/producers.ts'
+import { LeaderEpochs } from '../segments/epochs.ts'
+import { EPOCHS_FILE, fileName, parseFileName } from '../segments/file-names.ts'
+import { Segment } from '../segments/segment.ts'
+import { rewriteSegment, syncSegment } from '../segments/segment-files.ts'
+import type { RecoveredUnsynced } from '../write/writer.ts'
+import { settleLeftovers } from './leftovers.ts'
+import type { LogOptions } from './options.ts'
+import { RecoveredProducers } from './recovered-producers.ts'
+import { setSegmentAside, setTailAside } from './set-aside.ts'
+import { walkSegment } from './walk.ts'
+
+/** Recovery is followed by a checkpoint if it has checked more bytes than this. Checking a few bytes again at the next
+ *  startup is cheap, whereas a checkpoint for each of a thousand partitions would delay this startup. */
+export const CHEAP_TO_WALK_BYTES = 256 * 1024
+const NO_FILES: readonly string[] = []
+
+export interface Recovered {
+  readonly segments: Segment[]
+  readonly logStartOffset: Offset
+  readonly endOffset: Offset
+  readonly epochs: LeaderEpochs
+  readonly producers: ProducerStates
+  readonly snapshots: ProducerSnapshots
+  readonly recoveryPoint: Offset
+  /** False if no batch had to be checked. */
+  readonly wasWalked: boolean
+  /** The directory may have unsynced entries and must be synced before new data counts as durable. */
+  readonly isDirectoryDirty: boolean
+  /** Data that was checked and left unchanged, but is not synced yet. Until the sync, only data below the recovery
+   *  point counts as durable. */
+  readonly unsynced: RecoveredUnsynced | null
+  /** True if recovery did enough work that a checkpoint should follow, so that the next startup need not repeat it. */
+  readonly needsCheckpoint: boolean
+  /** Size of the torn tail that was removed. */
+  readonly truncatedBytes: number
+  /** The names of the files with valid batches that were removed from the log. */
+  readonly setAside: readonly string[]
+  /** Where the last gap between checked segments ends; 0 if there is none. */
+  readonly gapsEnd: Offset
+}
+
+export async function recover(o: LogOptions): Promise<Recovered> {
+  if ((await o.files.stat(o.directory)) === null) {
+    await o.files.mkdir(o.directory)
+    // Also sync the parent directory. Otherwise a crash could lose the log's directory, and with it the whole log.
+    await o.files.syncDirectory(path.dirname(o.directory))
+  }
+  const names = await settleLeftovers(o.files, o.directory, await o.files.readdir(o.directory))
+  const recovery = new Recovery(o, names)
+  try {
+    return await recovery.run()
+  } catch (error) {
+    recovery.letGo()
+    throw error
+  }
+}
+
+/** The result for a log that is not on the disk yet (LogOptions.make). Does no I/O. */
+export function nothingYet(o: LogOptions): Recovered {
+  const size = { sizeInBytes: 0, createdMs: o.clock.nowMs(), rollJitterMs: 0 }
+  const segment = new Segment(o.files, o.directory, 0, size)
+  segment.resetIndexes()
+  return {
+    segments: [segment],
+    logStartOffset: 0,
+    endOffset: 0,
+    epochs: new LeaderEpochs(),
+    producers: new ProducerStates(o),
+    snapshots: new ProducerSnapshots(o.files, () => o.directory, []),
+    recoveryPoint: 0,
+    wasWalked: false,
+    isDirectoryDirty: false,
+    unsynced: null,
+    needsCheckpoint: false,
+    truncatedBytes: 0,
+    setAside: NO_FILES,
+    gapsEnd: 0
+  }
+}
+
+class Recovery {
+  readonly #o: LogOptions
+  readonly #names: Set<string>
+  #segments: Segment[] = []
+  #withoutIndexes: ReadonlySet<Segment> = new Set()
+  readonly #snapshots: ProducerSnapshots
+  #epochs = new LeaderEpochs()
+  readonly #producers: RecoveredProducers
+  /** False if the epochs file is missing or invalid. The epochs must then be rebuilt from all batches. */
+  #hasEpochs = false
+  #wasWalked = false
+  #isDirectoryDirty = false
+  #unsynced: RecoveredUnsynced | null = null
+  #walkedBytes = 0
+  /** True if recovery did more than check a single valid segment. */
+  #isChanged = false
+  #truncatedBytes = 0
+  #setAside = NO_FILES
+  #gapsEnd: Offset = 0
+
+  constructor(o: LogOptions, names: string[]) {
+    this.#o = o
+    this.#names = new Set(names)
+    const snapshots: Offset[] = []
+    for (const name of names) {
+      const parsed = parseFileName(name)
+      if (parsed?.kind === 'snapshot') snapshots.push(parsed.baseOffset)
+    }
+    this.#snapshots = new ProducerSnapshots(o.files, () => o.directory, snapshots)
+    this.#producers = new RecoveredProducers(this.#snapshots, o)
+  }
+
+  async run(): Promise<Recovered> {
+    const { logStartOffset } = this.#o
+    const found = await findSegments(this.#o, this.#names)
+    this.#segments = found.segments
+    this.#withoutIndexes = found.withoutIndexes
+    await this.#loadEpochs()
+    if (this.#segments.length === 0) {
+      this.#checkEnd(logStartOffset)
+      return await this.#begin(logStartOffset)
+    }
+    this.#checkNoneEmptied()
+    const endOffset = (await this.#endOfCleanLog()) ?? (await this.#endOfEmptyLog()) ?? (await this.#walk())
+    if (endOffset < logStartOffset) return await this.#begin(logStartOffset)
+    return this.#result(endOffset)
+  }
+
+  /** Closes all files and releases the memory of the indexes, since the log may never be used. */
+  letGo(): void {
+    for (const segment of this.#segments) {
+      this.#o.openFiles.close(segment.file)
+      segment.unloadIndexes()
+    }
+  }
+
+  #result(endOffset: Offset): Recovered {
+    const first = this.#segments[0] as Segment
+    for (const segment of this.#segments) segment.isAgeDoubtful = segment.sizeInBytes > 0
+    return {
+      segments: this.#segments,
+      logStartOffset: Math.max(this.#o.logStartOffset, first.baseOffset),
+      endOffset,
+      epochs: this.#epochs,
+      producers: this.#producers.states,
+      snapshots: this.#snapshots,
+      recoveryPoint: Math.min(this.#o.recoveryPoint, endOffset),
+      wasWalked: this.#wasWalked,
+      isDirectoryDirty: this.#isDirectoryDirty,
+      unsynced: this.#unsynced,
+      needsCheckpoint: this.#wasWalked && (this.#isChanged || this.#walkedBytes > CHEAP_TO_WALK_BYTES),
+      truncatedBytes: this.#truncatedBytes,
+      setAside: this.#setAside,
+      gapsEnd: this.#gapsEnd
+    }
+  }
+
+  async #loadEpochs(): Promise<void> {
+    if (!this.#names.has(EPOCHS_FILE)) return
+    const bytes = await this.#o.files.readFile(path.join(this.#o.directory, EPOCHS_FILE))
+    try {
+      if (bytes) this.#epochs = LeaderEpochs.parse(bytes.toString('latin1'))
+      this.#hasEpochs = bytes !== null
+    } catch (error) {
+      if (!isFailure(error, 'ERR_MALFORMED')) throw error
+    }
+  }
+
+  /** Creates a log without batches: one empty segment at `offset`. */
+  async #begin(offset: Offset): Promise<Recovered> {
+    const { files, directory, clock } = this.#o
+    this.#unsynced = null
+    for (const segment of this.#segments) this.#keep(await setSegmentAside(this.#o, segment))
+    await this.#snapshots.deleteAbove(-1)
+    this.#epochs = new LeaderEpochs()
+    this.#producers.clear()
+    const size = { sizeInBytes: 0, createdMs: clock.nowMs(), rollJitterMs: 0 }
+    const segment = new Segment(files, directory, offset, size)
+    segment.resetIndexes()
+    files.close(files.open(segment.file.path, 'create'))
+    if (this.#segments.length > 0) await files.syncDirectory(directory)
+    else this.#isDirectoryDirty = true
+    this.#segments = [segment]
+    return this.#result(offset)
+  }
+
+  /** Returns the recovery point if the log was shut down cleanly and all its files are complete, otherwise null. */
+  async #endOfCleanLog(): Promise<Offset | null> {
+    const { cleanShutdown, isSuspect, recoveryPoint } = this.#o
+    const active = this.#segments[this.#segments.length - 1] as Segment
+    if (!cleanShutdown || isSuspect || !this.#hasEpochs || recoveryPoint < active.baseOffset) return null
+    if (recoveryPoint > active.baseOffset !== active.sizeInBytes > 0) return null
+    const { baseOffset, sizeInBytes } = this.#o.activeWas ?? active
+    if (baseOffset !== active.baseOffset || sizeInBytes !== active.sizeInBytes) return null
+    if (this.#segments.some(segment => !this.#hasIndexes(segment))) return null
+    if (recoveryPoint < (this.#o.syncedEnd ?? 0)) return null
+    return (await this.#producers.load(recoveryPoint)) ? recoveryPoint : null
+  }
+
+  /** Returns the end of the log if it has a single, empty segment, otherwise null. An empty log has no torn tail, even
+   *  after a crash. */
+  async #endOfEmptyLog(): Promise<Offset | null> {
+    const [only, second] = this.#segments as [Segment, Segment?]
+    if (second || only.sizeInBytes > 0 || this.#o.isSuspect) return null
+    const end = only.baseOffset
+    this.#checkEnd(end)
+    this.#epochs.truncateFromEnd(end)
+    only.abortedIndex?.reset()
+    await this.#snapshots.deleteAbove(end)
+    if (this.#snapshots.offsets.includes(end)) await this.#producers.load(end)
+    if (this.#names.has(fileName(end, 'index')) || this.#names.has(fileName(end, 'timeindex'))) only.resetIndexes()
+    this.#isDirectoryDirty = true
+    return end
+  }
+
+  #hasIndexes(segment: Segment): boolean {
+    return !this.#withoutIndexes.has(segment)
+  }
+
+  /** Checks all batches from the recovery point, or from an older offset with a readable producer snapshot. Returns the
+   *  log end offset. */
+  async #walk(): Promise<Offset> {
+    this.#wasWalked = true
+    const from = await this.#walkStart()
+    this.#epochs.truncateFromEnd(from)
+    // If a segment begins exactly at `from`, the previous segment is checked too, because its file may still end with
+    // zeros.
+    const start = Math.max(
+      0,
+      this.#segments.findLastIndex(segment => segment.baseOffset < from)
+    )
+    const cuts = new Map<Segment, number>()
+    let end = (this.#segments[start] as Segment).baseOffset
+    let count = start
+    for (; count < this.#segments.length; count++) {
+      const segment = this.#segments[count] as Segment
+      if (count > start) {
+        if (segment.baseOffset !== end && !this.#mayHaveHole(segment.baseOffset, end, cuts)) break
+        if (segment.baseOffset !== end) this.#gapsEnd = segment.baseOffset
+        this.#producers.segmentBegins(segment.baseOffset)
+      }
+      const fileSize = segment.sizeInBytes
+      const walk = await walkSegment(
+        this.#o,
+        segment,
+        this.#hasIndexes(segment) ? from : segment.baseOffset,
+        (buffer, at, last) => {
+          this.#walkedBytes += sizeInBytes(buffer, at)
+          if (last < from) return
+          this.#epochs.assign(partitionLeaderEpoch(buffer, at), baseOffset(buffer, at))
+          this.#producers.update(segment, buffer, at)
+        }
+      )
+      end = Math.max(segment.baseOffset, walk)
+      if (segment.sizeInBytes < fileSize) cuts.set(segment, fileSize)
+    }
+    this.#producers.reach(end)
+    this.#checkEnd(end)
+    // A rebuilt time index still lacks its last entry, the segment's largest timestamp. `seal` adds it.
+    for (const segment of this.#segments.slice(start, -1)) segment.seal()
+    if (cuts.size === 0 && count === this.#segments.length && this.#isWrittenDown(from, end)) return this.#leave(end)
+    this.#isChanged = this.#o.isSuspect === true || cuts.size > 0 || count < this.#segments.length || count > start + 1
+    await this.#cut(count, cuts)
+    await this.#snapshots.deleteAbove(from)
+    await this.#syncRebuiltAborts()
+    await this.#producers.writeSnapshots().catch(error => {
+      // Without them, the next recovery reads more.
+      if (!isOutOfSpace(error)) throw error
+    })
+    if (this.#o.syncsLater && !this.#isChanged && end > this.#o.recoveryPoint) return this.#handOver(end)
+    await this.#settle(this.#segments.slice(start))
+    return end
+  }
+
+  /** Syncs the rebuilt indexes of aborted transactions. This must precede the writing of new producer snapshots: the
+   *  next recovery would begin at a new snapshot, and would not rebuild the indexes of earlier segments. */
+  async #syncRebuiltAborts(): Promise<void> {
+    for (const segment of this.#segments) {
+      if (this.#hasIndexes(segment) || segment.abortedIndex === null) continue
+      await this.#o.files.syncDirectory(this.#o.directory)
+      segment.abortedIndex.write()
+      await segment.abortedIndex.sync()
+    }
+  }
+
+  /** Leaves the sync to the log's writer. With ten thousand partitions, startup would otherwise wait for twenty
+   *  thousand syncs. */
+  #handOver(end: Offset): Offset {
+    const { recoveryPoint, logStartOffset, syncedEnd = 0 } = this.#o
+    const from = Math.min(end, Math.max(recoveryPoint, logStartOffset))
+    this.#unsynced = { segments: this.#segments.slice(-1), from, durableEnd: Math.min(end, Math.max(from, syncedEnd)) }
+    this.#isDirectoryDirty = true
+    // The files stay open, because the writer will sync them.
+    for (const segment of this.#segments) segment.unloadIndexes()
+    return end
+  }
+
+  /** Whether the log ends at the recovery point, so that everything in it is synced. This is true for most idle
+   *  partitions. */
+  #isWrittenDown(from: Offset, end: Offset): boolean {
+    const { recoveryPoint, isSuspect } = this.#o
+    if (isSuspect || !this.#hasEpochs || end !== recoveryPoint || from !== recoveryPoint) return false
+    return this.#snapshots.offsets.includes(from)
+  }
+
+  /** Ends the recovery without further work. The directory still needs a sync, because a file created shortly before
+   *  the crash may lack a durable directory entry. */
+  #leave(end: Offset): Offset {
+    this.#wasWalked = false
+    this.#isDirectoryDirty = true
+    this.letGo()
+    return end
+  }
+
+  /** The offset at which to start checking: the recovery point, or an earlier offset with a readable producer snapshot.
+   *  If the index of a segment is missing, the check starts at that segment or earlier. */
+  async #walkStart(): Promise<Offset> {
+    const first = (this.#segments[0] as Segment).baseOffset
+    const bound = Math.max(first, this.#o.recoveryPoint)
+    const broken = this.#segments.find(segment => !this.#hasIndexes(segment))
+    const known = this.#hasEpochs ? this.#snapshots.atOrBelow(Math.min(bound, broken?.baseOffset ?? bound)) : []
+    for (const offset of known) {
+      if (offset >= first && (await this.#producers.load(offset))) return offset
+    }
+    if (first > 0) await this.#producers.loadLater(first)
+    return first
+  }
+
+  /** Whether a segment may begin at `base` although the previous segment's batches end at `end`. A gap is accepted
+   *  below the recovery point. In a compacted log it is also accepted below the recorded synced end, because compaction
+   *  leaves gaps; a compacted log written by Kafka has no recorded synced end, so gaps are accepted at any offset. So
+   *  they are in a foreign log, as Kafka accepts them, unless records that moldau has synced are missing from a log
+   *  that is not compacted. Any other gap means a torn tail, and so does a gap after a segment that recovery has to
+   *  truncate (`cuts`). */
+  #mayHaveHole(base: Offset, end: Offset, cuts: Map<Segment, number>): boolean {
+    if (base < end || cuts.size > 0) return false
+    const { recoveryPoint, syncedEnd = Number.POSITIVE_INFINITY, config } = this.#o
+    if (this.#o.isForeign && (config.compacts || end >= (this.#o.syncedEnd ?? 0))) return true
+    return base <= recoveryPoint || (config.compacts && base <= syncedEnd)
+  }
+
+  /** Throws if a segment other than the last one is empty, because moldau never rolls an empty segment. Kafka's cleaner
+   *  does leave empty segments, but only where it has compacted. */
+  #checkNoneEmptied(): void {
+    const { config, recoveryPoint, cleanerPoint = 0 } = this.#o
+    if (config.compacts) return
+    for (const [index, { sizeInBytes, file }] of this.#segments.entries()) {
+      const next = this.#segments[index + 1]
+      if (sizeInBytes > 0 || !next || next.baseOffset > recoveryPoint || next.baseOffset <= cleanerPoint) continue
+      throw new MoldauError(
+        'ERR_LOG_CORRUPT',
+        `${file.path} is empty, but everything below ${recoveryPoint} was synced`
+      )
+    }
+  }
+
+  #checkEnd(end: Offset): void {
+    const bound = Math.max(this.#o.syncedEnd ?? 0, this.#o.recoveryPoint)
+    if (end >= bound) return
+    const { topic, partition } = this.#o.topicPartition
+    throw new MoldauError(
+      'ERR_LOG_CORRUPT',
+      `${topic}-${partition}: valid batches end at offset ${end}, but everything below ${bound} was synced`
+    )
+  }
+
+  /** Truncates the torn segments after their last valid batch and removes the segments after the log end. */
+  async #cut(count: number, cuts: Map<Segment, number>): Promise<void> {
+    const { files, openFiles } = this.#o
+    for (const segment of this.#segments.splice(count)) {
+      this.#truncatedBytes += segment.sizeInBytes
+      this.#keep(await setSegmentAside(this.#o, segment))
+    }
+    for (const [segment, fileSize] of cuts) {
+      this.#truncatedBytes += fileSize - segment.sizeInBytes
+      this.#keep(await setTailAside(this.#o, segment))
+      files.ftruncate(openFiles.use(segment.file), segment.sizeInBytes)
+    }
+  }
+
+  #keep(file: string | null): void {
+    if (file !== null) this.#setAside = [...this.#setAside, path.basename(file)]
+  }
+
+  /** Syncs all checked files and the directory. Indexes, epochs and producers become durable with the next checkpoint.
+   *  Until then the recovery point does not advance. */
+  async #settle(walked: Segment[]): Promise<void> {
+    const { files, directory, isSuspect } = this.#o
+    for (const segment of walked) {
+      if (isSuspect) await rewriteSegment(this.#o, segment)
+    }
+    try {
+      await Promise.all([...walked.map(segment => syncSegment(this.#o, segment)), files.syncDirectory(directory)])
+    } catch (error) {
+      // Reported as a failed sync, so that the next startup does not trust the page cache, which may contain data that
+      // is not on the disk (rule 5 in storage/README.md).
+      const failure = isFailure(error) ? error : new MoldauError('ERR_STORAGE', 'sync failed', { cause: error })
+      this.#o.onFailure({ error: failure, operation: 'sync', durableEndOffset: this.#o.recoveryPoint })
+      throw failure
+    }
+    this.letGo()
+  }
+}
+
+// Finds the segments in a log's directory at startup, and determines which indexes recovery has to rebuild.
+
+export interface FoundSegments {
+  /** Sorted by base offset. */
+  readonly segments: Segment[]
+  /** The segments with a missing or damaged index. Recovery reads all their batches. */
+  readonly withoutIndexes: ReadonlySet<Segment>
+}
+
+export async function findSegments(o: LogOptions, names: ReadonlySet<string>): Promise<FoundSegments> {
+  const { files, directory, clock } = o
+  const segments: Segment[] = []
+  const withoutIndexes = new Set<Segment>()
+  for (const name of names) {
+    const parsed = parseFileName(name)
+    if (parsed === null) continue
+    const { kind, baseOffset } = parsed
+    // Delete a .txnindex file that has no segment, so that a new segment with the same base offset does not use it. A
+    // crash during the deletion of a segment can leave this file behind.
+    if (kind === 'txnindex' && !names.has(fileName(baseOffset, 'log'))) await files.unlink(path.join(directory, name))
+    const stat = kind === 'log' ? await files.stat(path.join(directory, name)) : null
+    if (!stat) continue
+    const createdMs = Math.floor(stat.modifiedMs) || clock.nowMs()
+    const size = { sizeInBytes: stat.sizeInBytes, createdMs, rollJitterMs: 0 }
+    const segment = new Segment(files, directory, baseOffset, size)
+    segments.push(segment)
+    if (!prepareIndexes(o, segment, names)) withoutIndexes.add(segment)
+  }
+  return { segments: segments.sort((a, b) => a.baseOffset - b.baseOffset), withoutIndexes }
+}
+
+/** Returns false if the indexes must be rebuilt. */
+function prepareIndexes({ recoveryPoint }: LogOptions, segment: Segment, names: ReadonlySet<string>): boolean {
+  const { baseOffset } = segment
+  const areThere = names.has(fileName(baseOffset, 'index')) && names.has(fileName(baseOffset, 'timeindex'))
+  if (!names.has(fileName(baseOffset, 'txnindex'))) return areThere
+  const aborted = segment.attachAbortedIndex()
+  if (!areThere || aborted.isDamaged) {
+    aborted.reset()
+    return false
+  }
+  // Entries at or beyond the recovery point may refer to abort markers that a crash has lost, so these entries are
+  // dropped. Recovery adds entries again for the markers that it finds in the log.
+  aborted.truncateTo(recoveryPoint)
+  aborted.unload()
+  return true
+}

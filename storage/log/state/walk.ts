@@ -1,0 +1,101 @@
+// Checks the batches of one segment during recovery. The indexes and the other state of the segment are rebuilt in the
+// same way as by appends. The check starts at the last index entry below the recovery point, if that entry is valid.
+
+import { isFailure } from '../../../protocol/failure.ts'
+import {
+  BATCH_HEADER_BYTES,
+  baseOffset,
+  checkBatch,
+  lastOffset,
+  maxTimestamp,
+  sizeInBytes
+} from '../../../protocol/records/batch.ts'
+import type { Offset } from '../../../protocol/types.ts'
+import type { Files } from '../../files/files.ts'
+import type { OpenFiles } from '../../files/open-files.ts'
+import type { LogConfig } from '../segments/config.ts'
+import { positionsIn, slicesOf } from '../segments/scan.ts'
+import type { Segment } from '../segments/segment.ts'
+
+/** Reads of at most this size are synchronous. A task in the thread pool would take longer than a read this small, and
+ *  startup checks thousands of logs. */
+const SMALL_BYTES = 4096
+
+interface WalkOptions {
+  readonly files: Files
+  readonly openFiles: OpenFiles
+  readonly config: LogConfig
+}
+
+/** Checks the segment's batches, starting at offset `from`, and passes each valid one to `visit`. Sets the segment's
+ *  size to the end of the last valid batch. Returns the offset after that batch, or the base offset if there is
+ *  none. */
+export async function walkSegment(
+  o: WalkOptions,
+  segment: Segment,
+  from: Offset,
+  visit: (buffer: Buffer, at: number, last: Offset) => void
+): Promise<Offset> {
+  const fileSize = segment.sizeInBytes
+  const fd = o.openFiles.pin(segment.file)
+  try {
+    const position = resume(o.files, fd, segment, from)
+    let expected = segment.baseOffset
+    for await (const { buffer } of slicesOf(o.files, fd, position, fileSize, undefined, SMALL_BYTES)) {
+      for (const at of positionsIn(buffer)) {
+        if (!isSound(buffer, at, expected, segment)) return finish(segment, expected)
+        const last = lastOffset(buffer, at)
+        segment.note(last, maxTimestamp(buffer, at), sizeInBytes(buffer, at), o.config.indexIntervalBytes)
+        visit(buffer, at, last)
+        expected = last + 1
+      }
+    }
+    return finish(segment, expected)
+  } finally {
+    o.openFiles.unpin(segment.file)
+  }
+}
+
+function finish(segment: Segment, end: Offset): Offset {
+  segment.writtenBytes = segment.sizeInBytes
+  return end
+}
+
+/** Prepares the segment for the check. The segment keeps everything up to its last valid index entry below `from`; if
+ *  there is no valid entry below `from`, the segment is emptied. Returns the position at which the check starts. */
+function resume(files: Files, fd: number, segment: Segment, from: Offset): number {
+  if (from > segment.baseOffset) {
+    segment.loadIndexes()
+    segment.offsetIndex.truncateTo(from)
+    const count = segment.offsetIndex.count
+    const isBroken = segment.offsetIndex.isBroken || segment.timeIndex.isBroken
+    if (count > 0 && !isBroken) {
+      const { offset, position } = segment.offsetIndex.entry(count - 1)
+      const header = Buffer.alloc(BATCH_HEADER_BYTES)
+      const isWhole = files.readSync(fd, header, position) === BATCH_HEADER_BYTES
+      if (isWhole && lastOffset(header, 0) === offset) {
+        segment.truncate(from, position)
+        return position
+      }
+    }
+  }
+  segment.restart()
+  return 0
+}
+
+/** Whether a whole batch with a valid checksum begins at `at`. */
+export function isValidBatch(buffer: Buffer, at: number): boolean {
+  try {
+    checkBatch(buffer, at)
+    return true
+  } catch (error) {
+    if (isFailure(error, 'ERR_CORRUPT_BATCH')) return false
+    throw error
+  }
+}
+
+function isSound(buffer: Buffer, at: number, expected: Offset, segment: Segment): boolean {
+  if (!isValidBatch(buffer, at)) return false
+  const last = lastOffset(buffer, at)
+  return baseOffset(buffer, at) >= expected && last >= baseOffset(buffer, at) && segment.offsetIndex.canHold(last)
+}

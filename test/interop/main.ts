@@ -1,0 +1,9 @@
+// Runs real clients and tools against a broker: see test/interop/run.ts for the options.
+import { endAll } from '../../scripts/kafka/process.ts'
+import { interop } from './run.ts'
+
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130))
+process.once('exit', endAll)
+const failed = await interop()
+// Exits explicitly, because the clients of a failed check may still be running and would keep this process alive.
+process.stdout.write('', () => process.exit(failed === 0 ? 0 : 1))
