@@ -28,13 +28,13 @@ export function textAt(bytes: Buffer, position: number, n: number): string {
   let hash = n
   let bits = 0
   for (let i = position; i < end; i++) {
-    const byte = bytes[i] as number
+    const byte = bytes[i]!
     bits |= byte
     hash = Math.imul(hash ^ byte, 0x01000193)
   }
   if (bits > 127) return bytes.toString('utf8', position, end)
   const slot = (hash ^ (hash >>> 15)) & (KNOWN_TEXTS - 1)
-  const candidate = known[slot] as string
+  const candidate = known[slot]!
   if (isTextAt(candidate, bytes, position, n)) return candidate
   const text = bytes.toString('latin1', position, end)
   known[slot] = text

@@ -142,7 +142,7 @@ export function encodeBody(codec: Codec, draft: unknown, prefix?: (sink: Sink) =
       prefix?.(sink)
       codec.write(sink, draft)
       const parts = sink.finish()
-      return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
+      return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
     } catch (error) {
       if (error !== FULL) throw error
       sink.enlarge()

@@ -188,7 +188,7 @@ export class MemoryPool {
 
   #slab(sizeInBytes: number): Slab {
     for (let index = this.#idle.length - 1; index >= 0; index--) {
-      const idle = this.#idle[index] as Slab
+      const idle = this.#idle[index]!
       if (idle.bytes.length !== sizeInBytes) continue
       this.#idle.splice(index, 1)
       this.#idleBytes -= sizeInBytes

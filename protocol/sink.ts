@@ -72,7 +72,7 @@ const SEXTETS = Uint8Array.from(
 export function putUuid(bytes: Buffer, position: number, value: string): void {
   if (value.length !== 22) assert.fail(`not a uuid: ${value}`)
   for (let index = 0, bits = 0; index < 22; index++) {
-    bits = (bits << 6) | (SEXTETS[value.charCodeAt(index)] as number)
+    bits = (bits << 6) | SEXTETS[value.charCodeAt(index)]!
     // Four base64 characters make three bytes: the second, third and fourth character each complete one byte.
     if (index % 4 > 0) bytes[position++] = bits >> (6 - 2 * (index % 4))
   }

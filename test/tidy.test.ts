@@ -51,11 +51,10 @@ interface Import {
 function importsOf(text: string): Import[] {
   const found: Import[] = []
   for (const match of text.matchAll(/^\s*(import|export)\s+(type\s)?[^'"()]*?from\s+'([^']+)'/gm)) {
-    found.push({ from: match[3] as string, typeOnly: match[2] !== undefined })
+    found.push({ from: match[3]!, typeOnly: match[2] !== undefined })
   }
-  for (const match of text.matchAll(/\bimport\(\s*'([^']+)'\s*\)/g))
-    found.push({ from: match[1] as string, typeOnly: false })
-  for (const match of text.matchAll(/^import\s+'([^']+)'/gm)) found.push({ from: match[1] as string, typeOnly: false })
+  for (const match of text.matchAll(/\bimport\(\s*'([^']+)'\s*\)/g)) found.push({ from: match[1]!, typeOnly: false })
+  for (const match of text.matchAll(/^import\s+'([^']+)'/gm)) found.push({ from: match[1]!, typeOnly: false })
   return found
 }
 

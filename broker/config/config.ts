@@ -58,9 +58,7 @@ export function loadConfig(sources: Sources = {}, facts: MemoryFacts = memoryFac
   const values = withDefaultsFor(memory, given)
   const alone = new BrokerConfig(values, memory)
   const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values), memory) : alone
-  const prefixes = config.listeners
-    .concat(config.outgoingListener ?? [])
-    .map(({ name }) => namesFor(name, '')[0] as string)
+  const prefixes = config.listeners.concat(config.outgoingListener ?? []).map(({ name }) => namesFor(name, '')[0]!)
   const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))
   const why = `the name must be in lower case and begin with ${prefixes.join(' or ')}`
   return { config, warnings: [...warnings, ...strays.map(key => `without effect: ${key} (${why})`)] }

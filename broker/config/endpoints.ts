@@ -116,7 +116,7 @@ function parseEndpoint(key: string, text: string): { name: string; host: string;
   const port = Number(match?.[3])
   if (match === null || port > 65535)
     return fail(`${key}=${text}: must be NAME://host:port, for example PLAINTEXT://localhost:9092`)
-  return { name: (match[1] as string).toUpperCase(), host: (match[2] as string).replace(/^\[|\]$/g, ''), port }
+  return { name: match[1]!.toUpperCase(), host: match[2]!.replace(/^\[|\]$/g, ''), port }
 }
 
 function protocolMap(text: string): Map<string, string> {

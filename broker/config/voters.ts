@@ -58,7 +58,7 @@ function refusePlaceholder(host: string, texts: readonly string[], key: string):
 function addressOf(text: string): Address | null {
   const match = /^(\[[\da-fA-F:.]+(?:%\w+)?\]|[^\s@:[\]]+):(\d{1,5})$/.exec(text)
   const port = Number(match?.[2])
-  return match === null || port > 65535 ? null : { host: (match[1] as string).replace(/^\[|\]$/g, ''), port }
+  return match === null || port > 65535 ? null : { host: match[1]!.replace(/^\[|\]$/g, ''), port }
 }
 
 /** Throws ERR_CONFIG if other nodes cannot connect to one of the addresses. */

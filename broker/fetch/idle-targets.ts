@@ -56,7 +56,7 @@ export class IdleTargets<T extends Target> {
     const leftMs = untilMs - clock.monotonicMs()
     if (leftMs <= 0) return
     for (const [index, target] of targets.entries()) {
-      const result = results[index] as Reported
+      const result = results[index]!
       if (target.isIdle || result.partition === null || !isIdle(target, result, result.partition, replicaId)) continue
       this.#watch(target, result.partition.followers)
     }

@@ -82,7 +82,7 @@ export class LongPoll<Response> extends Later<Response> implements Waiting {
     if (idle) among.push(idle.waiters)
     let isNews = context.signal.aborted || idle?.hasWoken === true
     for (let index = 0; index < targets.length; index++) {
-      const { partition } = locate(targets[index] as FetchTarget, this.#plan)
+      const { partition } = locate(targets[index]!, this.#plan)
       if (partition) among.push(replicaId < 0 ? partition.consumers : partition.followers)
       if (partition && replicaId >= 0 && selectsReplicas) {
         // This follower may serve consumers, so also wake its fetch when the high watermark advances.
@@ -142,10 +142,10 @@ function isEnough(pass: Pass): boolean {
   const { targets, replicaId } = plan
   if (targets.length === 0 || pass.isUrgent) return true
   for (let index = 0; index < results.length; index++) {
-    const result = results[index] as Result
+    const result = results[index]!
     if (result.errorCode !== ErrorCode.NONE || result.divergingEpoch !== null) return true
     if (replicaId < 0) continue
-    const target = targets[index] as FetchTarget
+    const target = targets[index]!
     if (target.toldLogStartOffset >= 0 && target.toldLogStartOffset < result.logStartOffset) return true
     if (plan.selectsReplicas && raisesHighWatermark(target, result)) return true
   }
@@ -173,8 +173,8 @@ function hasMinBytes({ plan, results, leftBytes }: Pass): boolean {
   let available = 0
   let isFull = true
   for (let index = 0; index < results.length; index++) {
-    const { partition, sizeInBytes, readEnd, readableEnd } = results[index] as Result
-    const { fetchOffset, partitionMaxBytes } = targets[index] as FetchTarget
+    const { partition, sizeInBytes, readEnd, readableEnd } = results[index]!
+    const { fetchOffset, partitionMaxBytes } = targets[index]!
     const log = partition?.log.state
     if (log && isSegmentBehind(log, fetchOffset, readableEnd)) return true
     const limit = Math.max(0, partitionMaxBytes)

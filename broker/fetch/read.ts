@@ -200,7 +200,7 @@ async function readRest(pass: Pass, first: Promise<Result>): Promise<Pass> {
 function readOn(pass: Pass): Promise<Result> | null {
   const { targets } = pass.plan
   for (let index = pass.results.length; index < targets.length; index++) {
-    const result = readOne(pass, targets[index] as FetchTarget)
+    const result = readOne(pass, targets[index]!)
     if (result instanceof Promise) return result
     pass.add(result)
   }

@@ -130,7 +130,7 @@ export class FetchSessions {
         const hasRoom =
           bytes > 0 && this.#freeMemory(request.isFollower, bytes, nowMs) && this.#makeRoom(request, nowMs)
         if (!hasRoom) return { sessionId: 0, include }
-        for (const [index, target] of targets.entries()) remember(target, results[index] as FetchedPartition)
+        for (const [index, target] of targets.entries()) remember(target, results[index]!)
         return { sessionId: this.#create(request, nowMs), include }
       }
     }
@@ -176,7 +176,7 @@ export class FetchSessions {
       idle: session.idle,
       finish: results => ({
         sessionId: session.id,
-        include: targets.map((target, index) => report(session, target, results[index] as FetchedPartition))
+        include: targets.map((target, index) => report(session, target, results[index]!))
       })
     }
   }

@@ -108,7 +108,7 @@ export class Dispatch {
         reader
       )
     }
-    const timer = new RequestTimer(this.#times[found.api.key] as RequestTimes, arrivedMs)
+    const timer = new RequestTimer(this.#times[found.api.key]!, arrivedMs)
     if (found.forwards === 'whole' && listener === 'broker') {
       const response = this.#forward(found, header, request, context, frame, metered)
       metered?.chargeTime()

@@ -63,7 +63,7 @@ export function* metricOf<T>(
       yield piece
       piece = ''
     }
-    piece += name + lineOf(items[index] as T)
+    piece += name + lineOf(items[index]!)
   }
   yield piece
 }

@@ -112,10 +112,10 @@ function linesOf(name: string, labels: readonly Uint8Array[], values: readonly n
   const bytes = Buffer.allocUnsafeSlow(labels.reduce((sum, each) => sum + name.length + each.length + VALUE_BYTES, 0))
   let at = 0
   for (let index = 0; index < labels.length; index++) {
-    const label = labels[index] as Uint8Array
+    const label = labels[index]!
     bytes.set(nameBytes, at)
     bytes.set(label, at + name.length)
-    at = writeWhole(bytes, at + name.length + label.length, values[index] as number)
+    at = writeWhole(bytes, at + name.length + label.length, values[index]!)
     bytes[at++] = NEW_LINE
   }
   return bytes.subarray(0, at)

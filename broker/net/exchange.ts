@@ -99,7 +99,7 @@ export class Exchange {
 
   #exchange(frame: Buffer | readonly Buffer[], holds?: Holds): Promise<Buffer> {
     if (this.#failure) return Promise.reject(this.#failure)
-    const correlationId = (Buffer.isBuffer(frame) ? frame : (frame[0] as Buffer)).readInt32BE(CORRELATION_AT)
+    const correlationId = (Buffer.isBuffer(frame) ? frame : frame[0]!).readInt32BE(CORRELATION_AT)
     return new Promise((resolve, reject) => {
       this.#waiting.push({ correlationId, holds, resolve, reject })
       this.#write(frame)
@@ -144,7 +144,7 @@ export class Exchange {
       return
     }
     if (bytes.length === 1) {
-      this.#stream.write(bytes[0] as Buffer)
+      this.#stream.write(bytes[0]!)
       return
     }
     this.#stream.cork()

@@ -127,7 +127,7 @@ export class Outlet {
     this.#readyHolds = []
     if (bytes <= Math.min(JOIN_BELOW_BYTES, buffers.length * JOINED_AVERAGE_BYTES) && this.#parcels.length === 0) {
       const isWhole = buffers.length === 1 && holds.length === 0
-      this.#o.stream.write(isWhole ? (buffers[0] as Buffer) : Buffer.concat(buffers, bytes))
+      this.#o.stream.write(isWhole ? buffers[0]! : Buffer.concat(buffers, bytes))
       letGo(holds)
       return
     }
@@ -179,7 +179,7 @@ export class Outlet {
       return
     }
     this.#isSending = true
-    const parcel = this.#parcels[0] as Parcel
+    const parcel = this.#parcels[0]!
     const next = parcel.buffers[parcel.index]
     if (next instanceof FileSpan) {
       this.#sendSpan(parcel, next)
@@ -192,8 +192,8 @@ export class Outlet {
     turnWork.spend(bytes)
     stream.cork()
     const last = pieces.length - 1
-    for (let index = 0; index < last; index++) stream.write(pieces[index] as Buffer)
-    stream.write(pieces[last] as Buffer, error => this.#taken(error))
+    for (let index = 0; index < last; index++) stream.write(pieces[index]!)
+    stream.write(pieces[last]!, error => this.#taken(error))
     stream.uncork()
   }
 
@@ -226,7 +226,7 @@ export class Outlet {
     // A socket reports a failed write before it is destroyed. Further writes could make it call their callbacks twice.
     if (error) this.#o.stream.destroy(error)
     this.#isSending = false
-    const parcel = this.#parcels[0] as Parcel
+    const parcel = this.#parcels[0]!
     if (this.#isClosed || parcel.leftBytes === 0) {
       this.#parcels.shift()
       this.#parcelHeldBytes -= parcel.heldBytes

@@ -112,8 +112,8 @@ export class LoopTurns {
 
   #note(ms: number): void {
     let bucket = 0
-    while (bucket < TURN_BUCKETS_MS.length && ms > (TURN_BUCKETS_MS[bucket] as number)) bucket++
-    this.#counts[bucket] = (this.#counts[bucket] as number) + 1
+    while (bucket < TURN_BUCKETS_MS.length && ms > TURN_BUCKETS_MS[bucket]!) bucket++
+    this.#counts[bucket] = this.#counts[bucket]! + 1
     this.#count++
     this.#totalMs += ms
     if (ms > this.#longestMs) this.#longestMs = ms

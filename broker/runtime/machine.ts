@@ -101,7 +101,7 @@ export class Machine<R> {
     const highWatermark = this.#log.highWatermark
     this.#state.committed(Math.min(highWatermark, this.#endOffset))
     let count = 0
-    while (count < this.#held.length && (this.#held[count] as Held).endOffset <= highWatermark) count++
+    while (count < this.#held.length && this.#held[count]!.endOffset <= highWatermark) count++
     if (count === 0) return
     for (const held of this.#held.splice(0, count)) held.release()
   }

@@ -14,15 +14,15 @@ export class Times {
 
   add(ms: number): void {
     let bucket = 0
-    while (bucket < REQUEST_BUCKETS_MS.length && ms > (REQUEST_BUCKETS_MS[bucket] as number)) bucket++
-    this.counts[bucket] = (this.counts[bucket] as number) + 1
+    while (bucket < REQUEST_BUCKETS_MS.length && ms > REQUEST_BUCKETS_MS[bucket]!) bucket++
+    this.counts[bucket] = this.counts[bucket]! + 1
     this.count++
     this.totalMs += ms
   }
 
   addAll(other: Times): void {
     for (let bucket = 0; bucket < this.counts.length; bucket++) {
-      this.counts[bucket] = (this.counts[bucket] as number) + (other.counts[bucket] as number)
+      this.counts[bucket] = this.counts[bucket]! + other.counts[bucket]!
     }
     this.count += other.count
     this.totalMs += other.totalMs

@@ -31,7 +31,7 @@ export interface Source extends TopicPartition {
  * covered, always at least one.
  */
 export async function withOriginals({ log, highWatermark }: Partition, letters: readonly Letter[]): Promise<Letter[]> {
-  const from = (letters[0] as Letter).offset
+  const from = letters[0]!.offset
   const below = (end: Offset): Letter[] => letters.filter(({ offset }) => offset < Math.max(end, from + 1))
   if (from < log.logStartOffset) return below(log.logStartOffset)
   const read = await log.read(from, { upto: highWatermark, maxBytes: COPY_BYTES, minOneMessage: true })

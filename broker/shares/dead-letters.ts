@@ -95,7 +95,7 @@ export class DeadLetters {
       if (letters.length === 0 || this.#isClosed) break
       const nowMs = Math.floor(parts.dataClock.nowMs())
       const { batch, count } = batchOfLetters(letters, source, destination.maxBatchBytes, nowMs)
-      from = (letters[count - 1] as Letter).offset + 1
+      from = letters[count - 1]!.offset + 1
       if (batch.length > destination.maxBatchBytes) {
         tooLarge ??= `the dead letter of offset ${from - 1} has ${batch.length} bytes; raise max.message.bytes`
         // Yield to the event loop, because compressing many oversized letters in one turn would delay other requests.

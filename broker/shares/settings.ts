@@ -73,7 +73,7 @@ export async function initialOffset(partition: Partition, offsetReset: string, p
   if (offsetReset === 'latest') return highWatermark
   let sinceMs = parts.dataClock.nowMs()
   for (const [, amount, unit = ''] of offsetReset.matchAll(/([\d.]+)([dhms])/g)) {
-    sinceMs -= Number(amount) * (UNIT_MS[unit] as number)
+    sinceMs -= Number(amount) * UNIT_MS[unit]!
   }
   const found = await offsetForTimestamp(partition.log.state, Math.max(0, sinceMs), highWatermark)
   return found?.offset ?? highWatermark

@@ -46,11 +46,11 @@ function printBrokers({ layout: { brokers, partitions }, moves }: Plan): void {
   const targets = new Map(moves.map(move => [nameOf(move), move.to]))
   const planned = partitions.map(each => {
     const replicas = targets.get(nameOf(each))
-    return replicas === undefined ? each : { ...each, replicas, leader: replicas[0] as BrokerId }
+    return replicas === undefined ? each : { ...each, replicas, leader: replicas[0]! }
   })
   const cells = brokers.map(({ id, rack, machine, isLive }) => {
     const after = figuresOf(id, planned)
-    const figures = figuresOf(id, partitions).map((before, index) => changeText(before, after[index] as string))
+    const figures = figuresOf(id, partitions).map((before, index) => changeText(before, after[index]!))
     return [isLive ? `${id}` : `${id} (not running)`, printable(rack ?? '-'), printable(machine ?? '-'), ...figures]
   })
   printTable(['BROKER', 'RACK', 'MACHINE', 'LEADS', 'REPLICAS', 'DATA', 'LOAD'], cells)

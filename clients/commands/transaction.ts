@@ -31,7 +31,7 @@ async function list(flags: ConnectionFlags & OutputFlags): Promise<void> {
   if (flags.output === 'json') return printJson(rows)
   if (rows.length === 0) return printLine('No transaction is open.')
   const cells = rows.map(({ transactionalId, producerId, state, ageMs, timeoutMs }, index) => {
-    const blocked = listed(blockedBy(open[index] as OpenTransaction), 2)
+    const blocked = listed(blockedBy(open[index]!), 2)
     return [
       transactionalId,
       producerId,

@@ -78,8 +78,8 @@ export function allOf(filters: readonly Filter[]): Filter {
 function matchText(text: string): (value: string) => boolean {
   const parts = text.split('*')
   if (parts.length === 1) return value => value === text
-  const first = parts[0] as string
-  const last = parts.at(-1) as string
+  const first = parts[0]!
+  const last = parts.at(-1)!
   return value => {
     if (!value.startsWith(first)) return false
     let at = first.length

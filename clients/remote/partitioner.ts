@@ -6,7 +6,7 @@ export function murmur2(data: Uint8Array): number {
   const m = 0x5bd1e995
   const { length } = data
   let hash = 0x9747b28c ^ length
-  const byte = (index: number): number => data[index] as number
+  const byte = (index: number): number => data[index]!
   const whole = length & ~3
   for (let i = 0; i < whole; i += 4) {
     let word = byte(i) | (byte(i + 1) << 8) | (byte(i + 2) << 16) | (byte(i + 3) << 24)

@@ -303,7 +303,7 @@ class Run {
     if (this.#failure !== null) return
     const { active } = this.#world
     for (let node = active.pop(); node !== undefined; node = active.pop()) {
-      const watched = this.#watched[node.id - 1] as WatchedNode
+      const watched = this.#watched[node.id - 1]!
       if (watched.isThere) this.#watch.look(watched)
     }
   }

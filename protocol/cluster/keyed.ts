@@ -58,7 +58,7 @@ export class KeyedCodec<const T extends KeyedTable> {
     const cursor = new Cursor(bytes)
     const type = this.#types.get(cursor.i16())
     if (type === undefined) return null
-    const key = codecOf((this.#table[type] as KeyedSchema).key, 0).read(cursor)
+    const key = codecOf(this.#table[type]!.key, 0).read(cursor)
     return { type, key } as unknown as KeyedKey<T>
   }
 
@@ -69,12 +69,12 @@ export class KeyedCodec<const T extends KeyedTable> {
     if (value.length < 2) throw malformed(`${known.type}: the value has no version`, 0)
     const cursor = new Cursor(value)
     const version = cursor.i16()
-    const read = codecOf((this.#table[known.type] as KeyedSchema).value, version).read(cursor)
+    const read = codecOf(this.#table[known.type]!.value, version).read(cursor)
     return { ...known, version, value: read } as unknown as KeyedRecord<T>
   }
 
   encode(record: KeyedDraft<T>): { key: Buffer; value: Buffer | null } {
-    const { id, key, value, written } = this.#table[record.type] as KeyedSchema
+    const { id, key, value, written } = this.#table[record.type]!
     const keyBytes = encodeBody(codecOf(key, 0), record.key, sink => sink.i16(id))
     if (record.value === null) return { key: keyBytes, value: null }
     const version = record.version ?? written ?? value.versions[1]

@@ -16,8 +16,8 @@ function makeTables(): Uint32Array {
     made[n] = crc >>> 0
   }
   for (let n = 256; n < made.length; n++) {
-    const shorter = made[n - 256] as number
-    made[n] = (shorter >>> 8) ^ (made[shorter & 255] as number)
+    const shorter = made[n - 256]!
+    made[n] = (shorter >>> 8) ^ made[shorter & 255]!
   }
   return made
 }
@@ -26,27 +26,22 @@ function makeTables(): Uint32Array {
 export function crc32cInJavaScript(bytes: Uint8Array, previous = 0): number {
   tables ??= makeTables()
   const table = tables
-  const at = (row: number, byte: number): number => table[row * 256 + byte] as number
+  const at = (row: number, byte: number): number => table[row * 256 + byte]!
   let crc = ~previous
   let i = 0
   for (const wholeEnd = bytes.length - 7; i < wholeEnd; i += 8) {
-    const low =
-      crc ^
-      ((bytes[i] as number) |
-        ((bytes[i + 1] as number) << 8) |
-        ((bytes[i + 2] as number) << 16) |
-        ((bytes[i + 3] as number) << 24))
+    const low = crc ^ (bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24))
     crc =
       at(7, low & 255) ^
       at(6, (low >>> 8) & 255) ^
       at(5, (low >>> 16) & 255) ^
       at(4, low >>> 24) ^
-      at(3, bytes[i + 4] as number) ^
-      at(2, bytes[i + 5] as number) ^
-      at(1, bytes[i + 6] as number) ^
-      at(0, bytes[i + 7] as number)
+      at(3, bytes[i + 4]!) ^
+      at(2, bytes[i + 5]!) ^
+      at(1, bytes[i + 6]!) ^
+      at(0, bytes[i + 7]!)
   }
-  for (; i < bytes.length; i++) crc = at(0, (crc ^ (bytes[i] as number)) & 255) ^ (crc >>> 8)
+  for (; i < bytes.length; i++) crc = at(0, (crc ^ bytes[i]!) & 255) ^ (crc >>> 8)
   return ~crc >>> 0
 }
 

@@ -57,12 +57,12 @@ function parseFrame(bytes: Buffer): Frame {
     return at
   }
   if (bytes.readUInt32LE(need(0, 7)) !== MAGIC) throw damaged('the magic is wrong')
-  const flags = bytes[4] as number
-  const sizeCode = ((bytes[5] as number) >> 4) & 7
+  const flags = bytes[4]!
+  const sizeCode = (bytes[5]! >> 4) & 7
   if (flags >> 6 !== 1) throw damaged('the version is not 1')
   if ((flags & 3) !== 0) throw damaged('reserved bits are set, or a dictionary is used')
   if ((flags & 0x20) === 0) throw damaged('frames with dependent blocks are not supported')
-  if (sizeCode < 4 || ((bytes[5] as number) & 0x8f) !== 0) throw damaged('the block size is not valid')
+  if (sizeCode < 4 || (bytes[5]! & 0x8f) !== 0) throw damaged('the block size is not valid')
   const checksumAt = need(flags & 8 ? 14 : 6, 1)
   if (bytes[checksumAt] !== headerChecksum(bytes.subarray(4, checksumAt))) throw damaged('the header checksum is wrong')
   const maxBlockBytes = 2 ** (8 + 2 * sizeCode)
@@ -102,12 +102,12 @@ function decompressedSize(block: Buffer): number {
     if (length !== 15) return sum
     for (let byte = 255; byte === 255; sum += byte) {
       if (at >= block.length) throw damaged('a block ends too early')
-      byte = block[at++] as number
+      byte = block[at++]!
     }
     return sum
   }
   while (at < block.length) {
-    const token = block[at++] as number
+    const token = block[at++]!
     const literals = extended(token >> 4)
     at += literals
     size += literals
@@ -126,7 +126,7 @@ function decompressInJavaScript(frame: Frame, maxBytes: number): Buffer {
     if (total > maxBytes) throw new MoldauError('ERR_TOO_LARGE', 'lz4: more bytes than the limit allows')
     return part
   })
-  return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
+  return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
 function decompressBlock(block: Buffer, maxBytes: number): Buffer {
@@ -138,11 +138,11 @@ function decompressBlock(block: Buffer, maxBytes: number): Buffer {
   const extended = (short: number): number => {
     let sum = short
     if (short !== 15) return sum
-    for (let byte = 255; byte === 255; sum += byte) byte = block[at++] as number
+    for (let byte = 255; byte === 255; sum += byte) byte = block[at++]!
     return sum
   }
   while (at < block.length) {
-    const token = block[at++] as number
+    const token = block[at++]!
     const literals = extended(token >> 4)
     if (literals > block.length - at) throw damaged('a literal is too long')
     block.copy(out, length, at, at + literals)
@@ -154,7 +154,7 @@ function decompressBlock(block: Buffer, maxBytes: number): Buffer {
     at += 2
     const end = length + extended(token & 15) + MIN_MATCH
     if (back === 0 || back > length) throw damaged('a match refers to data outside of the block')
-    for (; length < end; length++) out[length] = out[length - back] as number
+    for (; length < end; length++) out[length] = out[length - back]!
   }
   return out
 }
@@ -182,7 +182,7 @@ function headerChecksum(bytes: Buffer): number {
     hash = Math.imul(rotated((hash + Math.imul(bytes.readInt32LE(at), 0xc2b2ae3d)) | 0, 17), 0x27d4eb2f)
   }
   for (; at < bytes.length; at++) {
-    hash = Math.imul(rotated((hash + Math.imul(bytes[at] as number, 0x165667b1)) | 0, 11), 0x9e3779b1)
+    hash = Math.imul(rotated((hash + Math.imul(bytes[at]!, 0x165667b1)) | 0, 11), 0x9e3779b1)
   }
   hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca77)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae3d)

@@ -166,7 +166,7 @@ export class RecordCursor {
 
   #byte(): number {
     if (this.#at >= this.#limit) throw corrupt('a record ends too early')
-    return this.payload[this.#at++] as number
+    return this.payload[this.#at++]!
   }
 
   /** Zigzag-encoded, at most 5 bytes, not necessarily the shortest form (ByteUtils.java). */

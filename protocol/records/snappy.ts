@@ -62,7 +62,7 @@ export function decompressSnappy(bytes: Buffer, maxBytes: number): Buffer {
     checkDeclared(declared, length, maxBytes - total + declared)
     blocks.push(block)
   }
-  return blocks.length === 1 ? decompressBlock(blocks[0] as Buffer) : Buffer.concat(blocks.map(decompressBlock))
+  return blocks.length === 1 ? decompressBlock(blocks[0]!) : Buffer.concat(blocks.map(decompressBlock))
 }
 
 function skipHeader(bytes: Buffer, at: number): number {
@@ -117,7 +117,7 @@ export function decompressBlockInJavaScript(block: Buffer): Buffer {
   const bits = (bytes: number): number => {
     if (at + bytes > block.length) throw damaged('the block ends too early')
     let value = 0
-    for (let i = 0; i < bytes; i++) value += (block[at++] as number) * 2 ** (8 * i)
+    for (let i = 0; i < bytes; i++) value += block[at++]! * 2 ** (8 * i)
     return value
   }
   while (at < block.length) {
@@ -135,7 +135,7 @@ export function decompressBlockInJavaScript(block: Buffer): Buffer {
     const size = kind === 1 ? ((tag >> 2) & 7) + 4 : (tag >> 2) + 1
     const back = kind === 1 ? (tag >> 5) * 256 + bits(1) : bits(kind === 2 ? 2 : 4)
     if (back === 0 || back > length || size > out.length - length) throw damaged('a copy exceeds the block')
-    for (const end = length + size; length < end; length++) out[length] = out[length - back] as number
+    for (const end = length + size; length < end; length++) out[length] = out[length - back]!
   }
   if (length !== out.length) throw damaged(`the block declares ${out.length} bytes and has ${length}`)
   return out

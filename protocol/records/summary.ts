@@ -20,14 +20,14 @@ let endOfVarint = 0
  *  beyond the end of the buffer, so that `summarizeRecords` returns null. */
 function restOfVarint(bytes: Buffer, first: number, at: number): number {
   let next = at
-  let byte = bytes[next++] as number
+  let byte = bytes[next++]!
   let value = (first & 127) | ((byte & 127) << 7)
   for (let shift = 14; byte > 127; shift += 7) {
     if (shift > 21) {
       endOfVarint = bytes.length + 1
       return 0
     }
-    byte = bytes[next++] as number
+    byte = bytes[next++]!
     value |= (byte & 127) << shift
   }
   endOfVarint = next
@@ -45,7 +45,7 @@ export function summarizeRecords(records: Buffer, from: number, count: number): 
   let longest = 0
   let at = from
   for (let index = 0; index < count; index++) {
-    let number = records[at++] as number
+    let number = records[at++]!
     if (number > 127) {
       number = restOfVarint(records, number, at)
       at = endOfVarint
@@ -55,7 +55,7 @@ export function summarizeRecords(records: Buffer, from: number, count: number): 
     if ((number & 1) !== 0 || end > records.length) return null
     if (length > longest) longest = length
     at++ // Attributes are unused.
-    number = records[at++] as number
+    number = records[at++]!
     if (number > 127) {
       number = restOfVarint(records, number, at)
       at = endOfVarint
@@ -63,13 +63,13 @@ export function summarizeRecords(records: Buffer, from: number, count: number): 
     const timestampDelta = (number >>> 1) ^ -(number & 1)
     if (timestampDelta < smallest) smallest = timestampDelta
     if (timestampDelta > largest) largest = timestampDelta
-    number = records[at++] as number
+    number = records[at++]!
     if (number > 127) {
       number = restOfVarint(records, number, at)
       at = endOfVarint
     }
     if (number !== index * 2) isNumbered = false
-    if (((records[at] as number) & 1) !== 0) hasNullKey = true
+    if ((records[at]! & 1) !== 0) hasNullKey = true
     at = endOfBody(records, at, end)
     if (at !== end) return null
   }
@@ -87,7 +87,7 @@ export function summarizeRecords(records: Buffer, from: number, count: number): 
  *  record is invalid. */
 function endOfBody(records: Buffer, from: number, end: number): number {
   let at = skipBytes(records, skipBytes(records, from))
-  let headers = records[at++] as number
+  let headers = records[at++]!
   if (headers === 0) return at
   if (headers > 127) {
     headers = restOfVarint(records, headers, at)
@@ -96,7 +96,7 @@ function endOfBody(records: Buffer, from: number, end: number): number {
   if ((headers & 1) !== 0) return -1
   for (let left = headers >>> 1; left > 0; left--) {
     // A header must have a key, which may be empty.
-    if (at >= end || ((records[at] as number) & 1) !== 0) return -1
+    if (at >= end || (records[at]! & 1) !== 0) return -1
     at = skipBytes(records, skipBytes(records, at))
   }
   return at
@@ -105,7 +105,7 @@ function endOfBody(records: Buffer, from: number, end: number): number {
 /** Position after a length field and its bytes. A negative length means null. */
 function skipBytes(records: Buffer, from: number): number {
   let at = from
-  let length = records[at++] as number
+  let length = records[at++]!
   if (length > 127) {
     length = restOfVarint(records, length, at)
     at = endOfVarint

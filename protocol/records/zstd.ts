@@ -92,7 +92,7 @@ export function decompressZstd(bytes: Buffer, maxBytes: number): Buffer {
     }
     at = frame.end
   } while (at < bytes.length)
-  return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)
+  return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
 function decompressFrame(bytes: Buffer, { largestBytes }: Frame, maxBytes: number): Buffer {
@@ -115,16 +115,16 @@ interface FrameHeader {
 
 function frameHeader(bytes: Buffer, at: number): FrameHeader {
   if (bytes.length - at < 6 || bytes.readUInt32LE(at) !== MAGIC) throw damaged('the magic is wrong')
-  const descriptor = bytes[at + 4] as number
+  const descriptor = bytes[at + 4]!
   const isSingle = (descriptor & 0x20) !== 0
-  const sizeBytes = [isSingle ? 1 : 0, 2, 4, 8][descriptor >> 6] as number
-  const dictionaryBytes = [0, 1, 2, 4][descriptor & 3] as number
+  const sizeBytes = [isSingle ? 1 : 0, 2, 4, 8][descriptor >> 6]!
+  const dictionaryBytes = [0, 1, 2, 4][descriptor & 3]!
   const windowAt = at + 5
   const sizeAt = windowAt + (isSingle ? 0 : 1) + dictionaryBytes
   const end = sizeAt + sizeBytes
   if (end > bytes.length) throw damaged('the frame ends too early')
   const contentSize = sizeBytes === 0 ? undefined : contentSizeAt(bytes, sizeAt, sizeBytes)
-  const window = isSingle ? (contentSize as number) : windowOf(bytes[windowAt] as number)
+  const window = isSingle ? (contentSize as number) : windowOf(bytes[windowAt]!)
   return { end, contentSize, maxBlockBytes: Math.min(window, MAX_BLOCK_BYTES), hasChecksum: (descriptor & 4) !== 0 }
 }
 
@@ -134,7 +134,7 @@ function windowOf(byte: number): number {
 }
 
 function contentSizeAt(bytes: Buffer, at: number, length: number): number {
-  if (length === 1) return bytes[at] as number
+  if (length === 1) return bytes[at]!
   if (length === 2) return bytes.readUInt16LE(at) + 256
   const low = bytes.readUInt32LE(at)
   return length === 4 ? low : low + bytes.readUInt32LE(at + 4) * 2 ** 32

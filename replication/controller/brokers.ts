@@ -90,7 +90,7 @@ function decideReturn(
   { isClean, logDirs }: { readonly isClean: boolean; readonly logDirs: readonly Uuid[] },
   rules: Rules
 ): MetadataRecord[] {
-  const home = logDirs.length === 1 ? (logDirs[0] as Uuid) : UNASSIGNED_DIRECTORY
+  const home = logDirs.length === 1 ? logDirs[0]! : UNASSIGNED_DIRECTORY
   const records: MetadataRecord[] = []
   for (const [topic, id, partition] of partitionsOf(image)) {
     if (!partition.replicas.includes(brokerId)) continue

@@ -85,7 +85,7 @@ export function isCordoned({ logDirs, cordonedLogDirs }: Pick<Broker, 'logDirs' 
  *  UNASSIGNED_DIRECTORY, and the broker chooses a directory later (KIP-858). */
 export function defaultDirectory(image: MetadataImage, brokerId: BrokerId): Uuid {
   const directories = image.brokers.get(brokerId)?.logDirs ?? []
-  return directories.length === 1 ? (directories[0] as Uuid) : UNASSIGNED_DIRECTORY
+  return directories.length === 1 ? directories[0]! : UNASSIGNED_DIRECTORY
 }
 
 /** Returns null if `brokerEpoch` belongs to the broker's current registration, otherwise an error. For an unknown

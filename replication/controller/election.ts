@@ -159,7 +159,7 @@ function elect(
   { mayLead, elrEnabled }: Circumstances
 ): Elected {
   const isClean = (id: BrokerId): boolean => (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)
-  const order = election === 'preferred' ? [replicas[0] as BrokerId, leader, ...replicas] : [leader, ...replicas]
+  const order = election === 'preferred' ? [replicas[0]!, leader, ...replicas] : [leader, ...replicas]
   const clean = order.find(isClean)
   if (clean !== undefined) return { leader: clean, unclean: false }
   // No replica is known to have all committed records. The best choice is the last known leader, if it is live again.
@@ -217,7 +217,7 @@ export function newPartition(
     isr,
     removingReplicas: [],
     addingReplicas: [],
-    leader: isr[0] as BrokerId,
+    leader: isr[0]!,
     leaderRecoveryState: RECOVERED,
     leaderEpoch: 0,
     partitionEpoch: 0,

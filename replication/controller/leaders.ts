@@ -71,8 +71,7 @@ function electOne(
     return refused(ErrorCode.ELECTION_NOT_NEEDED)
   }
   // A preferred leader with a full disk is not elected, because it would refuse every write.
-  const isFull =
-    isPreferred && !rules.hasRoom(partition.replicas[0] as BrokerId, partition) && !INTERNAL_TOPICS.has(name)
+  const isFull = isPreferred && !rules.hasRoom(partition.replicas[0]!, partition) && !INTERNAL_TOPICS.has(name)
   if (isFull) return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE)
   const record = partitionChange(image, topic, partitionId, { election: isPreferred ? 'preferred' : 'unclean' }, rules)
   if (!record) {

@@ -136,7 +136,7 @@ export class Placement {
   #take(candidates: readonly Candidate[], compare: (a: Candidate, b: Candidate) => number): Candidate {
     const first = candidates.reduce((a, b) => (compare(b, a) < 0 ? b : a))
     const best = candidates.filter(each => compare(each, first) === 0)
-    const taken = best.length === 1 ? first : (best[this.#random.below(best.length)] as Candidate)
+    const taken = best.length === 1 ? first : best[this.#random.below(best.length)]!
     taken.replicas++
     taken.topicReplicas++
     return taken

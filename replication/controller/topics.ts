@@ -115,7 +115,7 @@ function createOne(
   for (const [id, partition] of partitions.entries()) {
     records.push(make('PartitionRecord', recordFieldsOf(topicId, id, partition)))
   }
-  const replicationFactor = (partitions[0] as Partition).replicas.length
+  const replicationFactor = partitions[0]!.replicas.length
   const created = { name: topic.name, topicId, partitionCount: partitions.length, replicationFactor, configs, ...DONE }
   return { records, created }
 }

@@ -65,7 +65,7 @@ const lists = new Map<BrokerId | string, readonly unknown[]>()
 function sharedList<T extends BrokerId | Uuid>(list: readonly T[]): readonly T[] {
   // The key must be unique for each list. A one-element list uses its element as the key. All other keys contain a
   // space, and an element never contains a space.
-  const key = list.length === 1 ? (list[0] as T) : `${typeof list[0]} ${list.join(' ')}`
+  const key = list.length === 1 ? list[0]! : `${typeof list[0]} ${list.join(' ')}`
   const known = lists.get(key)
   if (known !== undefined) return known as readonly T[]
   if (lists.size >= LISTS_MAX) lists.clear()

@@ -90,7 +90,7 @@ export function advance({ quorum, at, effects }: StepContext): void {
   const ends: Offset[] = others(quorum).map(id => role.replicas.get(id)?.logEndOffset ?? -1)
   if (isSelfVoter(quorum)) ends.push(quorum.syncedEndOffset)
   ends.sort((left, right) => right - left)
-  const to = ends[majority(quorum) - 1] as Offset
+  const to = ends[majority(quorum) - 1]!
   if (to <= role.epochStartOffset || to <= role.highWatermark) return
   role.highWatermark = to
   const isRemoved = !isSelfVoter(quorum) && to >= quorum.voterSet.endOffset
@@ -111,7 +111,7 @@ function checkQuorumMs(quorum: Quorum, role: Leader): number {
   const times = others(quorum).map(id => Math.max(role.sinceMs, role.replicas.get(id)?.lastFetchMs ?? -1))
   if (isSelfVoter(quorum)) times.push(Infinity)
   times.sort((left, right) => right - left)
-  return (times[majority(quorum) - 1] as number) + CHECK_QUORUM_FACTOR * quorum.timeouts.fetchMs
+  return times[majority(quorum) - 1]! + CHECK_QUORUM_FACTOR * quorum.timeouts.fetchMs
 }
 
 export function onLeaderTicked(context: StepContext, role: Leader): void {

@@ -92,12 +92,12 @@ export class VoterHistory {
   }
 
   get latest(): VoterSet {
-    return this.#sets.at(-1) as VoterSet
+    return this.#sets.at(-1)!
   }
 
   /** The voter set in effect at this log end offset. */
   at(endOffset: Offset): VoterSet {
-    return this.#sets[this.#indexAt(endOffset)] as VoterSet
+    return this.#sets[this.#indexAt(endOffset)]!
   }
 
   append(voters: readonly Voter[], endOffset: Offset): void {

@@ -74,7 +74,7 @@ export async function setUpComparison(scene: Scene, setUp: (scene: Scene) => Pro
   const close = async (): Promise<void> => {
     for (const { stage } of sides) await stage.close()
   }
-  return { measure: seconds => compare(sides[0] as Side, sides[1] as Side, seconds), close }
+  return { measure: seconds => compare(sides[0]!, sides[1]!, seconds), close }
 }
 
 /** Returns the outcome of the first broker. CPU time is read only before and after all slices, because the system

@@ -34,7 +34,7 @@ async function setUp(
   const cluster = await Cluster.open(scene.bootstrap)
   const topic = await cluster.createTopic(partitions, scene.configs)
   const batch = batchOf({ recordBytes: 100, recordsPerBatch: 1 })
-  const leader = await Pipe.open(topic.leaders[0] as string)
+  const leader = await Pipe.open(topic.leaders[0]!)
   await untilAccepted(leader, produceFrame(topic.name, [0], -1, batch))
   let rounds = 0
   return {
@@ -43,7 +43,7 @@ async function setUp(
       const address = await cluster.coordinator(groupId)
       const pipes = await Promise.all(Array.from({ length: CONNECTIONS }, () => Pipe.open(address)))
       let next = 0
-      const coordinator = (): Pipe => pipes[next++ % CONNECTIONS] as Pipe
+      const coordinator = (): Pipe => pipes[next++ % CONNECTIONS]!
       const beganMs = performance.now()
       const result = await round({ topic, groupId, coordinator, leader }, seconds)
       for (const pipe of pipes) pipe.close()
@@ -88,7 +88,7 @@ async function firstRecord(place: Place, seconds: number): Promise<Result> {
     times.push(performance.now() - beganMs)
     await member.leave()
   }
-  return { requests: times.length, extra: { joinMs: times.sort((a, b) => a - b)[times.length >> 1] as number } }
+  return { requests: times.length, extra: { joinMs: times.sort((a, b) => a - b)[times.length >> 1]! } }
 }
 
 async function manyJoin(place: Place): Promise<Result> {

@@ -78,7 +78,7 @@ class FetchLane implements Lane {
   }
 
   next(): readonly Buffer[] {
-    const frame = this.#frames[this.#at % this.#frames.length] as Buffer
+    const frame = this.#frames[this.#at % this.#frames.length]!
     this.#at += this.#step
     return this.#slot.of(frame)
   }
@@ -133,7 +133,7 @@ export async function setUpFetch(scene: Scene, shape: FetchShape): Promise<Stage
     const cluster = await Cluster.open(scene.bootstrap)
     const topic = await cluster.createTopic(1, scene.configs)
     name = topic.name
-    address = topic.leaders[0] as string
+    address = topic.leaders[0]!
     const filler = await Pipe.open(address)
     await fill(filler, {
       topic: name,

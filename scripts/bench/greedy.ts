@@ -18,7 +18,7 @@ export async function setUpGreedy(scene: Scene): Promise<Stage> {
   const steady = await setUpProduce(scene, STEADY)
   const cluster = await Cluster.open(scene.bootstrap)
   const topic = await cluster.createTopic(1, scene.configs)
-  const address = topic.leaders[0] as string
+  const address = topic.leaders[0]!
   const frameOf = (clientId: string): Buffer => produceFrame(topic.name, [0], -1, batchOf(STEADY), clientId)
   const probe = await Pipe.open(address)
   await untilAccepted(probe, frameOf('unlimited'))

@@ -49,6 +49,6 @@ function untilOne(pipes: readonly Pipe[], group: string): Promise<number>[] {
         if (place.members === pipes.length) whole = place.generationId
       } else await pause(BEAT_MS)
     }
-    return generations[index] as number
+    return generations[index]!
   })
 }

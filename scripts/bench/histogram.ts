@@ -39,13 +39,13 @@ export class Histogram {
   record(ms: number): void {
     const micros = Math.max(0, Math.round(ms * 1000))
     const bucket = Math.min(BUCKETS - 1, bucketOf(micros))
-    this.#counts[bucket] = (this.#counts[bucket] as number) + 1
+    this.#counts[bucket] = this.#counts[bucket]! + 1
     this.#count++
     if (micros > this.#max) this.#max = micros
   }
 
   add(other: Histogram): void {
-    for (let i = 0; i < BUCKETS; i++) this.#counts[i] = (this.#counts[i] as number) + (other.#counts[i] as number)
+    for (let i = 0; i < BUCKETS; i++) this.#counts[i] = this.#counts[i]! + other.#counts[i]!
     this.#count += other.#count
     this.#max = Math.max(this.#max, other.#max)
   }
@@ -56,7 +56,7 @@ export class Histogram {
     if (quantile >= 1) return this.#max / 1000
     let left = Math.max(1, Math.ceil(this.#count * quantile))
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      left -= this.#counts[bucket] as number
+      left -= this.#counts[bucket]!
       if (left <= 0) return Math.min(middleOf(bucket), this.#max) / 1000
     }
     return this.#max / 1000

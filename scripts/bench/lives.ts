@@ -127,7 +127,7 @@ async function createAll(cluster: Cluster, partitions: number): Promise<string[]
   }
   for (const name of names) await cluster.topic(name, PARTITIONS_A_TOPIC)
   // A topic counts as created when it accepts records.
-  await untilAccepted(cluster.pipe, produceFrame(names.at(-1) as string, [PARTITIONS_A_TOPIC - 1], -1, batch))
+  await untilAccepted(cluster.pipe, produceFrame(names.at(-1)!, [PARTITIONS_A_TOPIC - 1], -1, batch))
   return names
 }
 
@@ -162,7 +162,7 @@ export function livePartitions(scene: LifeScene, partitions: number): Promise<Ou
       return { names, first }
     })
     scene.progress(`${partitions} partitions, killed and started again`)
-    const again = await restarted(scene, { directory, port }, [{ topic: names[0] as string, partition: 0 }])
+    const again = await restarted(scene, { directory, port }, [{ topic: names[0]!, partition: 0 }])
     return outcomeOf(startedMs, { ...first, ...again })
   })
 }
@@ -216,7 +216,7 @@ export function liveCrash(scene: LifeScene): Promise<Outcome> {
         bytes += (await saturate(lanes, 1)).bytes
         scene.progress(`${(bytes / 1e9).toFixed(1)} GB of ${(scene.crashBytes / 1e9).toFixed(1)} are written`)
       }
-      const ends = await Promise.all(pipes.map((pipe, index) => untilAccepted(pipe, frames[index] as Buffer)))
+      const ends = await Promise.all(pipes.map((pipe, index) => untilAccepted(pipe, frames[index]!)))
       // More records are sent, so that the broker is killed while it is writing.
       for (const lane of lanes) lane.pipe.send(lane.next(), () => {})
       const gone = life.end('SIGKILL')

@@ -87,7 +87,7 @@ export async function paced(pools: readonly LanePool[], perSecond: number, secon
   let open = 0
   let wake = () => {}
   await atRate(perSecond, seconds, (n, dueMs) => {
-    const pool = pools[n % pools.length] as LanePool
+    const pool = pools[n % pools.length]!
     const lane = pool.take()
     open++
     lane.pipe.send(lane.next(), (frame, size) => {

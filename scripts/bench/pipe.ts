@@ -77,7 +77,7 @@ export class Pipe {
     const last = buffers.length - 1
     if (last > 0) this.#socket.cork()
     for (let i = 0; i <= last; i++) {
-      const buffer = buffers[i] as Buffer
+      const buffer = buffers[i]!
       this.sentBytes += buffer.length
       this.#socket.write(buffer, i === last ? taken : undefined)
     }
@@ -98,7 +98,7 @@ export class Pipe {
   }
 
   #readSize(bytes: Buffer, at: number): number {
-    this.#sizeSoFar = this.#sizeSoFar * 256 + (bytes[at] as number)
+    this.#sizeSoFar = this.#sizeSoFar * 256 + bytes[at]!
     if (++this.#sizeBytes === 4) {
       this.#size = this.#sizeSoFar
       this.#sizeBytes = 0

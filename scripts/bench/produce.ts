@@ -105,7 +105,7 @@ export class ProduceLane implements Lane {
   }
 
   next(): readonly Buffer[] {
-    return this.#slot.of(this.#frames[this.#turn.next++ % this.#frames.length] as Buffer)
+    return this.#slot.of(this.#frames[this.#turn.next++ % this.#frames.length]!)
   }
 
   check(frame: Buffer, _size: number, tally: Tally): void {
@@ -129,7 +129,7 @@ export async function setUpProduce(scene: Scene, shape: ProduceShape): Promise<S
   const probes = topic.leaders.map(frameOf(-1))
   const frames = shape.acks === -1 ? probes : topic.leaders.map(frameOf(shape.acks))
   for (const [index, probe] of probes.entries()) {
-    await untilAccepted(connections.to(topic.leaders[index] as string)[0] as Pipe, probe)
+    await untilAccepted(connections.to(topic.leaders[index]!)[0]!, probe)
   }
   const close = async () => {
     connections.close()
@@ -199,18 +199,18 @@ function unanswered(
   shape: ProduceShape
 ): Pick<Stage, 'measure'> {
   if (frames.length !== 1) throw new Error('acks=0 is measured with one partition')
-  const pipes = connections.to(topic.leaders[0] as string)
+  const pipes = connections.to(topic.leaders[0]!)
   const measure = async (seconds: number): Promise<Outcome> => {
-    const before = await untilAccepted(pipes[0] as Pipe, probes[0] as Buffer)
+    const before = await untilAccepted(pipes[0]!, probes[0]!)
     const startedMs = performance.now()
-    const requests = await pour(pipes, () => frames[0] as Buffer, startedMs + seconds * 1000, shape.depth)
-    const ends = await Promise.all(pipes.map(pipe => untilAccepted(pipe, probes[0] as Buffer)))
+    const requests = await pour(pipes, () => frames[0]!, startedMs + seconds * 1000, shape.depth)
+    const ends = await Promise.all(pipes.map(pipe => untilAccepted(pipe, probes[0]!)))
     const took = (performance.now() - startedMs) / 1000
     const records = requests * shape.recordsPerBatch
     const appended = Math.max(...ends) - before - pipes.length * shape.recordsPerBatch
     if (appended !== records) throw new Error(`${records} records were sent with acks=0, ${appended} are in the log`)
     const bytes = records * shape.recordBytes
-    const wireBytes = requests * (frames[0] as Buffer).length
+    const wireBytes = requests * frames[0]!.length
     return { seconds: took, requests, records, bytes, wireBytes, latency: null }
   }
   return { measure }
@@ -237,7 +237,7 @@ class IdempotentLane implements Lane {
 
   next(): readonly Buffer[] {
     for (const [index, at] of this.#places.entries()) {
-      this.#sequences[index] = this.#patch.put(this.#frame, at, this.#sequences[index] as number)
+      this.#sequences[index] = this.#patch.put(this.#frame, at, this.#sequences[index]!)
     }
     return this.#slot.of(this.#frame, true)
   }
@@ -264,7 +264,7 @@ export async function setUpIdempotent(scene: Scene, shape: ProduceShape): Promis
   })
   const plain = batchOf({ ...shape, recordsPerBatch: 1 })
   for (const [index, address] of topic.leaders.entries()) {
-    await untilAccepted(connections.to(address)[0] as Pipe, produceFrame(topic.name, [index], -1, plain))
+    await untilAccepted(connections.to(address)[0]!, produceFrame(topic.name, [index], -1, plain))
   }
   const { producerId, producerEpoch } = producer
   const batch = batchOf({ ...shape, producerId, producerEpoch })
@@ -272,7 +272,7 @@ export async function setUpIdempotent(scene: Scene, shape: ProduceShape): Promis
     const led = topic.leaders.flatMap((leader, index) => (leader === address ? [index] : []))
     const made = { frame: produceFrame(topic.name, led, shape.acks, batch), batch }
     const sequences = led.map(() => 0)
-    const pipe = connections.to(address)[0] as Pipe
+    const pipe = connections.to(address)[0]!
     return Array.from({ length: shape.depth }, () => new IdempotentLane(pipe, made, sequences, shape))
   })
   const close = async () => {

@@ -43,7 +43,7 @@ async function java(): Promise<Command> {
 async function setUp(scene: Scene, [program, ...words]: Command, fetchBytes: number): Promise<Stage> {
   const cluster = await Cluster.open(scene.bootstrap)
   const { name: topic, leaders } = await cluster.createTopic(fetchBytes > 0 ? 1 : 4, scene.configs)
-  const leader = await Pipe.open(leaders[0] as string)
+  const leader = await Pipe.open(leaders[0]!)
   if (fetchBytes > 0) await fill(leader, { ...in64k, topic, partition: 0, batch: batchOf(in64k), bytes: 512 * MIB })
   const child = spawn(program, [...words, scene.bootstrap, topic, String(fetchBytes)], {
     stdio: ['pipe', 'pipe', 'inherit']

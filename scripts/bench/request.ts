@@ -145,7 +145,7 @@ export class SequencePatch {
     let flipped = frame.readInt32BE(at + BASE_SEQUENCE_AT) ^ sequence
     let crc = frame.readUInt32BE(at + CRC_AT)
     for (let bit = 0; flipped !== 0; bit++, flipped >>>= 1) {
-      if (flipped & 1) crc ^= this.#constants[bit] as number
+      if (flipped & 1) crc ^= this.#constants[bit]!
     }
     frame.writeInt32BE(sequence, at + BASE_SEQUENCE_AT)
     frame.writeUInt32BE(crc >>> 0, at + CRC_AT)

@@ -64,7 +64,7 @@ async function logIn(pipe: Pipe, clientKey: Buffer): Promise<void> {
   const challenge = await authenticate(pipe, `n,,${first}`)
   const final = `c=biws,${challenge.split(',')[0]}`
   const signature = scramHmac(MECHANISM, storedKeyOf(MECHANISM, clientKey), `${first},${challenge},${final}`)
-  const proof = Buffer.from(clientKey.map((byte, index) => byte ^ (signature[index] as number)))
+  const proof = Buffer.from(clientKey.map((byte, index) => byte ^ signature[index]!))
   await authenticate(pipe, `${final},p=${proof.toString('base64')}`)
 }
 

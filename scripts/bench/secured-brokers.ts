@@ -47,7 +47,7 @@ export class SecuredBrokers {
       ...settingsOf(listeners, `127.0.0.1:${controllerPort}`, keyStore),
       ...(kind === 'with-authorizer' ? AUTHORIZER : [])
     ]
-    const pid = await this.#spawn(directory, ports[0] as number, settings)
+    const pid = await this.#spawn(directory, ports[0]!, settings)
     return {
       kind,
       pid,

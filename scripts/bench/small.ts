@@ -112,7 +112,7 @@ export async function setUpSmall(scene: Scene, shape: SmallShape): Promise<Stage
     pipes.push(pipe)
     return pipe
   }
-  const leader = topic.leaders[0] as string
+  const leader = topic.leaders[0]!
   const end = await untilAccepted(
     await connect(leader),
     produceFrame(topic.name, [0], -1, batchOf({ recordBytes: 100, recordsPerBatch: 1 }))

@@ -40,7 +40,7 @@ function programOf(build: string, asModules: boolean): string {
   if (existsSync(bundle) && !asModules) return bundle
   // The second path is for builds of version 0.1, which have the program in broker/.
   const places = ['clients/moldau.cjs', 'broker/moldau.cjs'].map(place => resolve(build, place))
-  return places.find(existsSync) ?? (places[0] as string)
+  return places.find(existsSync) ?? places[0]!
 }
 
 /** Lets a subject run the rows that need brokers with security. */

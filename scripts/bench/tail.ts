@@ -129,7 +129,7 @@ interface Line {
 /** Sets up one producer, its topic, and consumers at the end of the topic. */
 async function lineOf(cluster: Cluster, scene: Scene, readers: number): Promise<Line & { close: () => Promise<void> }> {
   const topic = await cluster.createTopic(1, scene.configs)
-  const leader = topic.leaders[0] as string
+  const leader = topic.leaders[0]!
   const writer = await Pipe.open(leader)
   const batch = batchOf({ recordBytes: RECORD_BYTES, recordsPerBatch: 1 })
   const frame = produceFrame(topic.name, [0], -1, batch)
@@ -146,7 +146,7 @@ async function lineOf(cluster: Cluster, scene: Scene, readers: number): Promise<
 
 /** Produces at a fixed rate. Resolves when every consumer has received all records. */
 async function flow({ writer, frame, readers, pipes }: Line, perSecond: number, seconds: number): Promise<Outcome> {
-  const due = new Due((readers[0] as TailReader).nextOffset)
+  const due = new Due(readers[0]!.nextOffset)
   for (const each of readers) {
     Object.assign(each, { due, latency: new Histogram(), requests: 0, records: 0 })
   }

@@ -81,7 +81,7 @@ for (const consumer of consumers) {
   await consumer.run({
     eachMessage: async ({ partition, message }) => {
       // The group may read a record several times after a rebalance. So repeated records are ignored here.
-      const { read } = lanes[partition] as Lane
+      const { read } = lanes[partition]!
       if (Number(message.offset) === read.length) read.push(String(message.value))
     }
   })

@@ -49,7 +49,7 @@ export class GrowingCluster {
 
   /** Formats and starts a node. The first node is the only voter of a new cluster. */
   async start(nodeId: number): Promise<void> {
-    const file = basename((this.local.layout[nodeId - 1] as NodeLayout).file)
+    const file = basename(this.local.layout[nodeId - 1]!.file)
     const quorum = nodeId === 1 ? '--standalone' : '--no-initial-controllers'
     await this.run(`format --config ${file} --cluster-id ${this.#clusterId} ${quorum}`)
     console.log(`  moldau start ${file}`)

@@ -120,7 +120,7 @@ async function soakReal(args: string[]): Promise<number> {
 async function setUp(directory: string, seed: string, brokers: number): Promise<Stage> {
   const layout = await layOutAnywhere({ directory, brokers, set: SETTINGS })
   const dice = new Dice(`soak ${seed}`)
-  const small = smallDisk(layout[dice.below(layout.length)] as NodeLayout)
+  const small = smallDisk(layout[dice.below(layout.length)]!)
   if (!small.isMounted)
     say('only root may mount a file system of limited size; a quota on the writes of the broker is used instead')
   const proxy = new LinkProxy(layout)
@@ -151,7 +151,7 @@ async function setUp(directory: string, seed: string, brokers: number): Promise<
     onFailed: (nodeId, reason) => {
       if (faults.ended(nodeId)) return say(`node ${nodeId} ended, its disk is full: ${reason}`)
       unexpected.push(`node ${nodeId} ended by itself: ${reason}`)
-      say(unexpected[unexpected.length - 1] as string)
+      say(unexpected[unexpected.length - 1]!)
     }
   })
   const faults: Faults = new Faults({ cluster, proxy, random: dice.of('faults'), say, smallDisk: small })
@@ -240,7 +240,7 @@ async function check({ cluster, faults, notes, chain, report, unexpected }: Stag
 }
 
 async function createTopic(layout: readonly NodeLayout[], name: string): Promise<void> {
-  const node = layout[0] as NodeLayout
+  const node = layout[0]!
   const connection = await connect(node.host, node.port)
   const { topics } = await connection.send(createTopics, 7, {
     topics: [

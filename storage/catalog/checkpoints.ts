@@ -163,7 +163,7 @@ function parseProperties(text: string): Map<string, string> {
   const entries = new Map<string, string>()
   for (const line of text.split(/\r?\n/)) {
     const match = /^\s*([^#!\s=:][^\s=:]*)\s*[=:\s]\s*(.*)$/.exec(line)
-    if (match) entries.set(match[1] as string, (match[2] as string).replace(/\\(.)/g, '$1').trimEnd())
+    if (match) entries.set(match[1]!, match[2]!.replace(/\\(.)/g, '$1').trimEnd())
   }
   return entries
 }

@@ -31,7 +31,7 @@ export class Deletions {
   schedule(path: string, delayMs: number): void {
     const dueMs = this.#clock.monotonicMs() + delayMs
     let at = this.#doomed.length
-    while (at > 0 && (this.#doomed[at - 1] as Doomed).dueMs > dueMs) at--
+    while (at > 0 && this.#doomed[at - 1]!.dueMs > dueMs) at--
     this.#doomed.splice(at, 0, { path, dueMs })
     if (at === 0) this.#arm()
   }

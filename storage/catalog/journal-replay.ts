@@ -129,7 +129,7 @@ async function restoreLog(o: ReplayOptions, name: string, entries: readonly Entr
   const outcome: Outcome = { name, restoredBytes: 0, skips: [] }
   const note = ({ batches, endOffset }: Run, result: number | SkipReason): void => {
     if (typeof result === 'number') outcome.restoredBytes += result
-    else outcome.skips.push({ reason: result, baseOffset: baseOffset(batches[0] as Buffer, 0), endOffset })
+    else outcome.skips.push({ reason: result, baseOffset: baseOffset(batches[0]!, 0), endOffset })
   }
   const topicId = await topicIdIn(files, directory)
   const isOurs = (entry: Entry): boolean => entry.topicId === null || topicId === null || entry.topicId === topicId
@@ -184,7 +184,7 @@ function runsBySegment(entries: readonly Entry[]): Map<number, Run[]> {
     bySegment.set(entry.segmentBase, runs)
     if (runs.at(-1)?.end !== entry.position)
       runs.push({ place: entry, batches: [], end: entry.position, endOffset: entry.end })
-    const run = runs.at(-1) as Run
+    const run = runs.at(-1)!
     run.batches.push(entry.batches)
     run.end += entry.batches.length
     run.endOffset = entry.end

@@ -40,7 +40,7 @@ export class Suspects {
       for (const suspect of bytes ? parse(bytes.toString('utf8')) : [])
         suspects.#byName.set(partitionName(suspect), suspect)
     }
-    await suspects.#loadEmptyMarks(places[0] as string)
+    await suspects.#loadEmptyMarks(places[0]!)
     return suspects
   }
 

@@ -32,8 +32,8 @@ export class CleanedSegment {
   #isOpen = true
 
   constructor(log: LogState, group: readonly Segment[]) {
-    const first = group[0] as Segment
-    const last = group[group.length - 1] as Segment
+    const first = group[0]!
+    const last = group[group.length - 1]!
     const { files } = log.options
     this.#log = log
     this.#directory = log.directory
@@ -149,7 +149,7 @@ export class CleanedSegment {
   /** Index of the group's first segment, -1 if retention has removed a part of the group. */
   #placeOf(group: readonly Segment[]): number {
     const { segments } = this.#log
-    const index = segments.indexOf(group[0] as Segment)
+    const index = segments.indexOf(group[0]!)
     return group.every((segment, i) => segments.at(index + i) === segment) ? index : -1
   }
 

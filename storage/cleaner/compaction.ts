@@ -124,7 +124,7 @@ export function groupSegments<S extends SegmentView>(
       first !== undefined &&
       bytes + segment.sizeInBytes <= config.segmentBytes &&
       indexBytes + segment.indexSizeInBytes <= config.segmentIndexBytes &&
-      (ends[index] as Offset) - 1 - first.baseOffset <= 0x7fffffff
+      ends[index]! - 1 - first.baseOffset <= 0x7fffffff
     if (!fits) {
       group = []
       groups.push(group)

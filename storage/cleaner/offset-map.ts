@@ -44,12 +44,12 @@ class Shard {
   }
 
   get(words: Int32Array): Offset {
-    return (this.#offsets[this.#slotOf(words)] as number) - 1
+    return this.#offsets[this.#slotOf(words)]! - 1
   }
 
   /** The slot that holds the hash, or the free slot where the hash belongs. There is always a free slot. */
   #slotOf(words: Int32Array): number {
-    let slot = ((words[0] as number) >>> 0) % this.slots
+    let slot = (words[0]! >>> 0) % this.slots
     while (this.#offsets[slot] !== 0 && !this.#holds(slot, words)) slot = slot + 1 === this.slots ? 0 : slot + 1
     return slot
   }
@@ -75,7 +75,7 @@ class Shard {
       const words = hashes.subarray(i * HASH_WORDS, (i + 1) * HASH_WORDS)
       const slot = this.#slotOf(words)
       this.#hashes.set(words, slot * HASH_WORDS)
-      this.#offsets[slot] = offsets[i] as number
+      this.#offsets[slot] = offsets[i]!
     }
   }
 }
@@ -119,7 +119,7 @@ export class OffsetMap {
   }
 
   #shardOf(words: Int32Array): Shard {
-    return this.#shards[(words[1] as number) & (this.#shards.length - 1)] as Shard
+    return this.#shards[words[1]! & (this.#shards.length - 1)] as Shard
   }
 }
 

@@ -202,7 +202,7 @@ export class MemoryFiles implements Files {
     const parts = partsOf(file)
     if (parts.length === 0) return this.#root
     const parent = this.#directoryAt(path.dirname(file))
-    return parent?.entries.get(this.#spelled(parent, parts[parts.length - 1] as string)) ?? null
+    return parent?.entries.get(this.#spelled(parent, parts[parts.length - 1]!)) ?? null
   }
 
   #descriptor(fd: number): Descriptor {

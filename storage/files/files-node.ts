@@ -315,7 +315,7 @@ function writeAll(fd: number, buffers: readonly Uint8Array[], position: number):
   for (const buffer of buffers) total += buffer.length
   let written =
     buffers.length === 1
-      ? fs.writeSync(fd, buffers[0] as Uint8Array, 0, total, position)
+      ? fs.writeSync(fd, buffers[0]!, 0, total, position)
       : fs.writevSync(fd, buffers as Uint8Array[], position)
   while (written < total) {
     const rest = Buffer.concat(buffers).subarray(written)

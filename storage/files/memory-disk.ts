@@ -110,8 +110,7 @@ export class MemoryFile {
   flipBit(bit: number): boolean {
     const at = bit >> 3
     if (at >= this.sizeInBytes) return false
-    for (const bytes of [this.#pages, this.#durable])
-      if (at < bytes.length) bytes[at] = (bytes[at] as number) ^ (1 << (bit & 7))
+    for (const bytes of [this.#pages, this.#durable]) if (at < bytes.length) bytes[at] = bytes[at]! ^ (1 << (bit & 7))
     return true
   }
 

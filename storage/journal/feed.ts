@@ -61,7 +61,7 @@ export class Feed implements Source {
   /** Called after each write to a segment file. Each buffer is one batch. */
   wrote(segmentBase: Offset, position: number, batches: readonly Buffer[], sizeInBytes: number, end: Offset): void {
     const place = this.#next
-    const last = batches[batches.length - 1] as Buffer
+    const last = batches[batches.length - 1]!
     const follows = place !== null && place.segmentBase === segmentBase && place.position === position
     this.#next = { segmentBase, position: position + sizeInBytes, previousSize: last.length, previousCrc: crc(last, 0) }
     this.#writtenEnd = end

@@ -50,7 +50,7 @@ function* slicesBefore({ segments, options }: LogState, offset: Offset): Generat
   const { files, openFiles } = options
   let left = LOOK_BACK_BYTES
   for (let index = segments.floorIndex(offset - 1); index >= 0; index--) {
-    const segment = segments.at(index) as Segment
+    const segment = segments.at(index)!
     let end = endBefore(segment, offset)
     while (end > 0) {
       const entry = entryAt(segment, end - SLICE_BYTES)

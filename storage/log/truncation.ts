@@ -115,7 +115,7 @@ export interface Cut {
 /** Finds the first batch to remove: the one that ends at or after `offset`. That batch is removed completely. */
 export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
   const index = Math.max(0, log.segments.floorIndex(offset - 1))
-  const segment = log.segments.at(index) as Segment
+  const segment = log.segments.at(index)!
   segment.loadIndexes()
   const found = await locate(log, segment, offset)
   return { index, position: found.position, end: found.endOffset, newest: found.newest }

@@ -49,7 +49,7 @@ test('each of many in-flight requests gets its response, no matter how the recei
     codes,
     Array.from({ length: 5000 }, (_, i) => i % 100)
   )
-  t.equal(parseRequestHeader(received[0] as Buffer).clientId, 'tester')
+  t.equal(parseRequestHeader(received[0]!).clientId, 'tester')
   t.equal(connection.inFlight, 0)
   await connection.close()
   server.close()

@@ -47,7 +47,7 @@ test('the link proxy can forward bytes, hold them back, reset connections, and r
   const links = JSON.parse(proxy.environmentOf(1).LINK_PORTS as string) as Record<string, number>
   t.same(Object.keys(links), [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`])
   const open = (label: string) => {
-    const socket = net.connect(links[`127.0.0.1:${port}`] as number, '127.0.0.1')
+    const socket = net.connect(links[`127.0.0.1:${port}`]!, '127.0.0.1')
     socket.on('data', chunk => note(`${label} got ${chunk}`))
     socket.on('error', error => note(`${label} failed ${(error as NodeJS.ErrnoException).code}`))
     socket.on('close', () => note(`${label} closed`))

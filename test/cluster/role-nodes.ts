@@ -30,7 +30,7 @@ export class RoleNodes {
   }
 
   port(nodeId: number, listener: (typeof LISTENERS)[number]): number {
-    return this.#ports[(nodeId - 1) * LISTENERS.length + LISTENERS.indexOf(listener)] as number
+    return this.#ports[(nodeId - 1) * LISTENERS.length + LISTENERS.indexOf(listener)]!
   }
 
   address(nodeId: number, listener: (typeof LISTENERS)[number]): string {

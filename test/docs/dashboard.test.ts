@@ -51,7 +51,7 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     t.ok(used.length > 0, title)
     for (const name of used) t.ok(names.has(name), `${title}: ${name}`)
   }
-  const rules = [...alerts.matchAll(/^ +expr: (.+)$/gm)].map(match => match[1] as string)
+  const rules = [...alerts.matchAll(/^ +expr: (.+)$/gm)].map(match => match[1]!)
   t.equal(rules.length, alerts.match(/- alert: /g)?.length)
   for (const rule of rules) {
     t.ok(namesIn(rule).length > 0, rule)

@@ -22,7 +22,7 @@ function namesBelow(text: string, heading: string): string[] {
 /** Returns the names in the first column of all tables. */
 function namesIn(section: string): string[] {
   return [...section.matchAll(/^\| (`[^|]+`) \|/gm)].flatMap(row => {
-    return [...(row[1] as string).matchAll(/`([^`]+)`/g)].map(name => name[1] as string)
+    return [...row[1]!.matchAll(/`([^`]+)`/g)].map(name => name[1]!)
   })
 }
 
@@ -59,7 +59,7 @@ test('the documentation explains every metric, and lists no metric that does not
     .map(path => readFileSync(path, 'utf8'))
     .join('')
   const found = text.matchAll(/'((?:kafka|moldau|nodejs|process)_[a-z_]+)'/g)
-  const names = [...new Set([...found].map(match => match[1] as string))]
+  const names = [...new Set([...found].map(match => match[1]!))]
   t.ok(names.length > 60, `${names.length} metrics`)
   t.same(namesIn(readFileSync(METRICS, 'utf8')).sort(), names.sort())
   t.end()

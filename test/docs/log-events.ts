@@ -28,7 +28,7 @@ function argumentsFrom(source: string, at: number): string[] {
   let depth = 0
   let from = at
   for (let index = at; index < source.length; index++) {
-    const char = source[index] as string
+    const char = source[index]!
     if ('([{'.includes(char)) depth++
     else if (depth > 0 && ')]}'.includes(char)) depth--
     else if (depth === 0 && (char === ',' || char === ')')) {

@@ -29,7 +29,7 @@ for (; Date.now() < until && defects < 10 && all.length > 0; seed++) {
   const random = chance(seed)
   const target = all[Math.floor(random() * all.length)] as (typeof all)[number]
   for (let i = 0; i < 200; i++) {
-    const sample = target.samples[Math.floor(random() * target.samples.length)] as Buffer
+    const sample = target.samples[Math.floor(random() * target.samples.length)]!
     const bytes = mutate(sample, random)
     const start = performance.now()
     let problem = wrongWith(target, bytes)

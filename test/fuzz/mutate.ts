@@ -39,10 +39,10 @@ export function mutate(sample: Buffer, random: () => number): Buffer {
 function once(bytes: Buffer, random: () => number): Buffer {
   const below = (n: number): number => Math.floor(random() * n)
   const at = below(bytes.length + 1)
-  const extreme = EXTREMES[below(EXTREMES.length)] as Buffer
+  const extreme = EXTREMES[below(EXTREMES.length)]!
   switch (below(7)) {
     case 0:
-      if (at < bytes.length) bytes[at] = (bytes[at] as number) ^ (1 << below(8))
+      if (at < bytes.length) bytes[at] = bytes[at]! ^ (1 << below(8))
       return bytes
     case 1:
       return bytes.subarray(0, at)

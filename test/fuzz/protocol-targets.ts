@@ -41,7 +41,7 @@ function messages(): Target[] {
     groups.set(name, [...(groups.get(name) ?? []), vector])
   }
   return [...groups].map(([name, vectors]) => {
-    const { key, type, version } = vectors[0] as MessageVector
+    const { key, type, version } = vectors[0]!
     const of = (apiByKey(key) as Api)[type]
     const slow = interpret(of, version)
     // Samples of at most 4 KiB are enough: longer ones mostly repeat the same structure.

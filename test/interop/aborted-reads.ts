@@ -38,7 +38,7 @@ export async function checkAbortedReads(
   await createTopics(bootstrap, [topic], 1, settings)
   const producers = new Map<string, TransactionalProducer>()
   for (const [i, name] of ['a', 'b', 'c'].entries()) {
-    producers.set(name, await (clients[i % clients.length] as TransactionClient).producer(`${topic}-${name}`))
+    producers.set(name, await clients[i % clients.length]!.producer(`${topic}-${name}`))
   }
   const sendPlain = (value: string, timeMs: number): Promise<void> =>
     send(patientKafka(bootstrap), topic, [{ key: value, value, timestamp: String(timeMs) }])

@@ -43,7 +43,7 @@ export class Silences {
   }
 
   #note(partition: number): void {
-    const silentMs = performance.now() - (this.#lastAckMs[partition] as number)
-    this.#longestMs[partition] = Math.max(this.#longestMs[partition] as number, silentMs)
+    const silentMs = performance.now() - this.#lastAckMs[partition]!
+    this.#longestMs[partition] = Math.max(this.#longestMs[partition]!, silentMs)
   }
 }

@@ -85,7 +85,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
   const { layout, released, current, notes, silences } = stage
   const hasTransactions = stage.release !== '0.1.0'
   await released.start()
-  await createTopic(layout[0] as NodeLayout)
+  await createTopic(layout[0]!)
   const random = new Dice('upgrade')
   const producers = [0, 1].map(index => {
     return new SoakProducer({ index, layout, partitions: PARTITIONS, notes, random: random.of(`producer ${index}`) })
@@ -94,7 +94,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
   const producing = Promise.all(producers.map(each => each.run()))
   await Promise.all(consumers.map(each => each.start()))
   await everyPartitionWorks(silences)
-  const { finalized: before } = await levelsOf(layout[0] as NodeLayout)
+  const { finalized: before } = await levelsOf(layout[0]!)
 
   for (const nodeId of NODE_IDS) {
     const isUpgraded = await checks.check(
@@ -112,7 +112,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
           fast || longestMs < LONGEST_SILENCE_MS,
           `longest time without an acknowledged record: ${Math.round(longestMs)} ms`
         )
-        const { finalized } = await levelsOf(layout[nodeId - 1] as NodeLayout)
+        const { finalized } = await levelsOf(layout[nodeId - 1]!)
         assert.deepEqual(finalized, before, 'the new program does not raise feature levels')
         if (hasTransactions) await expectTransactions(addressesOf(layout), `mixed-${nodeId}`)
         else if (nodeId < NODE_IDS.length) await expectNoTransactions(addressesOf(layout.slice(0, nodeId)))
@@ -126,7 +126,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: T
   const java = fast ? undefined : tools
   if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
   await checks.check('metadata.version is raised under load, and kept after a restart of each node', async () => {
-    const highest = (await levelsOf(layout[0] as NodeLayout)).supported.get(METADATA_VERSION) ?? 0
+    const highest = (await levelsOf(layout[0]!)).supported.get(METADATA_VERSION) ?? 0
     await setLevel(addressesOf(layout), METADATA_VERSION, highest)
     for (const nodeId of NODE_IDS) {
       await current.process(nodeId).stop()

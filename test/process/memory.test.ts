@@ -61,7 +61,7 @@ const isInFlight = (name: string): boolean => /^moldau_memory_(bytes|waiting)/.t
 
 async function httpOf(broker: BrokerProcess): Promise<string> {
   await eventually(async () => /http:\S+\/readyz/.test(broker.stdout))
-  return (/(http:\S+)\/readyz/.exec(broker.stdout) as RegExpExecArray)[1] as string
+  return (/(http:\S+)\/readyz/.exec(broker.stdout) as RegExpExecArray)[1]!
 }
 
 async function metrics(url: string): Promise<[name: string, value: number][]> {
@@ -326,15 +326,15 @@ test('memory stays within its limit with 1,000 groups of one member', { skip: !i
   const connections = await Promise.all(Array.from({ length: 50 }, () => broker.connect()))
   const groups = Array.from({ length: 1000 }, (_, index) => ({
     groupId: `group-${index}`,
-    connection: connections[index % connections.length] as Connection
+    connection: connections[index % connections.length]!
   }))
   const joins = groups.map(each => joined(each.connection, each.groupId, METADATA))
   await eventually(async () => (await figure('moldau_memory_bytes{of="small-requests"}')) > 100 * METADATA.length)
   const members = await Promise.all(joins)
-  await Promise.all(groups.map((each, index) => live(each.connection, members[index] as Member)))
+  await Promise.all(groups.map((each, index) => live(each.connection, members[index]!)))
   await Promise.all(
     groups.map(async (each, index) => {
-      const { groupId, memberId } = members[index] as Member
+      const { groupId, memberId } = members[index]!
       const { errorCode } = await each.connection.send(leaveGroup, 3, { groupId, members: [{ memberId }] })
       if (errorCode !== 0) throw new Error(`${groupId} could not be left: ${errorCode}`)
     })

@@ -18,7 +18,7 @@ const JAAS = 'listener.name.sasl_ssl.plain.sasl.jaas.config'
 const key = createPrivateKey(ofBroker.key)
   .export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: SECRET })
   .toString()
-const KEY_LINE = key.split('\n')[2] as string
+const KEY_LINE = key.split('\n')[2]!
 const SETTINGS = {
   listeners: 'SASL_SSL://127.0.0.1:0',
   'moldau.log.level': 'trace',

@@ -76,7 +76,7 @@ test('a paused consumer gets the stored bytes, even if the topic is deleted duri
   t.equal(descriptors(broker), 1, 'the response keeps the file open')
   const { body } = decodeResponse(fetch, 12, Buffer.concat(await socket.toArray()).subarray(4))
   t.same(
-    body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index] as Buffer)),
+    body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index]!)),
     [true, true]
   )
   await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)
@@ -89,7 +89,7 @@ test('consumers that disconnect during a response leak no file descriptor, and a
   for (let round = 0; round < 10; round++) {
     const disconnects = PARTITIONS.map(async () => (await stalledFetch(broker)).destroy())
     const [{ responses }] = await Promise.all([connection.send(fetch, 12, request), ...disconnects])
-    t.ok(responses[0]?.partitions.every((each, index) => each.records?.equals(stored[index] as Buffer)))
+    t.ok(responses[0]?.partitions.every((each, index) => each.records?.equals(stored[index]!)))
   }
   await deleteTopic(connection, directory)
   await until('the file is closed', 30_000, () => descriptors(broker) === 0 || undefined)

@@ -8,7 +8,7 @@ export function leaderOf(
   o: { isr?: number[]; min?: number; highWatermark?: number; end?: number } = {}
 ) {
   return lead({
-    nodeId: replicas[0] as number,
+    nodeId: replicas[0]!,
     leaderEpoch: 3,
     partitionEpoch: 7,
     replicas,

@@ -254,7 +254,7 @@ test('an incomplete or damaged metadata snapshot is refused', async t => {
   }
   t.throws(() => snapshotRecords(bytes.subarray(0, -1), 'x'), { code: 'ERR_LOG_CORRUPT' }, 'the snapshot is truncated')
   const flipped = Buffer.from(bytes)
-  flipped[500] = (flipped[500] as number) ^ 1
+  flipped[500] = flipped[500]! ^ 1
   t.throws(() => snapshotRecords(flipped, 'x'), { code: 'ERR_CORRUPT_BATCH' })
   t.equal(snapshotName({ endOffset: 89, epoch: 1 }), SNAPSHOT)
   t.strictSame(parseSnapshotName(SNAPSHOT), { endOffset: 89, epoch: 1 })

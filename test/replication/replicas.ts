@@ -85,7 +85,7 @@ export class Cluster {
   }
 
   node(id: number): Node {
-    return this.nodes[id - 1] as Node
+    return this.nodes[id - 1]!
   }
 
   append(node: Node): void {
@@ -123,7 +123,7 @@ export class Cluster {
     assert.ok(to >= node.highWatermark, 'the high watermark went back')
     node.highWatermark = to
     for (let offset = 0; offset < to; offset++) {
-      const item = node.items[offset] as Item
+      const item = node.items[offset]!
       if (offset === this.committed.length) this.committed.push(item)
       assert.deepEqual(item, this.committed[offset], `the committed record at ${offset} has changed`)
     }
@@ -220,7 +220,7 @@ export class Cluster {
     // its leadership in any case.
     if (this.isr.length > 1) this.isr = this.isr.filter(id => id !== node.id)
     this.partitionEpoch++
-    if (this.leaderId === node.id) this.elect(this.isr[0] as number)
+    if (this.leaderId === node.id) this.elect(this.isr[0]!)
   }
 
   elect(id: number): void {

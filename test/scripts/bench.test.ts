@@ -53,8 +53,8 @@ test('the load generator changes the sequence number of a batch without encoding
   const places = placesOf(frame, batch, 3)
   t.equal(new Set(places).size, 3)
   for (const sequence of [0, 1, 5, 0x12345678, 0x7ffffffd, 0x7fffffff, 3]) {
-    const next = patch.put(frame, places[1] as number, sequence)
-    const at = places[1] as number
+    const next = patch.put(frame, places[1]!, sequence)
+    const at = places[1]!
     t.ok(frame.subarray(at, at + batch.length).equals(of(sequence)), `the batch has sequence ${sequence}`)
     t.equal(next, (sequence + records.length) % 2 ** 31, 'the next sequence follows, and is 0 after 2^31 - 1')
   }

@@ -23,7 +23,7 @@ function clone(t: Test): string {
     },
     broker: { partitions: { 'validation-worker.ts': 'export {}\n' } },
     scripts: {
-      'code-cache.ts': "import { writeFileSync } from 'node:fs'\nwriteFileSync(process.argv[2] as string, 'code')\n"
+      'code-cache.ts': "import { writeFileSync } from 'node:fs'\nwriteFileSync(process.argv[2]!, 'code')\n"
     },
     ...Object.fromEntries(['protocol', 'storage', 'replication', 'test'].map(name => [name, {}]))
   })

@@ -118,7 +118,7 @@ test('a restarted soak test continues with the next seed, and saves the options 
   t.match(second.stdout, /^2 runs, .*(.|\n)*1 run does not count: not a whole line(.|\n)*PROOF: short/m)
   const lines = readFileSync(file, 'utf8').trim().split('\n')
   t.equal(lines.length, 3)
-  const { seed, build, settings, violation } = JSON.parse(lines[2] as string)
+  const { seed, build, settings, violation } = JSON.parse(lines[2]!)
   t.match({ seed, settings, violation }, { seed: 2, violation: null, settings: { hours: 0.004, brokers: 1, rest: 1 } })
   t.type(build, 'string')
   t.end()

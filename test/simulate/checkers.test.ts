@@ -151,7 +151,7 @@ test('the checker counts a removed disk as holding a batch only if the batch was
     /^enough-copies: .* 0-0 /,
     'the batch was committed before this disk had it'
   )
-  sync(other, BYTES.get(keyOf(rows[0] as Row)))
+  sync(other, BYTES.get(keyOf(rows[0]!)))
   commitUpTo(ledger, leader, 2, history)
   t.equal(ledger.end, 2)
   t.throws(() => commitUpTo(ledger, leader, 3, history), /^enough-copies: .* 2-2 /, 'the batch was not on this disk')
@@ -180,7 +180,7 @@ test('the checker reports batches that are committed twice, out of order, or aft
     /^once-per-attempt: /
   )
   t.doesNotThrow(
-    run(twice, (history, sends) => history.attempt(sends[0] as Send)),
+    run(twice, (history, sends) => history.attempt(sends[0]!)),
     'a batch that was sent twice may be there twice'
   )
   const gap = [row({ base: 0, producerId: 9, sequence: 0 }), row({ base: 1, producerId: 9, sequence: 2 })]
@@ -234,7 +234,7 @@ test('the checker reports acknowledged batches that are not committed, and wrong
   const beyond = Buffer.concat([all, batch({ base: 6 })])
   t.throws(() => checkFetched(ledger, 'r', 0, beyond, 6), /^reads-committed: /, 'an uncommitted batch')
   const bent = Buffer.from(all)
-  bent[70] = (bent[70] as number) ^ 1
+  bent[70] = bent[70]! ^ 1
   t.throws(() => checkFetched(ledger, 'r', 0, bent, 6), /^reads-committed: /, 'a batch with a changed bit')
   t.equal(outcomeOf(0), 'acked')
   t.equal(outcomeOf(19), 'refused')

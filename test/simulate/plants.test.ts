@@ -40,7 +40,7 @@ for (const name of QUICK) {
 }
 
 test('the seeds that reveal the planted bugs cause no violation in the unchanged program', async t => {
-  const { seeds, message } = await search(PLANTS[0] as Plant, BUILD, { ...SEARCH, seeds: furthest })
+  const { seeds, message } = await search(PLANTS[0]!, BUILD, { ...SEARCH, seeds: furthest })
   t.equal(seeds, null, message)
 })
 

@@ -140,7 +140,7 @@ async function main(): Promise<void> {
   )
   if (chosen.length === 0) throw new Error(`no plant has ${positionals.join(' or ')} in its name`)
   if (values.tree !== undefined) {
-    const caught = await search(chosen[0] as Plant, values.tree, { firstSeed, seeds, ms: hours * 3_600_000 })
+    const caught = await search(chosen[0]!, values.tree, { firstSeed, seeds, ms: hours * 3_600_000 })
     process.stdout.write(`${JSON.stringify(caught)}\n`)
     return
   }
@@ -148,7 +148,7 @@ async function main(): Promise<void> {
     const numbers = [`--seed=${firstSeed}`, `--seeds=${count}`, `--hours=${hours}`]
     const args = [fileURLToPath(import.meta.url), each.name, `--tree=${tree}`, ...numbers]
     const said = execFileSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 2 ** 26 })
-    return JSON.parse(said.trim().split('\n').at(-1) as string)
+    return JSON.parse(said.trim().split('\n').at(-1)!)
   }
   const say = ({ holds, line }: { holds: boolean; line: string }): void => {
     process.stdout.write(`${line}\n`)

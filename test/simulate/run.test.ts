@@ -190,7 +190,7 @@ test('the report of a failure names each fault with its broker, and the command 
   t.equal(
     commandFor(
       { options: { ...asked, brokers: 5, machines: 3, features: ['racks'], rest: 4 }, hours: 0.5 },
-      [drawn[2] as Fault, drawn[0] as Fault],
+      [drawn[2]!, drawn[0] as Fault],
       drawn
     ),
     'moldau sim --seed 3 --hours 0.5 --brokers 5 --machines 3 --with racks --clients basic --every 2 --rest 4 --only 2,0'

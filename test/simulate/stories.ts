@@ -52,13 +52,7 @@ export async function create(
     assignments: [{ partitionIndex: 0, brokerIds }],
     configs: Object.entries(configs).map(([name, value]) => ({ name, value }))
   }
-  const answer = await courier.ask(
-    brokerIds[0] as number,
-    createTopics,
-    6,
-    { topics: [topic], timeoutMs: 9000 },
-    LIMIT_MS
-  )
+  const answer = await courier.ask(brokerIds[0]!, createTopics, 6, { topics: [topic], timeoutMs: 9000 }, LIMIT_MS)
   assert(answer.kind === 'answered')
   const { errorCode = -1, errorMessage = null } = answer.response.topics[0] ?? {}
   return errorName(errorCode) + (errorCode === ErrorCode.NONE ? '' : `: ${errorMessage}`)

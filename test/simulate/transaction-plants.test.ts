@@ -25,6 +25,6 @@ for (const words of QUICK) {
 }
 
 test('the unchanged program completes a commit after all nodes have lost power', async t => {
-  const { seeds, message } = await search(TRANSACTION_PLANTS[0] as Plant, BUILD, { ...SEARCH, seeds: 1 })
+  const { seeds, message } = await search(TRANSACTION_PLANTS[0]!, BUILD, { ...SEARCH, seeds: 1 })
   t.equal(seeds, null, message)
 })

@@ -13,7 +13,7 @@ const SEED = new URL('../fixed-seed.js', import.meta.url).href
 /** Whether a test file, or a fixture that it imports, creates an in-memory disk. */
 function usesMemoryDisk(file: string): boolean {
   const text = readFileSync(file, 'utf8')
-  const imported = [...text.matchAll(/from ['"](\.\/[^'"]+)['"]/g)].map(each => each[1] as string)
+  const imported = [...text.matchAll(/from ['"](\.\/[^'"]+)['"]/g)].map(each => each[1]!)
   return text.includes('new MemoryFiles(') || imported.some(each => usesMemoryDisk(path.join(path.dirname(file), each)))
 }
 

@@ -55,7 +55,7 @@ function keyOf(name: string): string {
 /** The variable that contains the cluster id, or null. */
 export function clusterIdVariable(env: Environment): Variable | null {
   const name = CLUSTER_ID_VARIABLES.find(each => (env[each] ?? '').trim() !== '')
-  return name === undefined ? null : { name, key: 'moldau.cluster.id', text: env[name] as string }
+  return name === undefined ? null : { name, key: 'moldau.cluster.id', text: env[name]! }
 }
 
 /** The environment without variables that contain the cluster id. */

@@ -50,7 +50,7 @@ export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
  *  bytes of each ASCII character is 0. Text in UTF-8 or Latin-1 does not contain the byte 0. */
 function withoutMark(content: Buffer): Encoding | null {
   const zeros = [0, 0]
-  for (const [index, byte] of content.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] as number) + 1
+  for (const [index, byte] of content.entries()) if (byte === 0) zeros[index % 2] = zeros[index % 2]! + 1
   const [even, odd] = zeros as [number, number]
   if (even + odd === 0) return 'utf8'
   const half = content.length / 4

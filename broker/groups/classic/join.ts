@@ -261,7 +261,7 @@ function renameMember(context: StepContext, oldMemberId: string, newMemberId: st
 function sameProtocols(one: readonly Protocol[], other: readonly Protocol[]): boolean {
   if (one.length !== other.length) return false
   return one.every((protocol, i) => {
-    const candidate = other[i] as Protocol
+    const candidate = other[i]!
     return protocol.name === candidate.name && protocol.metadata.equals(candidate.metadata)
   })
 }

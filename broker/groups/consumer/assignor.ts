@@ -64,7 +64,7 @@ export function* poolsOf(cohorts: readonly Cohort[]): Work<Pool[]> {
     const key = subscribers.join()
     let pool = pools.get(key)
     if (!pool) {
-      pool = { members: subscribers.flatMap(index => (cohorts[index] as Cohort).members), topics: [] }
+      pool = { members: subscribers.flatMap(index => cohorts[index]!.members), topics: [] }
       pools.set(key, pool)
       yield pool.members.length
     }

@@ -101,7 +101,7 @@ function* revokeExcess({ topics }: Pool, shares: readonly Share[]): Work<void> {
       if (share) share.excess += share.held - share.quota
     }
     for (let partition = owners.length - 1; partition >= 0; partition--) {
-      const index = owners[partition] as number
+      const index = owners[partition]!
       const share = index === NO_OWNER ? undefined : shares[index]
       if (!share || share.excess < share.held) continue
       share.excess -= share.held
@@ -118,7 +118,7 @@ function* handOut({ topics }: Pool, shares: readonly Share[]): Work<void> {
   for (const { owners } of topics) {
     for (let partition = 0; partition < owners.length; partition++) {
       if (owners[partition] !== NO_OWNER) continue
-      const share = queue[next++] as Share
+      const share = queue[next++]!
       owners[partition] = share.index
       if (++share.held < share.quota) queue.push(share)
     }

@@ -122,8 +122,8 @@ function spread<Holder, Item extends { readonly previous: readonly Holder[] }>(
   // The holders take turns, so that the partitions of one topic go to different members.
   const turns = [...holders]
   for (let turn = 0, next = 0; next < moving.length; turn++) {
-    const holder = turns[turn] as Holder
-    if (!give(moving[next] as Item, holder)) continue
+    const holder = turns[turn]!
+    if (!give(moving[next]!, holder)) continue
     turns.push(holder)
     next++
   }

@@ -48,7 +48,7 @@ export class PendingOffsets {
 
   /** The newest pending offset for each partition in the group. */
   *of(group: string): Iterable<OffsetRecord> {
-    for (const key of this.#keysOfGroup.get(group) ?? []) yield (this.#at(key).at(-1) as Pending).record
+    for (const key of this.#keysOfGroup.get(group) ?? []) yield this.#at(key).at(-1)!.record
   }
 
   add(producerId: number, record: OffsetRecord, onChange: OnChange): void {
@@ -73,7 +73,7 @@ export class PendingOffsets {
     for (const key of [...(this.#keysOfProducer.get(producerId) ?? [])]) {
       const all = this.#at(key)
       const index = all.findIndex(each => each.producerId === producerId)
-      const { record, isReplaced } = all[index] as Pending
+      const { record, isReplaced } = all[index]!
       if (commits && !isReplaced) effective.push(record)
       const earlier = all.slice(0, index)
       this.#change(key, [...(commits ? earlier.map(replaced) : earlier), ...all.slice(index + 1)], onChange)

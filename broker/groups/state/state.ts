@@ -84,7 +84,7 @@ export class GroupsState {
 
   committed(upto: Offset): void {
     let count = 0
-    while (count < this.#undo.length && (this.#undo[count] as Undo).endOffset <= upto) count++
+    while (count < this.#undo.length && this.#undo[count]!.endOffset <= upto) count++
     if (count > 0) this.#undo.splice(0, count)
   }
 
@@ -94,7 +94,7 @@ export class GroupsState {
     let shown: OffsetsByTopic | null = null
     const copied = new Set<string>()
     for (let i = this.#undo.length - 1; i >= 0; i--) {
-      const { endOffset, overwrote } = this.#undo[i] as Undo
+      const { endOffset, overwrote } = this.#undo[i]!
       if (endOffset <= upto) break
       if (overwrote?.at.group !== group) continue
       const { at, before } = overwrote

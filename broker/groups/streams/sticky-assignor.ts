@@ -138,8 +138,8 @@ function* assignActive(tasks: readonly Task[], runners: readonly Runner[]): Work
   const queue = [...runners].sort((a, b) => a.load - b.load)
   let next = 0
   for (const task of open()) {
-    while (!offer(task, queue[next] as Runner)) next++
-    queue.push(queue[next++] as Runner)
+    while (!offer(task, queue[next]!)) next++
+    queue.push(queue[next++]!)
     yield 3
   }
 }

@@ -147,10 +147,10 @@ function partitionCounts(
 function copartition(subtopologies: readonly Subtopology[], counts: Map<string, number>): string | null {
   for (const { copartitionGroups, sourceTopics, repartitionSourceTopics } of subtopologies) {
     for (const group of copartitionGroups) {
-      const internal = group.repartitionSourceTopics.map(i => repartitionSourceTopics[i] as InternalTopic)
+      const internal = group.repartitionSourceTopics.map(i => repartitionSourceTopics[i]!)
       const free = internal.filter(each => each.partitions <= 0).map(each => each.name)
       const fixed = [
-        ...group.sourceTopics.map(i => sourceTopics[i] as string),
+        ...group.sourceTopics.map(i => sourceTopics[i]!),
         ...internal.filter(each => each.partitions > 0).map(each => each.name)
       ]
       if (new Set(fixed.map(name => counts.get(name))).size > 1) {

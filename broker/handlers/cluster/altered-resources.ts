@@ -50,7 +50,7 @@ export function refuseEach({ resources }: { readonly resources: readonly Named[]
 function inOrder(resources: readonly Named[], here: readonly (Outcome | null)[], decided: readonly Outcome[]) {
   let next = 0
   return resources.map(({ resourceType, resourceName }, index) => {
-    const { errorCode, errorMessage } = here[index] ?? (decided[next++] as Outcome)
+    const { errorCode, errorMessage } = here[index] ?? decided[next++]!
     return { errorCode, errorMessage, resourceType, resourceName }
   })
 }

@@ -149,8 +149,8 @@ function respond(
   const { apiVersion } = context
   for (let index = 0; index < targets.length; index++) {
     if (!include[index]) continue
-    const target = targets[index] as FetchTarget
-    const result = results[index] as Result
+    const target = targets[index]!
+    const result = results[index]!
     const topic = target.topic ?? ''
     if (last === null || last.topicId !== target.topicId || last.topic !== topic) {
       last = { topic, topicId: target.topicId, partitions: [] }
@@ -202,9 +202,9 @@ function count(
   let topic: string | null = null
   let counts: TopicCounts | null = null
   for (let index = 0; index < targets.length; index++) {
-    const { errorCode, sizeInBytes, partition } = results[index] as Result
+    const { errorCode, sizeInBytes, partition } = results[index]!
     if (isLeaderChange(errorCode) || isUnknown(errorCode)) continue
-    const name = (targets[index] as FetchTarget).topic ?? ''
+    const name = targets[index]!.topic ?? ''
     if (counts === null || name !== topic) {
       topic = name
       counts = measures.topic(name)

@@ -64,11 +64,11 @@ export const onProduce = handler(produce, (request, context, services: Needs) =>
   if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
   const pending = new Pending(request, context, services)
   for (let t = 0; t < request.topicData.length; t++) {
-    const topic = request.topicData[t] as TopicRequest
+    const topic = request.topicData[t]!
     const partitionResponses = new Array<PartitionResponse>(topic.partitionData.length)
     pending.responses[t] = { name: topic.name, topicId: topic.topicId, partitionResponses }
     for (let p = 0; p < partitionResponses.length; p++) {
-      partitionResponses[p] = append(topic, topic.partitionData[p] as PartitionRequest, pending)
+      partitionResponses[p] = append(topic, topic.partitionData[p]!, pending)
     }
   }
   return pending.answer()

@@ -52,7 +52,7 @@ async function createInSteps(acls: readonly Acl[], controller: Needs['controller
   const outcomes = new Map<Acl, Outcome>()
   for (const step of creationSteps(acls)) {
     const decided = await controller.decide((image, rules) => decideCreateAcls(image, step, rules))
-    for (const [at, acl] of step.entries()) outcomes.set(acl, decided[at] as Outcome)
+    for (const [at, acl] of step.entries()) outcomes.set(acl, decided[at]!)
   }
   // Wait for the other brokers only once, after the last step. Otherwise a slow broker would delay every step.
   return controller.decideAndShow(() => ({ records: [], response: acls.map(each => outcomes.get(each) as Outcome) }))

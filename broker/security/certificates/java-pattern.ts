@@ -62,7 +62,7 @@ function convertEscape(token: string, isInClass: boolean): string {
   if (!isInClass) return `[${isNegated ? '^' : ''}${POSIX_CLASSES[name]}]`
   if (token === '\\S') return '\\S\\x80-\\uffff'
   if (isNegated) throw new SyntaxError(`${token} is not supported in a class`)
-  return POSIX_CLASSES[name] as string
+  return POSIX_CLASSES[name]!
 }
 
 function literal(text: string): string {

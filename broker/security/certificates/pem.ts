@@ -45,9 +45,9 @@ function blocksOf(bytes: Buffer): Block[] {
   const markers = [...text.matchAll(MARKER)]
   const blocks: Block[] = []
   for (let index = 0; index < markers.length; index += 2) {
-    const begin = markers[index] as RegExpExecArray
+    const begin = markers[index]!
     const end = markers[index + 1]
-    const label = begin[2] as string
+    const label = begin[2]!
     if (begin[1] !== 'BEGIN') throw unusable(`the line -----BEGIN ${label}----- is missing`)
     if (end?.[1] !== 'END' || end[2] !== label) throw unusable(`the line -----END ${label}----- is missing`)
     // Also remove the literal escapes `\n` and `\r`, with which line breaks are often written in environment variables.

@@ -119,7 +119,7 @@ class Reader {
 
   #failure(expected: string, at: number | undefined): MoldauError {
     const lines = this.#text.slice(0, at).split('\n')
-    const position = `${lines.length > 1 ? `line ${lines.length}, ` : ''}character ${(lines.at(-1) as string).length + 1}`
+    const position = `${lines.length > 1 ? `line ${lines.length}, ` : ''}character ${lines.at(-1)!.length + 1}`
     return new MoldauError(
       'ERR_CONFIG',
       `${this.#source}: expected ${expected} (at ${at === undefined ? 'the end' : position})`

@@ -113,7 +113,7 @@ export class ListenerTls {
 function sourcesOf({ name, protocol }: Listener, config: BrokerConfig, files: FileReader): Promise<TlsSources> {
   const properties = config.propertiesOf(name)
   // SASL_SSL asks for client certificates only if the setting has the listener's prefix (KIP-684).
-  if (protocol === 'SASL_SSL' && !config.isGiven(namesFor(name, 'ssl.client.auth')[0] as string)) {
+  if (protocol === 'SASL_SSL' && !config.isGiven(namesFor(name, 'ssl.client.auth')[0]!)) {
     properties.delete('ssl.client.auth')
   }
   return readTlsSources(properties, files)

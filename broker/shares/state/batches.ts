@@ -29,7 +29,7 @@ function indexAt(batches: readonly StateBatch[], offset: Offset): number {
   let high = batches.length
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((batches[middle] as StateBatch).lastOffset < offset) low = middle + 1
+    if (batches[middle]!.lastOffset < offset) low = middle + 1
     else high = middle
   }
   return low
@@ -37,8 +37,7 @@ function indexAt(batches: readonly StateBatch[], offset: Offset): number {
 
 /** A merge sort that also resolves overlaps. */
 function inOrder(batches: readonly StateBatch[]): readonly StateBatch[] {
-  if (batches.every((each, i) => i === 0 || each.firstOffset > (batches[i - 1] as StateBatch).lastOffset))
-    return batches
+  if (batches.every((each, i) => i === 0 || each.firstOffset > batches[i - 1]!.lastOffset)) return batches
   const half = batches.length >> 1
   return overlay(inOrder(batches.slice(0, half)), inOrder(batches.slice(half)), 0)
 }

@@ -71,7 +71,7 @@ export class Routing {
   async #send(link: Link, items: readonly Item[]): Promise<(OperationResult | null)[]> {
     const results = new Map<Item, OperationResult>()
     const request = async (alike: Item[]): Promise<void> => {
-      const { key, operation } = alike[0] as Item
+      const { key, operation } = alike[0]!
       const api = APIS[operation.kind]
       const response = await link.send(api, api.versions[1], { groupId: key.groupId, topics: alike.map(topicOf) })
       for (const [index, item] of alike.entries()) {

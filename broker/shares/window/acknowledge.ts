@@ -64,7 +64,7 @@ export function acknowledge(
           errorMessage: `this member does not hold the lock of offset ${first}`
         }
       }
-      const type = types[types.length === 1 ? 0 : first - firstOffset] as number
+      const type = types[types.length === 1 ? 0 : first - firstOffset]!
       if (type === AcknowledgeType.RENEW && !rules.allowsRenewal) {
         return {
           errorCode: ErrorCode.INVALID_RECORD_STATE,

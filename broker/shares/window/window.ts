@@ -64,12 +64,12 @@ export class Window {
 
   /** The first unfinished offset. All earlier records are finished. */
   get startOffset(): Offset {
-    return (this.#ranges[0] as Range).first
+    return this.#ranges[0]!.first
   }
 
   /** The start of the last, open-ended range. Nothing is known yet about the records from this offset on. */
   get endOffset(): Offset {
-    return (this.#ranges.at(-1) as Range).first
+    return this.#ranges.at(-1)!.first
   }
 
   get summary(): Readonly<Summary> {
@@ -91,14 +91,14 @@ export class Window {
 
   /** The range that contains the offset, or the next range if the offset is finished. */
   rangeFrom(offset: Offset): Readonly<Range> {
-    return this.#ranges[this.#indexFrom(offset)] as Range
+    return this.#ranges[this.#indexFrom(offset)]!
   }
 
   /** Changes offsets that are all in one range. The status null finishes them. */
   set(first: Offset, last: Offset, status: Status | null): void {
     const ranges = this.#ranges
     let index = this.#indexFrom(first)
-    const range = ranges[index] as Range
+    const range = ranges[index]!
     assert(range.first <= first && first <= last && last <= range.last, 'offsets must be in one range')
     this.#summary = null
     if (range.first < first) ranges.splice(index++, 0, { first: range.first, last: first - 1, status: range.status })
@@ -155,7 +155,7 @@ export class Window {
     let high = this.#ranges.length - 1
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((this.#ranges[middle] as Range).last < offset) low = middle + 1
+      if (this.#ranges[middle]!.last < offset) low = middle + 1
       else high = middle
     }
     return low

@@ -192,7 +192,7 @@ function bestChoice(kept: Choice, present: Choice, candidates: Choice, factor: n
 function filled(begun: Choice, candidates: Choice, factor: number): Choice {
   const chosen = [...begun]
   while (chosen.length < factor) {
-    let best = candidates[0] as Candidate
+    let best = candidates[0]!
     let least = Number.POSITIVE_INFINITY
     for (const each of candidates) {
       // Once the best candidate shares no machine or rack, only a cheaper candidate can be better.

@@ -30,8 +30,8 @@ export function editProperties(text: string, changes: Changes, heading: string):
     const wanted = changes.get(key)
     if (wanted === undefined || wanted === value) continue
     let last = line - 1
-    while (last < lines.length - 1 && CONTINUED.test(lines[last] as string)) last++
-    const end = LINE_END.exec(lines[last] as string)?.[0] ?? ''
+    while (last < lines.length - 1 && CONTINUED.test(lines[last]!)) last++
+    const end = LINE_END.exec(lines[last]!)?.[0] ?? ''
     lines.fill('', line - 1, last + 1)
     if (wanted !== null) lines[line - 1] = propertyLine(key, wanted) + end
   }

@@ -114,7 +114,7 @@ export class Secrets {
     const known = this.#names(PASSWORD_FILE).filter(
       each => each === (wanted ?? 'admin') || isGenerated(join(this.directory, `${each}.properties`))
     )
-    const name = wanted ?? (known.length === 1 ? (known[0] as string) : 'admin')
+    const name = wanted ?? (known.length === 1 ? known[0]! : 'admin')
     if (known.length > 0 && !known.includes(name)) {
       const advice = "name the existing administrator with --admin, and add other users with 'moldau user add'"
       throw new MoldauError('ERR_USAGE', `the administrator in ${this.directory} is ${known.join(' or ')}; ${advice}`)
@@ -153,7 +153,7 @@ export class Secrets {
       readInputFile(path, 'a new certificate needs')
     )
     const { key, chain } = await readKeyStore(pemStore(`the authority in ${this.directory}`, Buffer.concat(parts)))
-    return { key, certificate: chain[0] as string }
+    return { key, certificate: chain[0]! }
   }
 
   #names(pattern: RegExp): string[] {

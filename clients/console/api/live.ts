@@ -79,7 +79,7 @@ class Feed {
       })
       await this.#reading
     }
-    const last = this.#ticks.at(-1) as Tick
+    const last = this.#ticks.at(-1)!
     const records = this.#ticks.filter(each => each.number > seen).flatMap(each => each.records)
     return {
       records: records.slice(-LIMIT),

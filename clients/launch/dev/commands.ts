@@ -41,7 +41,7 @@ export function parseCommand(line: string): Command {
   if (text === '') return { verb: 'nothing' }
   if (Object.hasOwn(WORDS, text)) return { verb: WORDS[text] as 'status' | 'help' | 'quit' }
   const match = /^([a-z]+)\s*(\d+|\bcontroller)$/.exec(text)
-  const verb = match !== null && Object.hasOwn(VERBS, match[1] as string) ? VERBS[match[1] as string] : undefined
+  const verb = match !== null && Object.hasOwn(VERBS, match[1]!) ? VERBS[match[1] as string] : undefined
   if (match === null || verb === undefined) return { verb: 'unknown', text: line.trim() }
   return { verb, target: match[2] === 'controller' ? 'controller' : Number(match[2]) }
 }

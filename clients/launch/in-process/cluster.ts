@@ -74,7 +74,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<R
     const nodeId = index + 1
     const dataDirectory = join(directory, `data-${nodeId}`)
     const settings = settingsOf({ nodeId, brokers, ports, dataDirectory, more: options.settings ?? {} })
-    const port = ports[index] as number
+    const port = ports[index]!
     return new InProcessNode({
       nodeId,
       host: HOST,

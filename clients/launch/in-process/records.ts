@@ -33,7 +33,7 @@ export interface Access {
 
 /** Uses the listener and the login that the brokers use among each other, so that TLS and ACLs need no further options. */
 export function accessTo(brokers: readonly Broker[]): Access {
-  const { config, security } = (brokers[0] as Broker).services
+  const { config, security } = brokers[0]!.services
   const inner = brokers.flatMap(each => each.listeners.filter(({ name }) => name === config.interBrokerListener))
   return {
     addresses: inner.map(({ host, port }) => ({ host: host || 'localhost', port })),

@@ -13,7 +13,7 @@ import { type Row, rowIndexOf, shown } from './rows.ts'
 export function commitUpTo(ledger: Ledger, leader: Mirror, to: Offset, history: History): void {
   const from = ledger.end
   for (let index = rowIndexOf(leader.rows, from); index < leader.rows.length; index++) {
-    const row = leader.rows[index] as Row
+    const row = leader.rows[index]!
     if (row.last >= to) {
       demand(row.base >= to, 'high-watermark', () => `${leader.name}: ${to} is inside ${shown(row)}`)
       return

@@ -104,7 +104,7 @@ export class Mirror {
    *  committed after the loss of their disk. */
   keepDurable(committedEnd: Offset): void {
     for (let index = rowIndexOf(this.rows, committedEnd); index < this.rows.length; index++) {
-      if (this.#isDurable(index)) this.#taken.add(this.rows[index] as Row)
+      if (this.#isDurable(index)) this.#taken.add(this.rows[index]!)
     }
   }
 
@@ -120,7 +120,7 @@ export class Mirror {
   }
 
   #isDurable(index: number): boolean {
-    const row = this.rows[index] as Row
+    const row = this.rows[index]!
     return [this.#places[index], this.#formerPlaces.get(row)].some(place => place && this.#isDurableAt(row, place))
   }
 
@@ -149,7 +149,7 @@ export class Mirror {
   /** Returns where the batches between two offsets are on the disk. */
   placesWithin(from: Offset, to: Offset): readonly Place[] {
     return this.#places.filter((_, index) => {
-      const row = this.rows[index] as Row
+      const row = this.rows[index]!
       return row.base >= from && row.last < to
     })
   }
@@ -177,7 +177,7 @@ export class Mirror {
   #goneOf(log: LogView, readAt: ReadAt): Row[] {
     const { rows } = this
     let kept = rows.length
-    while (kept > 0 && (rows[kept - 1] as Row).last >= log.logEndOffset) kept--
+    while (kept > 0 && rows[kept - 1]!.last >= log.logEndOffset) kept--
     while (kept > 0 && !this.#isStillThere(kept - 1, readAt)) kept--
     if (kept === rows.length) return []
     // Reading continues directly after the last remaining batch. New batches may be in the same segment, even if the
@@ -191,8 +191,8 @@ export class Mirror {
   }
 
   #isStillThere(index: number, readAt: ReadAt): boolean {
-    const row = this.rows[index] as Row
-    const { path, position } = this.#places[index] as Place
+    const row = this.rows[index]!
+    const { path, position } = this.#places[index]!
     if (readAt(path, HEADER, position) < HEADER.length) return false
     return isSame(rowAt(HEADER, 0), row)
   }

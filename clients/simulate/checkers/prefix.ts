@@ -10,7 +10,7 @@ import { type Row, shown } from './rows.ts'
 export function checkPrefix(ledger: Ledger, mirror: Mirror, highWatermark: Offset): void {
   const upto = Math.min(highWatermark, ledger.end)
   while (mirror.verified < mirror.rows.length) {
-    const row = mirror.rows[mirror.verified] as Row
+    const row = mirror.rows[mirror.verified]!
     if (row.last >= upto) return
     const committed = ledger.at(row.base)
     demand(

@@ -109,7 +109,7 @@ export function rowIndexOf(rows: readonly Row[], offset: Offset): number {
   let high = rows.length
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((rows[middle] as Row).last < offset) low = middle + 1
+    if (rows[middle]!.last < offset) low = middle + 1
     else high = middle
   }
   return low

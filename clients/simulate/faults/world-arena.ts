@@ -185,7 +185,7 @@ export class WorldArena implements Arena {
   flipBit(index: number): boolean {
     const { disk, id, lives, plan } = this.#node(index)
     this.#faulty.push(WHOLE_DISK)
-    const directory = plan.directories[lives % plan.directories.length] as string
+    const directory = plan.directories[lives % plan.directories.length]!
     const text = Buffer.alloc(SYNCED_ENDS_BYTES_MAX)
     const synced = recordedEnds(text.toString('utf8', 0, disk.readAt(`${directory}/${SYNCED_ENDS}`, text, 0)))
     const places = [...this.#ledgers.values()]
@@ -208,7 +208,7 @@ export class WorldArena implements Arena {
   }
 
   #node(index: number): SimNode {
-    return this.#world.nodes[index] as SimNode
+    return this.#world.nodes[index]!
   }
 
   #hosts(index: number): readonly string[] {

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { type Courier, sleep } from '../world/courier.ts'
-import type { Group, Known } from './group.ts'
+import type { Group } from './group.ts'
 import type { Load } from './load.ts'
 
 const VERSIONS = { findCoordinator: 3, offsetFetch: 7 }
@@ -58,7 +58,7 @@ export class Auditor {
     const isPresent = this.#o.isCoordinator(found.response.nodeId)
     for (const { partitionIndex, errorCode, committedOffset } of answer.response.topics[0]?.partitions ?? []) {
       if (errorCode !== ErrorCode.NONE) continue
-      const then = known[partitionIndex] as Known
+      const then = known[partitionIndex]!
       group.told(partitionIndex, isPresent ? then : { ...then, since: -1 }, committedOffset)
     }
   }

@@ -84,6 +84,6 @@ export class DirectoryMover {
   }
 
   #anyDirectory(): string {
-    return this.#directories[this.#courier.room.random.below(this.#directories.length)] as string
+    return this.#directories[this.#courier.room.random.below(this.#directories.length)]!
   }
 }

@@ -7,7 +7,6 @@ import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import type { Ledger } from '../checkers/ledger.ts'
 import { sleep } from '../world/courier.ts'
 import type { Known } from './group.ts'
 import { type MemberOptions, type Membership, memberOf } from './joining.ts'
@@ -127,7 +126,7 @@ export class Member {
     let position = from
     while (!generation.isOver) {
       const at = { topic, partition, from: position, maxBytes: 500 + random.below(50_000) }
-      const next = await fetchOnce(courier, name, ledgers[partition] as Ledger, at)
+      const next = await fetchOnce(courier, name, ledgers[partition]!, at)
       if (next === null) {
         await sleep(clock, 50 + random.below(400))
         await courier.refresh()

@@ -197,10 +197,7 @@ export class Operator {
   #shuffled(): number[] {
     const { random } = this.#o.courier.room
     const left = [...this.#brokers]
-    return Array.from(
-      { length: this.#o.replicationFactor },
-      () => left.splice(random.below(left.length), 1)[0] as number
-    )
+    return Array.from({ length: this.#o.replicationFactor }, () => left.splice(random.below(left.length), 1)[0]!)
   }
 
   #said(api: string, errorCode: number): void {

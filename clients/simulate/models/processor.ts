@@ -64,7 +64,7 @@ export class Processor {
     await this.#zombies
     // Leaves one last transaction open. No later producer aborts it, so only the transaction timeout can end it.
     const producer = this.#newProducer()
-    if (await this.#init(producer, TIMEOUTS_MS[0] as number)) {
+    if (await this.#init(producer, TIMEOUTS_MS[0]!)) {
       const attempt = this.#o.transactions.begin(this.#o.task, this.#position, this.#position + 1)
       await perform(this.#stepsOf(producer, attempt))
     }

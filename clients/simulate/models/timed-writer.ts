@@ -57,7 +57,7 @@ export class TimedWriter {
     const { clock, random } = this.#courier.room
     const timestamp = Math.floor(clock.nowMs())
     const old = timestamp - DAY_MS
-    const claimed = [old, timestamp + DAY_MS, NO_TIMESTAMP][random.below(3)] as TimestampMs
+    const claimed = [old, timestamp + DAY_MS, NO_TIMESTAMP][random.below(3)]!
     const records = [old, timestamp].map(each => ({ timestamp: each, key: null, value: Buffer.from(`at ${each}`) }))
     const batch = buildBatch({ records, maxTimestamp: claimed })
     this.#largest = Math.max(this.#largest, timestamp)

@@ -154,7 +154,7 @@ export class TransactionalProducer {
   ): Promise<ResponseOf<A> | null> {
     const { courier } = this
     const { clock, random } = courier.room
-    const version = VERSIONS[this.protocol][api.name] as number
+    const version = VERSIONS[this.protocol][api.name]!
     const untilMs = clock.monotonicMs() + GIVE_UP_MS
     while (clock.monotonicMs() < untilMs) {
       const nodeId = this.#nodes.get(target.key) ?? (await this.#find(target))

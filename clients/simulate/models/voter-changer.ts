@@ -103,9 +103,9 @@ export class VoterChanger {
     const spares = this.#spares()
     const least = this.#o.isDiskDamaged() || random.below(4) > 0 ? LEAST_FOR_LOSS : 1
     if (certain.length > least && (spares.length === 0 || random.below(2) === 0)) {
-      await this.#remove(courier, certain[random.below(certain.length)] as VoterKey)
+      await this.#remove(courier, certain[random.below(certain.length)]!)
     } else if (spares.length > 0 && (certain.length > 1 || !this.#o.isDiskDamaged())) {
-      await this.#add(courier, spares[random.below(spares.length)] as VoterKey)
+      await this.#add(courier, spares[random.below(spares.length)]!)
     }
   }
 

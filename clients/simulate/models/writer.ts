@@ -164,7 +164,7 @@ export class Writer {
     const errors = await Promise.all(batches.map(batch => this.#attempt(ledger, index, batch, nodeId)))
     const first = errors.findIndex(error => error !== ErrorCode.NONE)
     if (first < 0) return []
-    checkRefusal(ledger, (batches[first] as Batch).send, errors[first] as number, nodeId)
+    checkRefusal(ledger, batches[first]!.send, errors[first]!, nodeId)
     return batches.filter((_, index) => errors[index] !== ErrorCode.NONE)
   }
 

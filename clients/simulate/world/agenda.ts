@@ -88,7 +88,7 @@ export class Agenda {
   }
 
   #runFirst(): void {
-    const first = this.#heap[0] as Entry
+    const first = this.#heap[0]!
     this.#nowUs = first.atUs
     this.count++
     first.place = -1
@@ -101,7 +101,7 @@ export class Agenda {
     let place = from
     while (place > 0) {
       const above = (place - 1) >> 1
-      const other = this.#heap[above] as Entry
+      const other = this.#heap[above]!
       if (!isBefore(entry, other)) break
       this.#put(place, other)
       place = above
@@ -115,8 +115,8 @@ export class Agenda {
       let below = place * 2 + 1
       if (below >= this.#heap.length) break
       const right = this.#heap[below + 1]
-      if (right !== undefined && isBefore(right, this.#heap[below] as Entry)) below++
-      const other = this.#heap[below] as Entry
+      if (right !== undefined && isBefore(right, this.#heap[below]!)) below++
+      const other = this.#heap[below]!
       if (!isBefore(other, entry)) break
       this.#put(place, other)
       place = below

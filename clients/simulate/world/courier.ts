@@ -57,7 +57,7 @@ export class Courier {
   /** Returns a random broker, for requests that every broker accepts. */
   anyNode(): number {
     const ids = [...this.room.bootstrap.keys()]
-    return ids[this.room.random.below(ids.length)] as number
+    return ids[this.room.random.below(ids.length)]!
   }
 
   async ask<A extends Api>(

@@ -167,7 +167,7 @@ class Bag {
 
   draw(): FaultKind {
     if (this.#left.length === 0) this.#left = [...this.#kinds]
-    return this.#left.splice(this.#random.below(this.#left.length), 1)[0] as FaultKind
+    return this.#left.splice(this.#random.below(this.#left.length), 1)[0]!
   }
 }
 

@@ -56,7 +56,7 @@ export interface Layout {
 
 /** Returns the layout for a run. With the feature 'voters' and an odd seed, the quorum starts with a single voter. */
 export function layoutOf({ brokers, machines = brokers, features = [], ...o }: LayoutOptions, seed = 0): Layout {
-  const system = o.system ?? (SYSTEMS[seed % SYSTEMS.length] as System)
+  const system = o.system ?? SYSTEMS[seed % SYSTEMS.length]!
   const sharesMachines = machines < brokers
   const isPlain = brokers <= SMALL && !sharesMachines && features.length === 0
   const replicationFactor = isPlain ? brokers : Math.min(USUAL_COPIES, machines)
@@ -103,7 +103,7 @@ export function placeOf(layout: Layout, node: NodePlan): Record<string, string |
     ...(node.listsVoters
       ? { 'controller.quorum.voters': firstVoters.map(id => `${id}@${addressOf(id)}`).join() }
       : { 'controller.quorum.bootstrap.servers': candidates.map(addressOf).join() }),
-    ...(features.includes('racks') ? { 'broker.rack': RACKS[node.machine % RACKS.length] as string } : {}),
+    ...(features.includes('racks') ? { 'broker.rack': RACKS[node.machine % RACKS.length]! } : {}),
     ...(sharesMachines ? { 'moldau.machine': `machine-${node.machine}` } : {})
   }
 }

@@ -48,7 +48,7 @@ export class Dice implements Random {
   }
 
   pick<T>(list: readonly T[]): T {
-    return list[this.below(list.length)] as T
+    return list[this.below(list.length)]!
   }
 
   uuid(): string {

@@ -105,7 +105,7 @@ export function countFaults(statistics: Statistics, struck: readonly Struck[]): 
   for (const [index, first] of sorted.entries()) {
     statistics.faults[first.kind]++
     for (let at = index + 1; at < sorted.length; at++) {
-      const second = sorted[at] as Struck
+      const second = sorted[at]!
       if (second.fromMs > first.toMs) break
       if (second.kind === first.kind) continue
       const pair = pairOf(first.kind, second.kind)

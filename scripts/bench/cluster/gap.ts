@@ -222,7 +222,7 @@ export async function makeTopic(subject: Subject, topic: string, leaders: readon
     brokerIds: [leader, ...ids.filter(id => id !== leader)]
   }))
   // The request may go to any broker, because a broker forwards it to the controller.
-  const place = subject.places[0] as Place
+  const place = subject.places[0]!
   const connection = await connect(place.host, place.port)
   const configs = [{ name: 'min.insync.replicas', value: '2' }]
   const made = await connection.send(createTopics, 7, {
@@ -235,7 +235,7 @@ export async function makeTopic(subject: Subject, topic: string, leaders: readon
 
 /** Deletes the topic, so that it does not slow down the next measurement. */
 export async function dropTopic(subject: Subject, name: string): Promise<void> {
-  const place = subject.places[0] as Place
+  const place = subject.places[0]!
   const connection = await connect(place.host, place.port)
   await connection.send(deleteTopics, 5, { topicNames: [name], timeoutMs: 30_000 })
   connection.destroy()

@@ -143,7 +143,7 @@ async function paced(lanes: readonly Lane[], perSecond: number, seconds: number)
       // Latency is measured from the time at which the record should have been sent. Otherwise the broker would look
       // faster when the sender is late.
       const dueMs = startedMs + (sent / perSecond) * 1000
-      const lane = lanes[sent % lanes.length] as Lane
+      const lane = lanes[sent % lanes.length]!
       underWay.push(send(lane, sent).then(() => void latencies.push(performance.now() - dueMs)))
     }
     await new Promise(resolve => setTimeout(resolve, 1))

@@ -61,13 +61,12 @@ let topics = 0
 async function parts(subject: Subject, kind: Gap, group: string) {
   const controller = await controllerOf(subject)
   const others = subject.places.map(each => each.nodeId).filter(id => id !== controller)
-  const of = (ids: readonly number[]) =>
-    Array.from({ length: partitions }, (_, index) => ids[index % ids.length] as number)
+  const of = (ids: readonly number[]) => Array.from({ length: partitions }, (_, index) => ids[index % ids.length]!)
   if (kind === 'kill-both' || kind === 'graceful-controller') return { victim: controller, leaders: of([controller]) }
   // All partitions are led by other brokers, so the fault should not affect them.
   if (kind === 'kill-controller') return { victim: controller, leaders: of(others) }
   if (kind === 'coordinator') return { victim: await coordinatorOf(subject, group), leaders: of([others[0] as number]) }
-  const victim = others[topics % others.length] as number
+  const victim = others[topics % others.length]!
   return { victim, leaders: of([victim]) }
 }
 
@@ -109,7 +108,7 @@ async function load(subject: Subject, kind: (typeof LOADS)[number]) {
   const count = Number(values['load-partitions'])
   const withIdle = Array.from(
     { length: count + Number(values['idle-partitions']) },
-    (_, index) => all[index % all.length] as number
+    (_, index) => all[index % all.length]!
   )
   await makeTopic(subject, topic, withIdle)
   const leaders = withIdle.slice(0, count)

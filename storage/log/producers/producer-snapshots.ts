@@ -9,7 +9,7 @@ import { isFailure } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { filePath } from '../segments/file-names.ts'
-import { lacksBatches, type ProducerBatch, type ProducerStates, prependBatch } from './producers.ts'
+import { lacksBatches, type ProducerStates, prependBatch } from './producers.ts'
 
 // Stores the metadata of each producer's recent batches, so that a retried batch is recognized as a duplicate after a
 // restart. Kafka's producer snapshots describe only the newest batch of a producer. moldau describes the four previous
@@ -26,7 +26,7 @@ export function encodeOlderBatches(producers: ProducerStates, snapshot: Buffer):
   const entries = []
   for (const { producerId, producerEpoch: epoch, batches } of producers.unpacked()) {
     for (let index = batches.length - 2; index >= 0; index--) {
-      const { lastSequence, lastOffset, offsetDelta, timestamp } = batches[index] as ProducerBatch
+      const { lastSequence, lastOffset, offsetDelta, timestamp } = batches[index]!
       const none = { coordinatorEpoch: -1, currentTxnFirstOffset: -1 }
       entries.push({ producerId, epoch, lastSequence, lastOffset, offsetDelta, timestamp, ...none })
     }

@@ -67,7 +67,7 @@ export class OpenTransactions {
   stableOffset(highWatermark: Offset): Offset {
     const ended = this.#ended
     let count = 0
-    while (count < ended.length && (ended[count] as Ended).markerOffset < highWatermark) count++
+    while (count < ended.length && ended[count]!.markerOffset < highWatermark) count++
     if (count > 0) ended.splice(0, count)
     return Math.min(highWatermark, this.firstUndecidedOffset ?? highWatermark, ended[0]?.firstOffset ?? highWatermark)
   }

@@ -133,7 +133,7 @@ function memoryFor(size: number, o: ReadOptions): Buffer {
 }
 
 function given(found: Found & { kind: 'batches' }, segment: Segment, position: number, o: ReadOptions): DiskRead {
-  if (o.holds) memoryPool.hold(found.result.records[0] as Buffer, o.holds)
+  if (o.holds) memoryPool.hold(found.result.records[0]!, o.holds)
   return { result: found.result, next: { segment, position: position + found.end } }
 }
 

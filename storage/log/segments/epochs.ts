@@ -35,7 +35,7 @@ export class LeaderEpochs {
     if (lines.slice(count + 2).some(line => line !== '')) throw malformed(count + 2)
     const epochs = new LeaderEpochs()
     for (let i = 0; i < count; i++) {
-      const [, epoch, startOffset] = /^(\d{1,10}) (\d{1,16})$/.exec(lines[i + 2] as string) ?? []
+      const [, epoch, startOffset] = /^(\d{1,10}) (\d{1,16})$/.exec(lines[i + 2]!) ?? []
       if (epoch === undefined) throw malformed(i + 2)
       epochs.assign(Number(epoch), Number(startOffset))
     }
@@ -76,7 +76,7 @@ export class LeaderEpochs {
       const isLatest = this.latest?.epoch === epoch
       return isLatest ? { leaderEpoch: epoch, endOffset: logEndOffset } : UNDEFINED_EPOCH_END
     }
-    const endOffset = (this.#entries[above] as EpochEntry).startOffset
+    const endOffset = this.#entries[above]!.startOffset
     return { leaderEpoch: this.#entries[above - 1]?.epoch ?? epoch, endOffset }
   }
 

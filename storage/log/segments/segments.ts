@@ -49,11 +49,11 @@ export class Segments {
   }
 
   get first(): Segment {
-    return this.#sorted[0] as Segment
+    return this.#sorted[0]!
   }
 
   get active(): Segment {
-    return this.#sorted[this.#sorted.length - 1] as Segment
+    return this.#sorted[this.#sorted.length - 1]!
   }
 
   get sizeInBytes(): number {
@@ -81,7 +81,7 @@ export class Segments {
     let high = this.#sorted.length - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if ((this.#sorted[middle] as Segment).baseOffset <= offset) low = middle
+      if (this.#sorted[middle]!.baseOffset <= offset) low = middle
       else high = middle - 1
     }
     return low

@@ -59,7 +59,7 @@ function fromFirstRecord(read: ReadResult, from: Offset): ReadResult | null {
 }
 
 function lastBatch({ records }: ReadResult): Buffer {
-  const bytes = records[records.length - 1] as Buffer
+  const bytes = records[records.length - 1]!
   return bytes.subarray([...positionsIn(bytes)].pop())
 }
 

@@ -149,7 +149,7 @@ class Recovery {
   }
 
   #result(endOffset: Offset): Recovered {
-    const first = this.#segments[0] as Segment
+    const first = this.#segments[0]!
     for (const segment of this.#segments) segment.isAgeDoubtful = segment.sizeInBytes > 0
     return {
       segments: this.#segments,
@@ -201,7 +201,7 @@ class Recovery {
   /** Returns the recovery point if the log was shut down cleanly and all its files are complete, otherwise null. */
   async #endOfCleanLog(): Promise<Offset | null> {
     const { cleanShutdown, isSuspect, recoveryPoint } = this.#o
-    const active = this.#segments[this.#segments.length - 1] as Segment
+    const active = this.#segments[this.#segments.length - 1]!
     if (!cleanShutdown || isSuspect || !this.#hasEpochs || recoveryPoint < active.baseOffset) return null
     if (recoveryPoint > active.baseOffset !== active.sizeInBytes > 0) return null
     const { baseOffset, sizeInBytes } = this.#o.activeWas ?? active
@@ -244,10 +244,10 @@ class Recovery {
       this.#segments.findLastIndex(segment => segment.baseOffset < from)
     )
     const cuts = new Map<Segment, number>()
-    let end = (this.#segments[start] as Segment).baseOffset
+    let end = this.#segments[start]!.baseOffset
     let count = start
     for (; count < this.#segments.length; count++) {
-      const segment = this.#segments[count] as Segment
+      const segment = this.#segments[count]!
       if (count > start) {
         if (segment.baseOffset !== end && !this.#mayHaveHole(segment.baseOffset, end, cuts)) break
         if (segment.baseOffset !== end) this.#gapsEnd = segment.baseOffset
@@ -329,7 +329,7 @@ class Recovery {
   /** The offset at which to start checking: the recovery point, or an earlier offset with a readable producer snapshot.
    *  If the index of a segment is missing, the check starts at that segment or earlier. */
   async #walkStart(): Promise<Offset> {
-    const first = (this.#segments[0] as Segment).baseOffset
+    const first = this.#segments[0]!.baseOffset
     const bound = Math.max(first, this.#o.recoveryPoint)
     const broken = this.#segments.find(segment => !this.#hasIndexes(segment))
     const known = this.#hasEpochs ? this.#snapshots.atOrBelow(Math.min(bound, broken?.baseOffset ?? bound)) : []

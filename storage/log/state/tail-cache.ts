@@ -29,23 +29,23 @@ export class BatchRing<Block> {
   }
 
   baseOffset(index: number): Offset {
-    return this.#numbers[this.#slot(index) * FIELDS] as Offset
+    return this.#numbers[this.#slot(index) * FIELDS]!
   }
 
   lastOffset(index: number): Offset {
-    return this.#numbers[this.#slot(index) * FIELDS + 1] as Offset
+    return this.#numbers[this.#slot(index) * FIELDS + 1]!
   }
 
   position(index: number): number {
-    return this.#numbers[this.#slot(index) * FIELDS + 2] as number
+    return this.#numbers[this.#slot(index) * FIELDS + 2]!
   }
 
   sizeInBytes(index: number): number {
-    return this.#numbers[this.#slot(index) * FIELDS + 3] as number
+    return this.#numbers[this.#slot(index) * FIELDS + 3]!
   }
 
   block(index: number): Block {
-    return this.#blocks[this.#slot(index)] as Block
+    return this.#blocks[this.#slot(index)]!
   }
 
   push(baseOffset: Offset, lastOffset: Offset, block: Block, position: number, sizeInBytes: number): void {
@@ -95,9 +95,9 @@ export class BatchRing<Block> {
     for (let index = 0; index < this.#count; index++) {
       const slot = this.#slot(index)
       for (let field = 0; field < FIELDS; field++) {
-        numbers[index * FIELDS + field] = this.#numbers[slot * FIELDS + field] as number
+        numbers[index * FIELDS + field] = this.#numbers[slot * FIELDS + field]!
       }
-      blocks[index] = this.#blocks[slot] as Block
+      blocks[index] = this.#blocks[slot]!
     }
     this.#numbers = numbers
     this.#blocks = blocks
@@ -189,7 +189,7 @@ export class TailCache {
 
   #evict(): void {
     for (const block of this.#blocks.values()) {
-      for (const [index, tail] of block.tails.entries()) tail.evict(block, block.offsets[index] as Offset)
+      for (const [index, tail] of block.tails.entries()) tail.evict(block, block.offsets[index]!)
       if (this.#sizeInBytes <= this.#limitBytes) return
     }
   }

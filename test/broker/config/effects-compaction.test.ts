@@ -16,7 +16,7 @@ const ALWAYS = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0.01
 async function offsets(world: World, topic: string): Promise<number[]> {
   const found: number[] = []
   const end = await world.offset(topic, LATEST)
-  for (let from = await world.offset(topic, EARLIEST); from < end; from = (found.at(-1) as number) + 1) {
+  for (let from = await world.offset(topic, EARLIEST); from < end; from = found.at(-1)! + 1) {
     const records = (await world.fetch(topic, from)).records as Buffer
     for (const position of batchesOf(records)) {
       for (const { offset } of decodeRecords(records, position, { maxBytes: 1 << 20 })) found.push(offset)

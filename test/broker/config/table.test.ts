@@ -49,7 +49,7 @@ function kafkaRows(): {
         string,
         string
       ]
-      return { scope: SCOPE_OF[scope] as Scope, name, type, text, limits, rest, internal: internal === 'internal' }
+      return { scope: SCOPE_OF[scope]!, name, type, text, limits, rest, internal: internal === 'internal' }
     })
 }
 
@@ -71,7 +71,7 @@ function edgesWrong(setting: Setting, limits: string): string[] {
   const range = /^\[(-?[\d.]+),\.\.\.(?:,(-?[\d.]+))?\](?: or (-?\d+))?$/.exec(limits)
   const words = /^(?:\(case insensitive\) )?\[([A-Za-z_, \d-]+)\]$/.exec(limits)
   if (range) {
-    expect(range[1] as string, true)
+    expect(range[1]!, true)
     if (range[3] === undefined) expect(String(Number(range[1]) - 1), false)
     else
       for (const [text, good] of [
@@ -88,7 +88,7 @@ function edgesWrong(setting: Setting, limits: string): string[] {
         expect(text, good)
   }
   if (words) {
-    for (const word of (words[1] as string).split(', ')) expect(word, true)
+    for (const word of words[1]!.split(', ')) expect(word, true)
     expect('xyzzy', false)
   }
   return wrong

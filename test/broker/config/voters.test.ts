@@ -74,7 +74,7 @@ test('controller.quorum.voters is parsed, and must list this node at an address 
   const two = ['node.id=1', 'controller.quorum.voters=1@a:9093,2@b:9093']
   const nameless = { code: 'ERR_CONFIG', message: /node\.id must be set on each of them/ }
   t.throws(() => loadConfig({ set: two.slice(1) }), nameless, 'the default node.id is refused in a cluster')
-  t.throws(() => loadConfig({ file: { path: 's', text: two[1] as string } }), nameless)
+  t.throws(() => loadConfig({ file: { path: 's', text: two[1]! } }), nameless)
   t.throws(() => loadConfig({ set: two }), { message: /needs a listener named in controller\.listener\.names/ })
   const free = ['listeners=PLAINTEXT://:0,C://:0', 'controller.listener.names=C']
   t.throws(() => loadConfig({ set: [...two, ...free] }), { message: /but its controller listens on C:\/\/:0/ })

@@ -39,7 +39,7 @@ for (const topics of [1, 100]) {
     for (const name of subscribedTopicNames) scene.surroundings.setTopic(name, PARTITIONS / topics)
     const members = Array.from({ length: MEMBERS }, (_, i) => new Consumer(scene, `m${i}`, { subscribedTopicNames }))
     await beatTogether(scene, members)
-    const last = members.at(-1) as Consumer
+    const last = members.at(-1)!
     const first = await measure(scene, last)
     const complete = []
     for (let round = 0; round < ROUNDS; round++) {

@@ -44,7 +44,7 @@ test('uniform assignor: each partition goes to one subscriber, and no single mov
     const targets = finish(assignUniformly(cohorts(members, sizes, previous)))
     const owned = [...targets.values()].map(partitionsOf)
     const expected = [...new Set(members.flat())].flatMap(topic =>
-      Array.from({ length: sizes[topic] as number }, (_, i) => `${topic}:${i}`)
+      Array.from({ length: sizes[topic]! }, (_, i) => `${topic}:${i}`)
     )
     assert.deepEqual(owned.flat().sort(), expected.sort())
     for (const [i, own] of owned.entries()) {
@@ -127,8 +127,7 @@ test("sticky assignor: each task runs once, loads are even, and a task's copies 
     const copies = [...targets].flatMap(([id, each]) =>
       tasksOf([...each.activeTasks, ...each.standbyTasks]).map(task => `${task} ${processes[Number(id[1])]}`)
     )
-    const expected =
-      total + ((sizes[0] as number) + (sizes[1] as number)) * Math.min(standbys, new Set(processes).size - 1)
+    const expected = total + (sizes[0]! + sizes[1]!) * Math.min(standbys, new Set(processes).size - 1)
     assert.deepEqual([copies.length, new Set(copies).size], [expected, expected])
     assert.deepEqual(activeOf(sticky(processes, sizes, standbys, targets)), active)
   })

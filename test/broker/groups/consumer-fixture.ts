@@ -9,14 +9,14 @@ import {
 } from '../../../broker/groups/consumer/heartbeat.ts'
 import type { CommitRequest } from '../../../broker/groups/state/offset-requests.ts'
 import { decodeAssignment, encodeAssignment, encodeSubscription } from '../../../protocol/cluster/consumer-protocol.ts'
-import { type MemoryLog, World } from './world.ts'
+import { World } from './world.ts'
 
 export const CLIENT = { clientId: 'client', clientHost: '/127.0.0.1', apiVersion: 1 }
 
 /** A coordinator with the topic `t` of four partitions. Assignments and classic rebalances are not delayed. */
 export class Scene extends World {
   readonly topicId = this.surroundings.setTopic('t', 4)
-  readonly log = this.logs[0] as MemoryLog
+  readonly log = this.logs[0]!
 
   static async open(settings: Record<string, string | number> = {}): Promise<Scene> {
     const scene = new Scene()

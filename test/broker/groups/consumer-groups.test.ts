@@ -216,7 +216,7 @@ test('a group of 1,000 members and 10,000 partitions converges, and moves few pa
   const gone = members.pop() as Consumer
   const before = members.map(each => each.partitions)
   await gone.beat({ memberEpoch: -1 })
-  const first = members[0] as Consumer
+  const first = members[0]!
   void first.send()
   t.equal(scene.listed, 'consumer Assigning', 'the assignment takes more than one turn of the event loop')
   void first.send({ memberEpoch: -2 })

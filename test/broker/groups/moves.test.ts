@@ -23,7 +23,7 @@ class Cluster {
   }
 
   *all(): Generator<{ id: number; world: World; log: MemoryLog }> {
-    for (const [id, world] of this.brokers.entries()) yield { id, world, log: world.logs[0] as MemoryLog }
+    for (const [id, world] of this.brokers.entries()) yield { id, world, log: world.logs[0]! }
   }
 
   log(id: number): MemoryLog {
@@ -57,7 +57,7 @@ class Cluster {
 
   /** Restarts a broker. It loses the state in its memory, but keeps its log. */
   async reboot(id: number): Promise<void> {
-    const world = this.brokers[id] as World
+    const world = this.brokers[id]!
     world.coordinator.dropPartition(0)
     world.reboot()
     if (id === this.leader) this.elect(id)

@@ -187,9 +187,9 @@ test('the text of /metrics follows the Prometheus format', async t => {
   for (const line of text.trimEnd().split('\n')) {
     const type = /^# TYPE ([a-z_]+) (gauge|counter|histogram)$/.exec(line)
     if (type !== null) {
-      present = type[1] as string
+      present = type[1]!
       t.notOk(types.has(present), `${present} has one group of lines`)
-      types.set(present, type[2] as string)
+      types.set(present, type[2]!)
     } else if (!/^# HELP [a-z_]+ \S.*$/.test(line)) {
       const sample = /^([a-z_]+)(\{[a-z]+="[^"\n]*"(,[a-z]+="[^"\n]*")*\})? -?[\d.e+-]+$/.exec(line)
       if (sample === null) t.fail(line)

@@ -28,12 +28,12 @@ test('the same frames are decoded no matter how the received bytes are split int
       const reader = new FrameReader({ maxBytes: 1000 })
       const seen: Buffer[] = []
       for (let at = 0, turn = 0; at < stream.length; turn++) {
-        const size = sizes[turn % sizes.length] as number
+        const size = sizes[turn % sizes.length]!
         reader.push(stream.subarray(at, at + size))
         at += size
         seen.push(...drain(reader))
       }
-      return seen.length === expected.length && seen.every((each, index) => each.equals(expected[index] as Buffer))
+      return seen.length === expected.length && seen.every((each, index) => each.equals(expected[index]!))
     })
   )
   t.pass('all ways to split the bytes give the same frames')

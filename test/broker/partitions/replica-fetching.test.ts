@@ -114,7 +114,7 @@ test('if a large fetch response arrives slowly, the follower raises the timeout 
   await cluster.until(() => limits().length > 2)
   const [usual] = limits() as [number]
   cluster.onWire = (api, response) => {
-    if ((limits().at(-1) as number) < 2 * usual) throw new MoldauError('ERR_TIMEOUT', 'the connection is slow')
+    if (limits().at(-1)! < 2 * usual) throw new MoldauError('ERR_TIMEOUT', 'the connection is slow')
     return onWire(api, response)
   }
   void one.produce('large')
@@ -136,7 +136,7 @@ test('a follower fetches a batch again if the batch was damaged on the network',
       for (const { records } of partitions) {
         if (!records || records.length === 0) continue
         spoilt++
-        records[70] = (records[70] as number) ^ 1
+        records[70] = records[70]! ^ 1
       }
     }
     return response

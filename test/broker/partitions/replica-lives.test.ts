@@ -125,7 +125,7 @@ test('topic settings that change while a log is being opened apply to that log',
 test('when a log directory fails, all its logs go offline, for leader and follower replicas alike', async t => {
   const cluster = await clusterOf(t)
   await cluster.create('b', [[1, 2, 3]])
-  const one = cluster.nodes[0] as Node
+  const one = cluster.nodes[0]!
   t.match(await one.produce('1', { topic: 'b' }), { errorCode: 0 })
   one.disk.inject({ operation: 'sync', path: '/a-0/', code: 'EIO' })
   t.match(await one.produce('1'), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR })

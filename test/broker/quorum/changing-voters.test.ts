@@ -174,7 +174,7 @@ test('an observer stops if its directory belongs to another cluster', async t =>
 test('a broker-only node with the id of a static voter fetches no metadata, and reports the reason', async t => {
   const world = await formed()
   t.teardown(() => world.end())
-  const node = world.followers[0] as QuorumNode
+  const node = world.followers[0]!
   node.wipe()
   node.set.push('process.roles=broker', 'listeners=PLAINTEXT://:9092', 'controller.quorum.voters=')
   node.set.push(`controller.quorum.bootstrap.servers=node-${leaderOf(world).id}:${PORT}`)

@@ -5,7 +5,7 @@ import { formed, leaderOf, PORT, type QuorumNode, QuorumWorld } from './quorum-w
 
 test("a node with another cluster's directory exits with a one-line error, and the other nodes continue", async t => {
   const world = await formed({ seed: 13 })
-  const foreign = world.followers[1] as QuorumNode
+  const foreign = world.followers[1]!
   foreign.wipe()
   await foreign.format('AAAAAAAAAAAAAAAAAAfoRQ')
   await world.until(foreign.start())
@@ -23,7 +23,7 @@ test("a voter that had another cluster's directory rejoins the quorum once the d
   const others = world.followers as [QuorumNode, QuorumNode]
   for (const [times, stranger] of others.entries()) {
     // The third node is down. So there is no majority that shows which of the other two has the wrong directory.
-    const away = others[1 - times] as QuorumNode
+    const away = others[1 - times]!
     away.kill()
     stranger.wipe()
     await stranger.format('AAAAAAAAAAAAAAAAAAfoRQ')

@@ -71,7 +71,7 @@ test('a node that has refetched only some of its lost records does not vote, eve
 test('a leader writes a new metadata snapshot if the snapshot that a follower needs is damaged', async t => {
   for (const count of [1, 2]) {
     const world = await formed({ seed: 50 + count, set: SMALL })
-    const away = world.followers[0] as QuorumNode
+    const away = world.followers[0]!
     away.kill()
     for (let i = 0; i < 40; i++) {
       leaderOf(world).append(`topic-${i}`, 2)

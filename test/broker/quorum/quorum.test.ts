@@ -167,7 +167,7 @@ test('a node that was down for a long time fetches a snapshot, and its metadata 
   const world = await formed({ seed: 7, set: SMALL })
   await fill(world, 'before', 10)
   await world.waitFor(() => world.isInStep())
-  const away = world.followers[0] as QuorumNode
+  const away = world.followers[0]!
   world.network.isolate(`node-${away.id}`)
   const seen = away.log?.cache.image.copy() as MetadataImage
   await fill(world, 'during', 60)
@@ -210,7 +210,7 @@ test('a node that loses power while installing a snapshot can install the snapsh
   let during = 0
   for (let seed = 1; seed <= 8; seed++) {
     const world = await formed({ seed, set: SMALL })
-    const away = world.followers[0] as QuorumNode
+    const away = world.followers[0]!
     away.kill()
     await fill(world, 'topic', 40)
     await world.until(away.start())
@@ -231,7 +231,7 @@ test('a node that loses power while installing a snapshot can install the snapsh
 test('a snapshot always covers the records deleted from the metadata log, even after a power failure', async t => {
   for (let afterUs = 0; afterUs < 16_000; afterUs += 1250) {
     const world = await formed({ seed: 41, set: SMALL })
-    const away = world.followers[0] as QuorumNode
+    const away = world.followers[0]!
     away.kill()
     await fill(world, 'topic', 40)
     await world.until(away.start())

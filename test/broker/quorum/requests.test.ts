@@ -126,7 +126,7 @@ async function formed(o: ConstructorParameters<typeof QuorumWorld>[0] = {}) {
   await world.startAll()
   await world.waitFor(() => world.isInStep() && world.nodes.every(node => node.log?.isCaughtUp))
   const leader = world.leader as QuorumNode
-  return { world, leader, follower: world.followers[0] as QuorumNode, tool: new Tool(world) }
+  return { world, leader, follower: world.followers[0]!, tool: new Tool(world) }
 }
 
 test('a metadata Fetch with a wrong cluster id, topic, epoch or node gets the same error as in Kafka', async t => {
@@ -333,7 +333,7 @@ test('DescribeQuorum returns the progress of all nodes, and waits briefly for no
   }
   t.match(await ask(follower), { errorCode: 6 }, 'NOT_LEADER_OR_FOLLOWER')
   await world.run(2000)
-  const silent = world.followers[1] as QuorumNode
+  const silent = world.followers[1]!
   world.network.isolate(`node-${silent.id}`)
   const before = leader.log?.logEndOffset
   const end = leader.append('orders')

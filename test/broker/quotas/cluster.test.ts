@@ -49,7 +49,7 @@ async function three(t: Test) {
     await passing(clock, Promise.all(brokers.map(each => each.stop())))
     rmSync(directory, { recursive: true })
   })
-  const open = (id: number) => connect('127.0.0.1', ports[id - 1] as number)
+  const open = (id: number) => connect('127.0.0.1', ports[id - 1]!)
   return { clock, open, services: brokers.map(each => each.services) }
 }
 

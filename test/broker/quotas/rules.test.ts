@@ -45,11 +45,11 @@ test("two clients share a quota if and only if they have the same names for the 
   const name = fc.constantFrom('a', 'a/a', '1:a', '/')
   const client = fc.record({ user: name, 'client-id': name })
   const property = fc.property(client, client, fc.nat(7), (first, second, level) => {
-    const entities = [first, second].map(each => levelsOf(each.user, each['client-id'])[level] as Names)
+    const entities = [first, second].map(each => levelsOf(each.user, each['client-id'])[level]!)
     const limits = limitsOf(entities)
     const keyOf = (each: typeof first) =>
       limits.ofClient(QUOTA, { principal: `User:${each.user}`, clientId: each['client-id'] })?.sharingKey
-    const types = Object.keys(entities[0] as Names) as ('user' | 'client-id')[]
+    const types = Object.keys(entities[0]!) as ('user' | 'client-id')[]
     return (keyOf(first) === keyOf(second)) === types.every(type => first[type] === second[type])
   })
   fc.assert(property, { numRuns: 3000 })
@@ -94,7 +94,7 @@ test('a client that sends as soon as each throttle time is over gets about its q
     const rate = new SampledRate(WINDOW)
     let sent = 0
     for (let nowMs = 0, count = 0; nowMs < 300_000; count++) {
-      const bytes = sizes[count % sizes.length] as number
+      const bytes = sizes[count % sizes.length]!
       rate.add(bytes, nowMs)
       sent += bytes
       nowMs += 1 + rate.throttleMs(1000, nowMs)

@@ -94,7 +94,7 @@ for (const brokers of [1, 3]) {
       const ofAbsent = samplesFor(brokers, 'absent', UNKNOWN_ID)
       for (const [index, sample] of samples.entries()) {
         const present = await responsesTo(sample, alice)
-        const absent = await responsesTo(ofAbsent[index] as Sample, alice)
+        const absent = await responsesTo(ofAbsent[index]!, alice)
         t.same(
           present.filter(each => !isDenied(sample, each)),
           [],

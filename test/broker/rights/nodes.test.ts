@@ -30,7 +30,7 @@ async function openCluster(t: Test) {
   const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
   const shared = { host: HOST, links: new Links(), faults: new RequestFaults(), dataClock: systemClock }
   const options = [1, 2, 3].map(nodeId => {
-    const port = ports[nodeId - 1] as number
+    const port = ports[nodeId - 1]!
     const dataDirectory = join(directory, String(nodeId))
     const settings = [
       `node.id=${nodeId}`,
@@ -48,7 +48,7 @@ async function openCluster(t: Test) {
     rmSync(directory, { recursive: true })
   })
   await Promise.all(nodes.map(each => each.start()))
-  const first = nodes[0] as InProcessNode
+  const first = nodes[0]!
   await connected(first, each =>
     each.send(createTopics, 7, { topics: [{ name: 'orders', numPartitions: 1, replicationFactor: 3 }] })
   )

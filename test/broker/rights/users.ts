@@ -124,7 +124,7 @@ export function errorsIn(value: unknown): string[] {
 export async function createResources(admins: readonly Connection[], name: string): Promise<Uuid> {
   const send = async <A extends Api>(api: A, version: number, request: RequestDraft<A>): Promise<ResponseOf<A>> => {
     for (let attempt = 0; ; attempt++) {
-      const response = await (admins[attempt % admins.length] as Connection).send(api, version, request)
+      const response = await admins[attempt % admins.length]!.send(api, version, request)
       if (errorsIn(response).length === 0) return response
       assert(attempt < 20_000, `${api.name} fails with ${errorsIn(response)}`)
     }

@@ -38,10 +38,10 @@ test('a thousand deadlines share one timer, and each deadline expires once and o
     }
     for (let step = 0; step < 1000; step++) {
       // Some durations are used many times, and many others only once.
-      add(step, [500, 30_000, below(3000), below(3000) + 0.3][below(4)] as number)
+      add(step, [500, 30_000, below(3000), below(3000) + 0.3][below(4)]!)
       const names = [...waiting.keys()]
       if (below(3) === 0) {
-        const name = names[below(names.length)] as number
+        const name = names[below(names.length)]!
         waiting.get(name)?.cancel()
         waiting.get(name)?.cancel()
         waiting.delete(name)

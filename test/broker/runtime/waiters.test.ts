@@ -139,7 +139,7 @@ test('all fetches woken in the same event-loop turn are examined in one callback
     [1, 1]
   )
   t.equal(endTurn(), 0)
-  looks.add(readers[0] as Reader)
+  looks.add(readers[0]!)
   t.equal(endTurn(), 1, 'a later turn has its own callback')
 })
 

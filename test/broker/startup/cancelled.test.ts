@@ -16,7 +16,7 @@ test('a node that is stopped while it waits for its quorum does not count as cra
     const { config } = loadConfig({ file: { path: node.file, text: node.text }, set: node.set ?? [] })
     return startBroker({ config, logger, onFatal: error => t.fail(error.message), ...more })
   }
-  const first = nodes[0] as NodeLayout
+  const first = nodes[0]!
   const startAlone = () => t.rejects(start(first, { cancelled: Promise.resolve() }), { code: 'ERR_CLOSED' })
   const startAll = async (): Promise<void> => {
     const brokers = await Promise.all(nodes.map(node => start(node)))

@@ -207,7 +207,7 @@ async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<voi
   const logIn = async (password: string) => {
     const [cookie = ''] = (await ask({}, 'POST /api/session', { name: 'carol', password })).headers['set-cookie'] ?? []
     t.match(cookie, /=[\w-]{43}; .*HttpOnly; SameSite=Strict$/)
-    const session = { headers: { cookie: cookie.split(';')[0] as string } }
+    const session = { headers: { cookie: cookie.split(';')[0]! } }
     t.match(await ask(session, 'GET /api/session'), { status: 200, text: 'User:carol' })
     return session
   }

@@ -126,11 +126,11 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
   t.match(await get('/metrics'), /\{node="1"\} \S+\n\w+\{node="1001"\}/)
   // Only the parent can pause a process on Windows.
   if (!isWindows) {
-    process.kill(pidsOf(machine, 1001)[0] as number, 'SIGSTOP')
+    process.kill(pidsOf(machine, 1001)[0]!, 'SIGSTOP')
     t.match(await get('/readyz'), 'broker 1001: does not answer')
   }
   for (const node of [1001, 1]) {
-    process.kill(pidsOf(machine, node)[0] as number, 'SIGKILL')
+    process.kill(pidsOf(machine, node)[0]!, 'SIGKILL')
     await until('a new process', 30_000, () => pidsOf(machine, node)[1])
     await until('readiness', 30_000, async () => (await get('/readyz')) === '{"status":"ready"}' || undefined)
   }

@@ -141,7 +141,7 @@ test('record batches of the Java client are decoded, and encoded to the same byt
     const positions = [...batch.batchesOf(bytes)]
     t.equal(positions.length, batches.length, `${name}: all batches are found`)
     positions.forEach((at, index) => {
-      const expected = batches[index] as GoldenBatch
+      const expected = batches[index]!
       batch.checkBatch(bytes, at)
       const { records, lastOffset, nextOffset, control, ...fields } = { ...expected }
       t.match(headerOf(bytes, at, expected), { ...fields, control }, `${name}: header`)
@@ -202,7 +202,7 @@ test('damaged record batches are refused as in Kafka', async t => {
         failed = true
         t.ok(isBadBatch(caught), `${vector.name}: with a MoldauError`)
       }
-      const [, , then] = /^(\d+) records(, then .*)?$/.exec(vector.iterate[index] as string) ?? []
+      const [, , then] = /^(\d+) records(, then .*)?$/.exec(vector.iterate[index]!) ?? []
       // If the header declares 0 records but records follow, this parser returns an error, but Kafka does not.
       const mayFail = vector.name === 'count-zero' || then !== undefined
       t.equal(failed, mayFail, `${vector.name}: records (${vector.iterate[index]}), ${seen} seen`)
@@ -341,7 +341,7 @@ test('truncated, damaged and extended batches cause no error other than a Moldau
     const packed = compress(codec, samples.long.subarray(0, 5000))
     for (let i = 0; i < packed.length; i += 7) {
       const garbled = Buffer.from(packed)
-      garbled[i] = (garbled[i] as number) ^ (1 << (i % 8))
+      garbled[i] = garbled[i]! ^ (1 << (i % 8))
       for (const bytes of [packed.subarray(0, i), garbled]) {
         try {
           t.ok(decompress(codec, bytes, 65536).length <= 65536)

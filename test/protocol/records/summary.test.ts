@@ -69,7 +69,7 @@ test('if any one bit of a batch is flipped, the fast parser returns null or agre
   for (let at = BATCH_HEADER_BYTES; at < sound.length; at++) {
     for (let bit = 0; bit < 8; bit++) {
       const changed = Buffer.from(sound)
-      changed[at] = (changed[at] as number) ^ (1 << bit)
+      changed[at] = changed[at]! ^ (1 << bit)
       setCrc(changed, 0)
       const found = quickly(changed)
       if (found === null) continue

@@ -183,8 +183,8 @@ interface Move {
 }
 
 function step(w: World, { what, who, topic: index }: Move): void {
-  const id = w.brokers[who] as number
-  const topic = w.topics[index] as Topic
+  const id = w.brokers[who]!
+  const topic = w.topics[index]!
   const { image, rules } = w.on
   const isKnown = image.brokers.has(id)
   if (what < 6) turn(w, topic)

@@ -44,7 +44,7 @@ test('replicas span as many machines and racks as possible, and live brokers get
     const partitions = placed(placement, count, factor)
     assert.equal(partitions.length, count)
     for (const replicas of partitions) {
-      const used = replicas.map(id => all[id] as UsableBroker)
+      const used = replicas.map(id => all[id]!)
       assert.deepEqual([used.length, new Set(used).size, used[0]?.fenced], [factor, factor, false])
       for (const domainOf of [machineOf, (each: UsableBroker) => each.rack]) {
         assert.equal(new Set(used.map(domainOf)).size, Math.min(factor, new Set(all.map(domainOf)).size))

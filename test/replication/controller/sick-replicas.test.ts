@@ -24,7 +24,7 @@ test('a broker with a full disk leaves the in-sync set and loses its leaderships
     const on = withTopic([1, 2, 3], [1, 2, 3], { 'min.insync.replicas': '2' })
     heartbeat(on, id, { isFull: true })
     const others = [1, 2, 3].filter(each => each !== id)
-    shows(t, partition(on), { isr: others, leader: others[0] as number, elr: [] })
+    shows(t, partition(on), { isr: others, leader: others[0]!, elr: [] })
     const { partitionEpoch } = partition(on)
     heartbeat(on, id, { isFull: true })
     t.equal(partition(on).partitionEpoch, partitionEpoch, 'the next heartbeat changes nothing')

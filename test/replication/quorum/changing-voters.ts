@@ -17,7 +17,7 @@ const UPGRADE: VoterChange = { kind: 'upgrade', registered: new Map(), allowsPla
 
 /** Returns the number of committed changes. */
 export function simulateChanges(seed: number): number {
-  const voters = [1, 3, 2, 4][seed % 4] as number
+  const voters = [1, 3, 2, 4][seed % 4]!
   const observers = Math.max(1, 3 + (seed % 3) - voters)
   const world = new World({ seed, voters, observers, isFormatted: true, step, isCalm: true })
   // In some runs one voter starts late, so that the upgrade gives it a placeholder.
@@ -26,7 +26,7 @@ export function simulateChanges(seed: number): number {
   if (late) world.after(1000 + world.chance() * 1500, null, () => void (late.isUp || late.start()))
   world.runUntil(1000)
   world.isCalm = false
-  world.fetchRecords = [2, 20][world.below(2)] as number
+  world.fetchRecords = [2, 20][world.below(2)]!
   world.onSeen = (node, effect) => {
     if (effect.kind === 'lead') changeAny(world, node)
   }
@@ -43,7 +43,7 @@ export function simulateChanges(seed: number): number {
 }
 
 function anyNode(world: World): QuorumNode {
-  return world.nodes[world.below(world.nodes.length)] as QuorumNode
+  return world.nodes[world.below(world.nodes.length)]!
 }
 
 /** Adds or removes a random node. The leader often fails right after the append. */

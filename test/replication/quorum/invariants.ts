@@ -52,7 +52,7 @@ export class Invariants {
     assert(to <= log.length, `node ${node.id} has a high watermark of ${to}, but only ${log.length} records`)
     if (!isLeader) assert(to <= syncedEndOffset, `node ${node.id} has applied unsynced records`)
     for (let offset = node.checked; offset < to; offset++) {
-      const entry = log[offset] as Entry
+      const entry = log[offset]!
       const known = this.committed[offset]
       if (known === undefined) this.committed.push({ ...entry, committedIn: node.quorum.epoch })
       else
@@ -67,7 +67,7 @@ export class Invariants {
     // not vote until it has fetched all committed records again.
     const voters = log.findLast(entry => entry.voters)?.voters ?? node.quorum.voterSet.voters
     const holders = voters.filter(({ nodeId }) => {
-      const { disk, directoryId, isWiped } = this.#nodes()[nodeId - 1] as QuorumNode
+      const { disk, directoryId, isWiped } = this.#nodes()[nodeId - 1]!
       const isHeld = disk.syncedEndOffset >= to && disk.log[to - 1]?.value === log[to - 1]?.value
       return isHeld || isWiped || !findVoter(voters, { nodeId, directoryId })
     })

@@ -365,6 +365,6 @@ export class QuorumNode {
 /** Returns the end offset of the last epoch in the log that is not above `epoch`. */
 function endOfEpoch(log: readonly Entry[], epoch: number): number {
   let end = log.length
-  while (end > 0 && (log[end - 1] as Entry).epoch > epoch) end--
+  while (end > 0 && log[end - 1]!.epoch > epoch) end--
   return end
 }

@@ -15,7 +15,7 @@ const FAULTS_MS = 12_000
 const PEACE_MS = 5_000
 
 export function simulate(seed: number, planted: Step = step): Outcome {
-  const voters = [3, 5, 3, 1, 3, 5, 4, 2][seed % 8] as number
+  const voters = [3, 5, 3, 1, 3, 5, 4, 2][seed % 8]!
   const world = new World({ seed, voters, isFormatted: (seed >> 3) % 2 === 0, step: planted })
   for (const node of world.nodes) world.after(world.chance() * 300, null, () => node.start())
   world.runUntil(300)
@@ -27,8 +27,8 @@ export function simulate(seed: number, planted: Step = step): Outcome {
   }
   const cruelty = Math.max(0, world.chance() * 0.4 - 0.2)
   if (cruelty > 0) world.onSeen = (node, effect) => nemesis(world, node, effect, cruelty)
-  world.fetchRecords = [1, 20][world.below(2)] as number
-  world.latencyMs = [3, 3, 30][world.below(3)] as number
+  world.fetchRecords = [1, 20][world.below(2)]!
+  world.latencyMs = [3, 3, 30][world.below(3)]!
   const busy = 10 + world.chance() * 60
   while (world.nowMs < FAULTS_MS) {
     world.append()
@@ -40,8 +40,8 @@ export function simulate(seed: number, planted: Step = step): Outcome {
 }
 
 export function fault(world: World): void {
-  const node = world.nodes[world.below(world.nodes.length)] as QuorumNode
-  const other = world.nodes[world.below(world.nodes.length)] as QuorumNode
+  const node = world.nodes[world.below(world.nodes.length)]!
+  const other = world.nodes[world.below(world.nodes.length)]!
   const dice = world.chance()
   if (dice < 0.25) restart(world, node, false)
   else if (dice < 0.33) restart(world, node, true)
@@ -75,7 +75,7 @@ function nemesis(world: World, node: QuorumNode, effect: Effect, cruelty: number
 }
 
 function strike(world: World, node: QuorumNode): void {
-  const other = world.nodes[world.below(world.nodes.length)] as QuorumNode
+  const other = world.nodes[world.below(world.nodes.length)]!
   const dice = world.chance()
   if (dice < 0.5) restart(world, node, false)
   else if (dice < 0.7) restart(world, node, true)
@@ -111,7 +111,7 @@ export function restart(world: World, node: QuorumNode, isWiping: boolean): void
 function settle(world: World): QuorumNode | null {
   world.heal()
   const isWhole = world.nodes.every(node => !node.isWiped && node.disk.stored !== null)
-  const candidate = world.nodes[world.below(world.nodes.length)] as QuorumNode
+  const candidate = world.nodes[world.below(world.nodes.length)]!
   const absent = isWhole && world.nodes.length > 2 && world.chance() < 0.4 ? candidate : null
   for (const node of world.nodes) {
     world.crash(node)

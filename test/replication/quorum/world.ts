@@ -87,7 +87,7 @@ export class World {
     this.#agenda.push(event)
     while (at > 0) {
       const parent = (at - 1) >> 1
-      const above = this.#agenda[parent] as Event
+      const above = this.#agenda[parent]!
       if (!isSooner(event, above)) break
       this.#agenda[at] = above
       at = parent
@@ -108,7 +108,7 @@ export class World {
   }
 
   #next(): Event {
-    const first = this.#agenda[0] as Event
+    const first = this.#agenda[0]!
     const last = this.#agenda.pop() as Event
     const { length } = this.#agenda
     if (length === 0) return first
@@ -117,9 +117,9 @@ export class World {
       const left = 2 * at + 1
       if (left >= length) break
       const right = left + 1
-      const child = right < length && isSooner(this.#agenda[right] as Event, this.#agenda[left] as Event) ? right : left
-      if (!isSooner(this.#agenda[child] as Event, last)) break
-      this.#agenda[at] = this.#agenda[child] as Event
+      const child = right < length && isSooner(this.#agenda[right]!, this.#agenda[left]!) ? right : left
+      if (!isSooner(this.#agenda[child]!, last)) break
+      this.#agenda[at] = this.#agenda[child]!
       at = child
     }
     this.#agenda[at] = last
@@ -190,7 +190,7 @@ export class World {
     const request = { candidateId: from.id, ...directories, epoch, lastOffset, lastOffsetEpoch, isPreVote }
     const ask = (token: number): Input => ({ kind: 'vote-requested', token, ...request })
     this.#call(from, to, ask, answer => {
-      if (answer.isGranted && !isPreVote) this.invariants.votes(this.nodes[to - 1] as QuorumNode, epoch, from.id)
+      if (answer.isGranted && !isPreVote) this.invariants.votes(this.nodes[to - 1]!, epoch, from.id)
       return { kind: 'vote-answered', from: to, requestEpoch: epoch, isPreVote, ...outcome(answer) }
     })
   }
@@ -232,7 +232,7 @@ export class World {
   }
 
   sendFetch(from: QuorumNode, to: number, request: FetchRequest, onAnswer: (answer: FetchAnswer) => void): void {
-    const target = this.nodes[to - 1] as QuorumNode
+    const target = this.nodes[to - 1]!
     const { life } = from
     this.#deliver(from, target, () => {
       target.serveFetch(request, answer => {
@@ -247,7 +247,7 @@ export class World {
    *  ended, but not if its disk was wiped. The response arrives only if the process that sent the request is still
    *  running. */
   #call(from: QuorumNode, to: number, ask: (token: number) => Input, told: (answer: Answer) => Input): void {
-    const target = this.nodes[to - 1] as QuorumNode
+    const target = this.nodes[to - 1]!
     const { life } = from
     this.#deliver(from, target, () => {
       const token = this.#tokens++

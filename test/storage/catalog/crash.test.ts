@@ -131,7 +131,7 @@ class Story {
   }
 
   async #create(): Promise<void> {
-    const topic = NAMES[this.#dice.below(NAMES.length)] as string
+    const topic = NAMES[this.#dice.below(NAMES.length)]!
     const partition = this.#dice.below(3)
     const name = partitionName({ topic, partition })
     if (this.#existing.has(name)) return
@@ -164,7 +164,7 @@ class Story {
   }
 
   async #passTime(): Promise<void> {
-    this.#clock.advance([5_000, 30_000, 60_000][this.#dice.below(3)] as number)
+    this.#clock.advance([5_000, 30_000, 60_000][this.#dice.below(3)]!)
     await microtasks(this.#dice.below(300))
   }
 

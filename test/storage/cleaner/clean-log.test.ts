@@ -91,7 +91,7 @@ test('random sequences of appends and compactions retain the newest record of ea
         left.records.every(record => originals.get(record.offset)?.value === record.value),
         'records keep their offsets'
       )
-      t.ok(left.records.every((record, i) => i === 0 || record.offset > (left.records[i - 1] as Written).offset))
+      t.ok(left.records.every((record, i) => i === 0 || record.offset > left.records[i - 1]!.offset))
       written.push(...fillMore(log, seed * 100 + round))
       await settle(log)
     }
@@ -204,7 +204,7 @@ async function crashAt(
   const isAllowed = new Set([written, model(written, active, false)].flat().map(record => record.offset))
   t.ok(left.every(record => isAllowed.has(record.offset)))
   t.ok(
-    left.every((record, i) => i === 0 || record.offset > (left[i - 1] as Written).offset),
+    left.every((record, i) => i === 0 || record.offset > left[i - 1]!.offset),
     `${kind} ${at}: in order`
   )
   const byOffset = new Set(left.map(record => record.offset))

@@ -15,7 +15,7 @@ test('after any additions and deletions, the files are in the order of their las
     const idle = new IdleFiles<File>()
     let expected: number[] = []
     for (const [operation, id] of all) {
-      idle[operation](files[id] as File)
+      idle[operation](files[id]!)
       expected = expected.filter(other => other !== id)
       if (operation === 'add') expected.push(id)
       const found: number[] = []

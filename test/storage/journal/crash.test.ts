@@ -49,7 +49,7 @@ class Story {
       }
       await agenda.settled(this.#start())
       for (let step = dice.below(200); step > 0; step--) {
-        this.#work(this.#all[dice.below(this.#all.length)] as Expected)
+        this.#work(this.#all[dice.below(this.#all.length)]!)
         await agenda.run(dice.below(12))
       }
       await this.#end()

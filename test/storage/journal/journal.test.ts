@@ -104,7 +104,7 @@ test("below the disk reserve, the broker's own appends do not use the journal", 
 test('a clean stop leaves no journal', async t => {
   const [machine, ...logs] = await Machine.withLogs(3)
   await machine.append(logs, 'third')
-  put(logs[0] as Log, 'fourth')
+  put(logs[0]!, 'fourth')
   await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
   t.same([machine.journalFiles, machine.files.openCount], [[], 0])
   t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third', 'fourth'])

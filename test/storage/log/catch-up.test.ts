@@ -62,7 +62,7 @@ class CatchingUp {
   }
 }
 
-const MIXED = Array.from({ length: 120 }, (_, index) => [90, 70_000, 3000, 300_000, 12][index % 5] as number)
+const MIXED = Array.from({ length: 120 }, (_, index) => [90, 70_000, 3000, 300_000, 12][index % 5]!)
 
 test('consumers that read old segments get every batch complete, whatever maximum size they request', async t => {
   memoryPool.isPoisonous = true
@@ -83,7 +83,7 @@ test('consumers that read old segments get every batch complete, whatever maximu
 
 test('a fetch continues at the file position where the previous fetch ended, and reads no batch twice', async t => {
   const { log, batches, reads } = await coldLog(Array(40).fill(200_000))
-  const size = (batches[0] as Buffer).length
+  const size = batches[0]!.length
   const perSegment = Math.floor(SEGMENT_BYTES / size)
   const reader = new CatchingUp(log, 3 * size)
   let taken = 0

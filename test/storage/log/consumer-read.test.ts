@@ -69,7 +69,7 @@ test('if compaction has removed all later records, a fetch returns an empty batc
   }
   t.same((await read(log, end)).records, [])
   const value = Buffer.from('again')
-  log.appendAsLeader(buildBatch({ records: [{ timestamp: START, key: keys[0] as Buffer, value }] }), {
+  log.appendAsLeader(buildBatch({ records: [{ timestamp: START, key: keys[0]!, value }] }), {
     leaderEpoch: 0,
     origin: 'client',
     nowMs: START

@@ -180,7 +180,7 @@ class Life {
   #append(log: Log): void {
     const producerId = this.#dice.below(2) === 0 ? this.#dice.below(PRODUCERS) : -1
     const count = 1 + this.#dice.below(3)
-    const sequence = producerId < 0 ? -1 : (this.#sequences[producerId] as number)
+    const sequence = producerId < 0 ? -1 : this.#sequences[producerId]!
     const batch = batchOf({
       count,
       valueBytes: 1 + this.#dice.below(this.#dice.below(4) === 0 ? 700 : 100),
@@ -306,7 +306,7 @@ class Life {
 
   #injectFault(): void {
     const operation = (['write', 'sync', 'open', 'truncate'] as const)[this.#dice.below(4)] as 'write'
-    const path = ['.log', 'index', 'snapshot', ''][this.#dice.below(4)] as string
+    const path = ['.log', 'index', 'snapshot', ''][this.#dice.below(4)]!
     this.#files.inject({ operation, path, code: this.#dice.below(2) === 0 ? 'EIO' : 'ENOSPC', times: 1 })
   }
 
@@ -326,7 +326,7 @@ class Life {
       this.#afterDeath('keep')
       return
     }
-    const kind = (['keep', 'drop', 'mixed', 'mixed'] as const)[this.#dice.below(4)] as CrashKind
+    const kind = (['keep', 'drop', 'mixed', 'mixed'] as const)[this.#dice.below(4)]!
     this.story.crashes++
     this.#files = this.#files.crash(this.#dice, kind)
     this.#agenda.forget()

@@ -367,7 +367,7 @@ test('changed settings take effect while the log is open', async t => {
   log.config = { ...config, segmentBytes: 200, messageTimestampType: 'LogAppendTime' }
   t.match(log.appendAsLeader(batchOf(), { ...client, nowMs: 77 }), { kind: 'appended', logAppendTimeMs: 77 })
   t.equal(log.state.segments.count, 2)
-  const [record] = decodeRecords((await log.read(2, all)).records[0] as Buffer, 0)
+  const [record] = decodeRecords((await log.read(2, all)).records[0]!, 0)
   t.equal(record?.timestamp, 77)
 })
 

@@ -21,7 +21,7 @@ async function filled(filesMax = 40) {
   const { options, clock } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
   const log = await Log.open(options)
   for (let i = 0; i < 300; i++)
-    log.appendAsLeader(batchOf({ count: 3, valueBytes: [5, 30_000, 400, 9, 2000][i % 5] as number }), client)
+    log.appendAsLeader(batchOf({ count: 3, valueBytes: [5, 30_000, 400, 9, 2000][i % 5]! }), client)
   await log.flush()
   const holds = new Holds()
   const spanAt = (from: number, maxBytes = MIB, upto = log.logEndOffset) =>

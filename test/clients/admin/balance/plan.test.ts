@@ -55,7 +55,7 @@ function planned(layout: Layout, goal: Goal = BALANCE): Layout & { moves: Move[]
   const targets = new Map(moves.map(move => [nameOf(move), move.to]))
   const partitions = layout.partitions.map(each => {
     const replicas = targets.get(nameOf(each)) ?? each.replicas
-    return { ...each, replicas, leader: replicas[0] as number }
+    return { ...each, replicas, leader: replicas[0]! }
   })
   return { ...layout, partitions, moves, copies: moves.flatMap(addedBy).length }
 }
@@ -133,7 +133,7 @@ const layouts = fc
         topic: `t${partition % 3}`,
         partition,
         replicas,
-        leader: replicas[0] as number,
+        leader: replicas[0]!,
         bytes,
         load,
         bytesIn: load >> 2
