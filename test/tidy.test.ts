@@ -302,7 +302,7 @@ function readTree(): Tree {
 const tree = readTree()
 for (const [name, rule] of Object.entries(RULES)) {
   test(`all files follow the rule ${name}, and a planted violation is reported`, async t => {
-    t.same(rule(tree), [], 'the tree keeps the rule')
+    t.strictSame(rule(tree), [], 'the tree keeps the rule')
     const [path, text] = OFFENCES[name] as [string, string]
     t.not(rule(new Map([[path, text]])).length, 0, 'a planted offence is seen')
   })

@@ -174,7 +174,7 @@ test('a partition whose directory is missing after a restart is not created agai
   t.equal(await lives.remove('orders'), 0)
   t.equal(await lives.create('orders'), 0)
   t.match(await lives.produce('orders', 'y'), { errorCode: 0, baseOffset: 0 })
-  t.same(lives.fatal, [])
+  t.strictSame(lives.fatal, [])
 })
 
 test('an unreadable partition.metadata makes only its own partition unavailable', async t => {
@@ -188,7 +188,7 @@ test('an unreadable partition.metadata makes only its own partition unavailable'
   await lives.start()
   t.equal((await lives.produce('orders', 'x')).errorCode, 56)
   t.equal((await lives.produce('others', 'x')).errorCode, 0)
-  t.same(lives.fatal, [])
+  t.strictSame(lives.fatal, [])
 })
 
 test('a new cluster stores min.insync.replicas from the settings file; later edits only cause a warning', async t => {
@@ -204,14 +204,14 @@ test('a new cluster stores min.insync.replicas from the settings file; later edi
     asked.push(`${set} ${holds}`)
     return said.map(({ warning }) => warning)
   }
-  t.same(await warnings('min.insync.replicas=2'), [], 'the first start stores the value')
-  t.same(await warnings('min.insync.replicas= 2'), [])
-  t.same(await warnings(), [], 'without the setting there is no warning')
+  t.strictSame(await warnings('min.insync.replicas=2'), [], 'the first start stores the value')
+  t.strictSame(await warnings('min.insync.replicas= 2'), [])
+  t.strictSame(await warnings(), [], 'without the setting there is no warning')
   const [line, ...more] = await warnings('min.insync.replicas=1')
   t.match(
     line,
     /^min\.insync\.replicas=1 has no effect: the cluster-wide setting is 2; .*--entity-default --alter --add-config min\.insync\.replicas=1$/
   )
-  t.same(more, [])
-  t.same(asked, ['min.insync.replicas=2 2', 'min.insync.replicas= 2 2', ' 2', 'min.insync.replicas=1 2'])
+  t.strictSame(more, [])
+  t.strictSame(asked, ['min.insync.replicas=2 2', 'min.insync.replicas= 2 2', ' 2', 'min.insync.replicas=1 2'])
 })

@@ -195,7 +195,7 @@ test('moldau start accepts a settings file of Kafka, with one warning for each s
   broker.process.kill('SIGTERM')
   const { code, err } = await broker.ended
   t.equal(code, 0)
-  t.same(
+  t.strictSame(
     err
       .split('\n')
       .filter(line => line.includes('"settings"'))
@@ -223,7 +223,7 @@ test('moldau format prepares a directory as Kafka does, and refuses a directory 
     code: 0,
     out: 'formatted log directory data for node 5 of cluster 5L6g3nShT-eMCtK--X86sw\n'
   })
-  t.same(
+  t.strictSame(
     readdirSync(`${directory}/data`).sort(),
     ['__cluster_metadata-0', 'meta.properties'],
     "the same files as after Kafka's format command"
@@ -273,13 +273,13 @@ test('a node that waits for other nodes logs their ids, is live but not ready, a
     const response = await fetch(`http://127.0.0.1:${http}${path}`)
     return [response.status, await response.text()]
   }
-  t.same(await ask('/livez'), [200, '{"status":"live"}'], 'a waiting node is alive')
-  t.same(await ask('/readyz'), [503, '{"status":"not ready","why":"starting"}'])
+  t.strictSame(await ask('/livez'), [200, '{"status":"live"}'], 'a waiting node is alive')
+  t.strictSame(await ask('/readyz'), [503, '{"status":"not ready","why":"starting"}'])
   t.equal((await ask('/metrics'))[0], 200)
   await broker.printed(/"start-waits"/)
   broker.process.kill('SIGTERM')
   const { code, out, err } = await broker.ended
-  t.same([code, out], [0, 'moldau has stopped\n'])
+  t.strictSame([code, out], [0, 'moldau has stopped\n'])
   t.match(
     err,
     new RegExp(

@@ -45,7 +45,7 @@ test('each of many in-flight requests gets its response, no matter how the recei
   const answers = Array.from({ length: 5000 }, (_, i) => connection.send(heartbeat, i % 5, request(i % 100)))
   t.equal(connection.inFlight, 5000)
   const codes = (await Promise.all(answers)).map(each => each.errorCode)
-  t.same(
+  t.strictSame(
     codes,
     Array.from({ length: 5000 }, (_, i) => i % 100)
   )

@@ -17,7 +17,7 @@ test('the package loads from the V8 code cache, and falls back to its modules if
     const { stdout } = await promisify(execFile)(process.execPath, [...flags, '--input-type=module', '-e', PROGRAM], {
       env: {}
     })
-    t.same(JSON.parse(stdout), {
+    t.strictSame(JSON.parse(stdout), {
       names: Object.keys(library),
       records: [],
       code: 'ERR_UNKNOWN_NAME',

@@ -25,15 +25,15 @@ test('startBroker creates the given topics, and records() returns the records th
   await producer.send({ topic: 'orders', messages: [{ partition: 1, key: 'k', value: 'two', headers }] })
   await producer.send({ topic: 'orders', messages: [{ partition: 0, value: 'one' }] })
   const records = await broker.records('orders')
-  t.same(
+  t.strictSame(
     records.map(each => [each.partition, each.offset, each.key?.toString(), each.text]),
     [
       [0, 0, undefined, 'one'],
       [1, 0, 'k', 'two']
     ]
   )
-  t.same(records[1]?.headers, [{ key: 'trace', value: Buffer.from('a') }])
-  t.same(await broker.records('prices'), [])
+  t.strictSame(records[1]?.headers, [{ key: 'trace', value: Buffer.from('a') }])
+  t.strictSame(await broker.records('prices'), [])
   await t.rejects(broker.records('order'), { message: /did you mean 'orders'/ })
 })
 
@@ -76,7 +76,7 @@ test("advance() moves the broker's clock, so that retention deletes records and 
   t.equal((await broker.records('orders')).length, 1)
   t.equal(await members(), 0, 'the session of the member has ended')
   await broker.advance('13h')
-  t.same(await broker.records('orders'), [], 'retention has deleted the record')
+  t.strictSame(await broker.records('orders'), [], 'retention has deleted the record')
   await t.rejects(broker.advance('soon'), { message: /'soon' is not a duration/ })
 })
 
@@ -90,7 +90,7 @@ test('a test can make the broker return errors and delay responses', async t => 
   await producer.send({ topic: 'orders', messages: [{ value: 'y' }] })
   broker.faults.fail('Produce', 'NOT_ENOUGH_REPLICAS', { times: 2 })
   await producer.send({ topic: 'orders', messages: [{ value: 'z' }] })
-  t.same(
+  t.strictSame(
     (await broker.records('orders')).map(each => each.text),
     ['y', 'z'],
     'kafkajs repeats what may succeed later'
@@ -108,12 +108,12 @@ test('a cluster from startCluster has the same functions for tests as a single b
   const producer = await producerFor(t, kafka)
   cluster.faults.fail('Produce', 'NOT_LEADER_OR_FOLLOWER')
   await producer.send({ topic: 'orders', messages: [{ partition: 0, value: 'a' }] })
-  t.same(
+  t.strictSame(
     (await cluster.records('orders')).map(each => each.text),
     ['a']
   )
   await cluster.advance('2h')
-  t.same(await cluster.records('orders'), [])
+  t.strictSame(await cluster.records('orders'), [])
   t.ok(
     cluster.nodes.every(each => each.broker?.readiness === 'ready'),
     'no broker lost its session'

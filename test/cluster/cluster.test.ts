@@ -105,7 +105,7 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
   await cluster.start()
   await createTopic(cluster)
   const view = await cluster.view()
-  t.same(view?.brokers, [1, 2, 3])
+  t.strictSame(view?.brokers, [1, 2, 3])
   const orders = view?.partitions.filter(each => each.topic === TOPIC) ?? []
   t.equal(orders.length, PARTITIONS)
   t.ok(orders.every(each => each.replicas.length === 3))
@@ -193,10 +193,10 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
     t.pass('the cluster serves clients again')
   })
 
-  t.same((await load.end()).slice(0, 20), [], 'every acknowledged record is there exactly once')
+  t.strictSame((await load.end()).slice(0, 20), [], 'every acknowledged record is there exactly once')
   t.ok(load.acked.size > 200, `${load.acked.size} records acknowledged`)
   const failures = [...lines.values()].flat().filter(line => /"level":"(error|fatal)"/.test(line))
-  t.same(failures.slice(0, 20), [], 'no node has logged an error')
+  t.strictSame(failures.slice(0, 20), [], 'no node has logged an error')
 })
 
 test('a stopped cluster starts again with the same records', LONG, async t => {
@@ -262,7 +262,7 @@ test("three nodes with Kafka's settings files form a cluster, and refuse another
   const port = await reserveRange(3)
   const first = asKafkaWrites(t, directory, port)
   await first.cluster.start()
-  t.same((await first.cluster.view())?.brokers, [1, 2, 3])
+  t.strictSame((await first.cluster.view())?.brokers, [1, 2, 3])
   const metas = first.cluster.layout.map(node => readFileSync(`${node.directory}/meta.properties`, 'utf8'))
   const clusterIds = metas.map(text => /^cluster\.id=(\S+)$/m.exec(text)?.[1])
   t.match(clusterIds[0], /^[\w-]{22}$/)

@@ -99,7 +99,7 @@ test('no acknowledged record is lost while nodes are killed, paused and isolated
   await until(isRead, 30_000, 'everything to be read').catch(error => t.fail(error.message))
   await consumer.disconnect()
   for (const [partition, values] of read)
-    t.same([...values], acked, `the acknowledged records of partition ${partition}`)
+    t.strictSame([...values], acked, `the acknowledged records of partition ${partition}`)
   const directory = cluster.node(1).dataDirectory
   const stoppingAt = performance.now()
   await cluster.stop()

@@ -45,7 +45,7 @@ test('the link proxy can forward bytes, hold them back, reset connections, and r
   await proxy.start()
   t.teardown(() => proxy.stop())
   const links = JSON.parse(proxy.environmentOf(1).LINK_PORTS as string) as Record<string, number>
-  t.same(Object.keys(links), [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`])
+  t.strictSame(Object.keys(links), [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`])
   const open = (label: string) => {
     const socket = net.connect(links[`127.0.0.1:${port}`]!, '127.0.0.1')
     socket.on('data', chunk => note(`${label} got ${chunk}`))

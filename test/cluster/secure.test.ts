@@ -79,7 +79,7 @@ for (const [protocol, mechanism] of [
     await Promise.all(cluster.nodes.map(each => each.kill()))
     await Promise.all(cluster.nodes.map(each => cluster.restart(each.nodeId)))
     await write('third')
-    t.same(
+    t.strictSame(
       new Set((await cluster.records('orders')).map(each => String(each.value))),
       new Set(['first', 'second', 'third'])
     )

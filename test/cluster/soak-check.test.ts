@@ -18,7 +18,7 @@ function sound() {
 
 test('the checks at the end of a soak run find each kind of error', async t => {
   const { notes, ids } = sound()
-  t.same(checkPartition(0, ids, notes), [], 'unacknowledged records may be present, and numbers may be missing')
+  t.strictSame(checkPartition(0, ids, notes), [], 'unacknowledged records may be present, and numbers may be missing')
   const change = (fn: (world: ReturnType<typeof sound>) => void): string[] => {
     const world = sound()
     fn(world)
@@ -49,6 +49,6 @@ test('the soak check reports replicas that differ in one byte, but ignores where
     return `${directory}/${node}`
   }
   const [one, two, three] = [copy(1, 'abc', 'def'), copy(2, 'abcd', 'ef'), copy(3, 'abc', 'deF')]
-  t.same(checkCopies([one, two], 0), [])
+  t.strictSame(checkCopies([one, two], 0), [])
   t.match(checkCopies([one, two, three], 0).join(), /the copies on nodes 1 and 3 differ \(6 and 6 bytes\)/)
 })

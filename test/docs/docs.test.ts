@@ -61,7 +61,7 @@ test('the documentation explains every metric, and lists no metric that does not
   const found = text.matchAll(/'((?:kafka|moldau|nodejs|process)_[a-z_]+)'/g)
   const names = [...new Set([...found].map(match => match[1]!))]
   t.ok(names.length > 60, `${names.length} metrics`)
-  t.same(namesIn(readFileSync(METRICS, 'utf8')).sort(), names.sort())
+  t.strictSame(namesIn(readFileSync(METRICS, 'utf8')).sort(), names.sort())
   t.end()
 })
 
@@ -71,7 +71,7 @@ test('the documentation explains every log event, and lists no event that does n
   )
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]
   t.ok(names.length > 50, `${names.length} events`)
-  t.same(namesBelow(readFileSync(OPERATING, 'utf8'), 'Log events').sort(), names.sort())
+  t.strictSame(namesBelow(readFileSync(OPERATING, 'utf8'), 'Log events').sort(), names.sort())
   t.end()
 })
 
@@ -82,7 +82,7 @@ test('the log event scanner finds event names in source code', t => {
     onEvent('warn', 'log-deleted', { directory })
     logger.debug({ err }, 'fetch-failed')
     t.equal(log.level, 'info')`
-  t.same(
+  t.strictSame(
     eventsIn(source).map(each => `${each.name}${each.isDebug ? ' debug' : ''}`),
     ['broker-fenced', 'broker-unfenced', 'start-waits', 'log-deleted', 'fetch-failed debug']
   )

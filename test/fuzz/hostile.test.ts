@@ -23,7 +23,7 @@ test('every decoder returns a value or throws a MoldauError for mutated bytes', 
       }
     }
   }
-  t.same(wrong.slice(0, 5), [])
+  t.strictSame(wrong.slice(0, 5), [])
   t.ok(all.length > 600 && count > 20_000, `${count} mutants of ${all.length} targets`)
 })
 

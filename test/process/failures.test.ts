@@ -71,7 +71,7 @@ test('a broker refuses a data directory that another process uses', async t => {
   await send(connection, { topic: 'orders', partition: 0, records: batchFor('v', 0, 1) })
   await first.kill()
   const second = await BrokerProcess.start({ directory })
-  t.same(
+  t.strictSame(
     [...(await readAll(await second.connect(), 'orders', 0))],
     [[0, 'v:0']],
     'the lock of a killed process is free'
@@ -143,13 +143,13 @@ for (const { operation, path, journalBytes, markCount } of [
     const again = await next.connect()
     for (const partition of [0, 1]) {
       const stored = [...(await readAll(again, 'orders', partition))]
-      t.same(
+      t.strictSame(
         stored.slice(0, 10),
         Array.from({ length: 10 }, (_, i) => [i, `v:${i * 2 + partition}`])
       )
     }
     t.equal(await send(again, { topic: 'orders', partition: 1, records: batchFor('x', 0, 1) }), 10)
-    t.same(
+    t.strictSame(
       readdirSync(options.directory).filter(name => name.startsWith('moldau-suspect-')),
       []
     )

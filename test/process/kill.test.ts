@@ -5,7 +5,7 @@ import { killRounds } from './kill-rounds.ts'
 
 test('no acknowledged record is lost after kill -9', async t => {
   const report = await killRounds({ directory: `${t.testdir()}/data`, rounds: 4, producers: 3, random: Math.random })
-  t.same(report.violations, [])
+  t.strictSame(report.violations, [])
   t.ok(report.acked > 0, `${report.acked} records acknowledged, ${report.stored} stored, ${report.commits} commits`)
   t.ok(report.stored >= report.acked)
   t.ok(report.commits > 0)

@@ -84,7 +84,7 @@ test('a broker that runs and crashes shows no secret', async t => {
   const reports = readdirSync(directory)
     .filter(each => each.endsWith('.json'))
     .map(each => readFileSync(`${directory}/${each}`, 'utf8'))
-  t.same(leaksIn([...seen, ended, ...reports]), [])
+  t.strictSame(leaksIn([...seen, ended, ...reports]), [])
 })
 
 test('errors and warnings about settings show no secret', async t => {
@@ -96,8 +96,8 @@ test('errors and warnings about settings show no secret', async t => {
   ]) {
     const ended = await BrokerProcess.spawn({ directory, set: { ...SETTINGS, ...wrong }, env }).ended
     t.not(ended.code, 0)
-    t.same(leaksIn([ended]), [])
+    t.strictSame(leaksIn([ended]), [])
   }
   const text = `ssl.key.password=${SECRET}é\nssl.keystore.key=${key}\nsasl.jaas.config=${PLAIN_MODULE}\npassword=\n"${SECRET}";`
-  t.same(leaksIn(loadConfig({ file: { path: 'server.properties', text, isLatin1: true } }).warnings), [])
+  t.strictSame(leaksIn(loadConfig({ file: { path: 'server.properties', text, isLatin1: true } }).warnings), [])
 })

@@ -75,7 +75,7 @@ test('a paused consumer gets the stored bytes, even if the topic is deleted duri
   await deleteTopic(connection, directory)
   t.equal(descriptors(broker), 1, 'the response keeps the file open')
   const { body } = decodeResponse(fetch, 12, Buffer.concat(await socket.toArray()).subarray(4))
-  t.same(
+  t.strictSame(
     body.responses[0]?.partitions.map((each, index) => each.records?.equals(stored[index]!)),
     [true, true]
   )
@@ -100,7 +100,7 @@ test('twenty paused consumers with 14 MB each do not make the response of anothe
   const sockets: Socket[] = []
   for (let count = 0; count < 20; count++) sockets.push(await stalledFetch(broker))
   const { responses } = await connection.send(fetch, 12, request)
-  t.same(
+  t.strictSame(
     responses[0]?.partitions.map(each => each.records?.length),
     stored.map(each => each.length)
   )

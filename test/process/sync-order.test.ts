@@ -105,13 +105,13 @@ test('without a journal, every acks=all response is sent after its segment is sy
   const { answered, events } = await run(t.testdir(), 'group-commit', 0)
   t.equal(answered.length, ANSWERS)
   t.notOk(events.some(event => event.kind === 'journal-write'))
-  t.same(unsynced(answered, events), [])
+  t.strictSame(unsynced(answered, events), [])
 })
 
 test('with the flush policy group-commit, every acks=all response is sent after its batch is synced', async t => {
   const { answered, events } = await run(t.testdir(), 'group-commit')
   t.equal(answered.length, ANSWERS)
-  t.same(unsynced(answered, events), [])
+  t.strictSame(unsynced(answered, events), [])
   t.ok(events.some(event => event.kind === 'journal-write'))
   const syncs = events.filter(event => event.kind === 'sync-begin').length
   t.ok(syncs < ANSWERS, `${syncs} syncs: one sync covers several responses`)

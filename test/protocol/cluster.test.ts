@@ -35,8 +35,8 @@ test('records of __cluster_metadata are decoded and encoded as by Kafka', async 
   for (const line of golden<RecordVector>('cluster-records.jsonl.br')) {
     const { type, version, record } = decodeMetadataRecord(Buffer.from(line.hex, 'hex'))
     const { fields } = schemas.get(type) as Message
-    t.same([type, version], [line.record, line.version])
-    t.same(toKafkaJson(fields, record as Values, version), line.json, `${type} ${version} ${line.case}`)
+    t.strictSame([type, version], [line.record, line.version])
+    t.strictSame(toKafkaJson(fields, record as Values, version), line.json, `${type} ${version} ${line.case}`)
     seen.add(type)
     if (line.case === 'default') {
       const bare = { type, version, record: {} } as Parameters<typeof encodeMetadataRecord>[0]
@@ -85,14 +85,14 @@ test("records of the coordinators' topics are decoded and encoded as by Kafka", 
     const id = `${line.topic} ${line.type}`
     if (line.part === 'key') {
       const read = decode(bytes, null)
-      t.same(toKafkaJson(fields, read?.key as Values, 0), line.json, `${line.record} ${line.case}`)
+      t.strictSame(toKafkaJson(fields, read?.key as Values, 0), line.json, `${line.record} ${line.case}`)
       t.match(read, { type: line.record.slice(0, -3), version: -1, value: null })
       t.equal(encode(read as object).key.toString('hex'), line.hex)
       keys.set(id, bytes)
       continue
     }
     const read = decode(keys.get(id) as Buffer, bytes)
-    t.same(
+    t.strictSame(
       toKafkaJson(fields, read?.value as Values, line.version),
       line.json,
       `${line.record} ${line.version} ${line.case}`
@@ -112,8 +112,8 @@ test('the interpreter and the compiled codec agree on metadata and coordinator r
     const body = Buffer.from(line.hex, 'hex').subarray(line.topic === undefined ? 3 : 2)
     const [slow, fast] = [interpret(of, line.version), compile(of, line.version)]
     const value = slow.read(new Cursor(body))
-    t.same(value, fast.read(new Cursor(body)), `${line.record} ${line.version} ${line.case}`)
-    t.same(encodeBody(slow, value), encodeBody(fast, value))
+    t.strictSame(value, fast.read(new Cursor(body)), `${line.record} ${line.version} ${line.case}`)
+    t.strictSame(encodeBody(slow, value), encodeBody(fast, value))
   }
 })
 
@@ -125,7 +125,7 @@ test('a coordinator record of an unknown type is ignored, and a record of a late
     key: { group: 'g', topic: 't', partition: 1 },
     value: null
   })
-  t.same(decodeOffsetsKey(key), { type: 'OffsetCommit', key: { group: 'g', topic: 't', partition: 1 } })
+  t.strictSame(decodeOffsetsKey(key), { type: 'OffsetCommit', key: { group: 'g', topic: 't', partition: 1 } })
   t.throws(() => decodeOffsetsRecord(key, Buffer.from('0063', 'hex')), { code: 'ERR_UNSUPPORTED_VERSION' })
   t.throws(() => decodeOffsetsRecord(key, Buffer.alloc(1)), { code: 'ERR_MALFORMED' })
   t.throws(() => decodeOffsetsRecord(Buffer.alloc(1), null), { code: 'ERR_MALFORMED' })
@@ -181,12 +181,12 @@ test('subscriptions and assignments of the consumer protocol are decoded and enc
     if (line.message === 'ConsumerProtocolSubscription') {
       const { version, subscription } = consumerProtocol.decodeSubscription(bytes)
       t.equal(version, line.version)
-      t.same(toKafkaJson(fields, subscription, at), line.json)
+      t.strictSame(toKafkaJson(fields, subscription, at), line.json)
       if (line.case !== 'future')
         t.equal(consumerProtocol.encodeSubscription(version, subscription).toString('hex'), line.hex)
     } else {
       const { version, assignment } = consumerProtocol.decodeAssignment(bytes)
-      t.same(toKafkaJson(fields, assignment, at), line.json)
+      t.strictSame(toKafkaJson(fields, assignment, at), line.json)
       if (line.case !== 'future')
         t.equal(consumerProtocol.encodeAssignment(version, assignment).toString('hex'), line.hex)
     }
@@ -222,7 +222,7 @@ test('producer snapshots are decoded and encoded as by Kafka, and damaged ones a
       continue
     }
     const entries = decodeProducerSnapshot(file)
-    t.same(entries, line.json?.producerEntries)
+    t.strictSame(entries, line.json?.producerEntries)
     t.equal(encodeProducerSnapshot(entries).toString('hex'), line.hex, line.name)
   }
 })
@@ -231,5 +231,5 @@ test('the principal in an Envelope request is encoded as by Kafka', async t => {
   const principal = { type: 'User', name: 'alice', tokenAuthenticated: true }
   const bytes = encodePrincipal(principal)
   t.equal(bytes.toString('hex'), '00000555736572' + '06616c696365' + '0100')
-  t.same(decodePrincipal(bytes), principal)
+  t.strictSame(decodePrincipal(bytes), principal)
 })

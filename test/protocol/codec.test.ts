@@ -154,7 +154,7 @@ test('the codecs accept values at the limits of their types', async t => {
       const cursor = new Cursor(Buffer.from(hex, 'hex'))
       // This data contains the same tag twice. The second value has one byte instead of the four bytes of an int32.
       if (hex.startsWith('02')) t.throws(() => make(of, version).read(cursor), { code: 'ERR_MALFORMED' })
-      else t.same(make(of, version).read(cursor), { field: value }, hex)
+      else t.strictSame(make(of, version).read(cursor), { field: value }, hex)
     }
   }
 })
@@ -182,7 +182,7 @@ test('tagged fields of any size are encoded in the order of their numbers', asyn
     const draft = { late: 'x', early: Array.from({ length: count }, (_, i) => i), inner: { a: 1 } }
     for (const codec of [compile(of, 0), interpret(of, 0)]) {
       const encoded = encodeBody(codec, draft)
-      t.same(codec.read(new Cursor(encoded)), { late: 'x', early: draft.early, inner: { a: 1, b: '' } })
+      t.strictSame(codec.read(new Cursor(encoded)), { late: 'x', early: draft.early, inner: { a: 1, b: '' } })
       t.equal(encoded[1], count === 0 ? 3 : 1, 'the lowest tag comes first')
     }
   }
@@ -208,7 +208,7 @@ test('a message that does not fit into the remaining output buffer is encoded co
   const codec = compile(of, 1)
   const large = encodeBody(codec, { field })
   t.ok(large.length > 150_000)
-  t.same(codec.read(new Cursor(large)), { field })
+  t.strictSame(codec.read(new Cursor(large)), { field })
   const small = encodeBody(codec, { field: field.slice(0, 3) }).toString('hex')
   for (let rest = 0; rest < 100; rest++) {
     const sink = new Sink()

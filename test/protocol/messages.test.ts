@@ -67,7 +67,7 @@ for (const [name, make] of Object.entries({ compile, interpret })) {
       const problem = wrongWith(make(of, vector.version), of.fields, vector.version, vector)
       if (problem !== '') wrong.push(`${title(vector)}: ${problem.slice(0, 300)}`)
     }
-    t.same(wrong, [])
+    t.strictSame(wrong, [])
     t.equal(vectors.length, 2485)
   })
 
@@ -101,7 +101,7 @@ test('a decoded message has all fields at every version', async t => {
     const value = codecOf(of, vector.version).read(new Cursor(Buffer.from(vector.hex, 'hex')))
     wrong.push(...misshapen(of.fields, value).map(keys => `${title(vector)}: ${keys}`))
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 test("encoding an empty object produces a message with Kafka's default values", async t => {
@@ -115,7 +115,7 @@ test("encoding an empty object produces a message with Kafka's default values", 
     const hex = encodeBody(codecOf(of, vector.version), draft).toString('hex')
     if (hex !== vector.hex) wrong.push(`${title(vector)}: ${hex}`)
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 test('the registry of APIs equals that of Kafka 4.4', async t => {
@@ -129,7 +129,7 @@ test('the registry of APIs equals that of Kafka 4.4', async t => {
     highestUnstable: one.unstable ?? one.versions[1],
     flexibleFrom: one.flexibleFrom ?? -1
   }))
-  t.same(
+  t.strictSame(
     actual,
     expected.map(each => ({ ...each, flexibleFrom: each.flexibleFrom ?? -1 }))
   )
@@ -154,8 +154,8 @@ test('each API version uses the same header versions as in Kafka', async t => {
     const parsed = parseRequestHeader(request)
     const { position, ...rest } = parsed
     t.equal(request.subarray(0, position).toString('hex'), expected.toString('hex'), `${one.name} ${line.version}`)
-    t.same(rest, { apiKey: line.key, apiVersion: line.version, correlationId: 77, clientId: 'c-1' })
-    t.same(
+    t.strictSame(rest, { apiKey: line.key, apiVersion: line.version, correlationId: 77, clientId: 'c-1' })
+    t.strictSame(
       decodeRequest(one, line.version, request, position),
       codecOf(one.request, line.version).read(cursorOf(one.request, line.version))
     )
@@ -174,7 +174,13 @@ function cursorOf(of: Message, version: number): Cursor {
 
 test('the correlation id of a request is read even if its API key or version is unknown', async t => {
   const unknownKey = Buffer.from('03e7000500000009ffff', 'hex')
-  t.same(parseRequestHeader(unknownKey), { apiKey: 999, apiVersion: 5, correlationId: 9, clientId: null, position: 8 })
+  t.strictSame(parseRequestHeader(unknownKey), {
+    apiKey: 999,
+    apiVersion: 5,
+    correlationId: 9,
+    clientId: null,
+    position: 8
+  })
   const future = Buffer.from('0012006300000009', 'hex')
   t.match(parseRequestHeader(future), { apiKey: 18, apiVersion: 99, correlationId: 9, clientId: null })
   t.throws(() => parseRequestHeader(Buffer.alloc(7)), { code: 'ERR_MALFORMED' })
@@ -198,7 +204,7 @@ test('the response encoder copies only small record batches, and keeps all recor
     const partitions = given.map((records, partitionIndex) => ({ partitionIndex, records }))
     const parts = encodeResponse(fetch, 12, 1, { responses: [{ topic: 't', partitions }] })
     const { body } = decodeResponse(fetch, 12, Buffer.concat(parts).subarray(4))
-    t.same(
+    t.strictSame(
       body.responses[0]?.partitions.map(each => each.records?.toString() ?? null),
       given.map(each => each && Buffer.concat(each).toString())
     )
@@ -222,7 +228,7 @@ test('the largest int64 is decoded as INT64_MAX where the schema allows it', asy
   const draft = { topics: [{ partitions: [{ highWatermark: 5 }, {}, { highWatermark: INT64_MAX }] }] }
   for (const codec of [compile(fetch.request, 18), interpret(fetch.request, 18)]) {
     const read = codec.read(new Cursor(encodeBody(codec, draft))) as typeof request
-    t.same(
+    t.strictSame(
       read.topics[0]?.partitions.map(each => each.highWatermark),
       [5, INT64_MAX, INT64_MAX]
     )

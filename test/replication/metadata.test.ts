@@ -85,7 +85,7 @@ test('changes of the metadata image do not affect its copies', async t => {
     image.apply(record)
   }
   t.strictSame(said(copy), before)
-  t.notSame(said(image), before)
+  t.strictNotSame(said(image), before)
 })
 
 const TOPIC_ID = 'ik88IBYBTAK5CpjZYPQ6-Q'

@@ -65,7 +65,7 @@ test('a follower ignores the response to a fetch sent before a truncation, even 
   for (const [what = 0, who = 0, by = 0] of moves) perform(cluster, { what, who, by })
   const [follower, , leader] = cluster.nodes
   t.equal(leader?.leader?.followers.get(1)?.logEndOffset, 2, 'the leader counts on it')
-  t.same(
+  t.strictSame(
     follower?.items.map(item => item.epoch),
     [2, 2]
   )

@@ -12,9 +12,9 @@ test('the cluster benchmark reports a broker that is fenced although no fault wa
   count.onLine(1, JSON.stringify({ msg: 'broker-fenced', brokerId: 2 }))
   count.struck(2)
   fenced(2)
-  t.same(count.unexplained, [])
+  t.strictSame(count.unexplained, [])
   fenced(3)
-  t.same(count.unexplained, ['broker 3 (silent, in the log of node 1)'])
+  t.strictSame(count.unexplained, ['broker 3 (silent, in the log of node 1)'])
   count.healed()
   fenced(2)
   t.equal(count.unexplained.length, 2)
@@ -23,8 +23,8 @@ test('the cluster benchmark reports a broker that is fenced although no fault wa
 
 test("the benchmark's median, 99th percentile and maximum cover all partitions in all rounds", t => {
   const each = Array.from({ length: 200 }, (_, index) => 200 - index)
-  t.same(gapsOver(each, 20), { rounds: 20, medianMs: 101, p99Ms: 199, maxMs: 200 })
-  t.same(gapsOver([7.4], 1), { rounds: 1, medianMs: 7, p99Ms: 7, maxMs: 7 })
+  t.strictSame(gapsOver(each, 20), { rounds: 20, medianMs: 101, p99Ms: 199, maxMs: 200 })
+  t.strictSame(gapsOver([7.4], 1), { rounds: 1, medianMs: 7, p99Ms: 7, maxMs: 7 })
   t.end()
 })
 
@@ -41,7 +41,7 @@ test("the benchmark's table has the results of all systems side by side", t => {
     { subject: 'kafka', unexplained: null }
   ]
   const lines = markdownOf(results, fencings).split('\n')
-  t.same(
+  t.strictSame(
     lines.slice(2, 6).map(line => line.split(' | ').slice(0, 2).join(' ')),
     ['| idle moldau', '| latency moldau', '| latency kafka', '| graceful moldau']
   )

@@ -106,7 +106,7 @@ test('the load generator joins responses that arrive in pieces, and keeps their 
       // Waits until this piece has arrived, so that two pieces are never received together.
       while (pipe.receivedBytes < Math.min(wire.length, at + pieceBytes)) await new Promise(setImmediate)
     }
-    t.same(
+    t.strictSame(
       seen,
       answers.map(each => told(each, each.length)),
       `responses in pieces of ${pieceBytes} bytes`
@@ -157,11 +157,11 @@ const round = (of: Partial<Measured>): Measured => ({
 })
 
 test('the benchmark computes medians, ranges, costs and ratios of its rounds', async t => {
-  t.same(figureOf([3, 1, 2]), { median: 2, min: 1, max: 3 })
-  t.same(figureOf([4, 1]), { median: 2.5, min: 1, max: 4 })
+  t.strictSame(figureOf([3, 1, 2]), { median: 2, min: 1, max: 3 })
+  t.strictSame(figureOf([4, 1]), { median: 2.5, min: 1, max: 4 })
   t.ok(Number.isNaN(figureOf([]).median))
   const ours = summaryOf([round({}), round({ records: 3000 }), round({ records: 2000, extra: { joinMs: 5 } })])
-  t.same(ours.recordsPerSecond, { median: 1000, min: 500, max: 1500 })
+  t.strictSame(ours.recordsPerSecond, { median: 1000, min: 500, max: 1500 })
   t.equal(ours.cpuMicrosPerRecord?.median, 500)
   t.equal(ours.cpuSecondsPerGigabyte?.median, 1000)
   t.equal(ours.cpuMicrosPerRequest?.median, 10_000)
@@ -174,7 +174,7 @@ test('the benchmark computes medians, ranges, costs and ratios of its rounds', a
   t.equal(ratios.p99Ms, 2)
 
   const row = { unit: 'records', goal: { label: 'x', atLeast: { rate: 4 }, atMost: { cpu: 0.25 } } } as const
-  t.same(verdictOf(row, ratios), { isMet: true, limits: ['rate >= 4x', 'cpu <= 0.25x'] })
+  t.strictSame(verdictOf(row, ratios), { isMet: true, limits: ['rate >= 4x', 'cpu <= 0.25x'] })
   t.equal(verdictOf({ ...row, goal: { label: 'x', atLeast: { rate: 4.01 } } }, ratios)?.isMet, false)
   t.equal(verdictOf({ ...row, goal: { label: 'x', atMost: { p99: 1.9 } } }, ratios)?.isMet, false)
   t.equal(verdictOf({ ...row, goal: { label: 'x', within: { joinMs: 5 } } }, {}, ours)?.isMet, true)
@@ -207,9 +207,9 @@ test('the benchmark computes medians, ranges, costs and ratios of its rounds', a
   t.match(tableOf(results), /some +moldau +1000 \(500-1500\) rec\/s/)
   const json = JSON.parse(jsonOf(results, names))
   t.equal(json.moldau.some.recordsPerSecond, 1000)
-  t.same(json.moldau.some.spread.recordsPerSecond, [500, 1500])
-  t.same(json.ratios.some.goalMet, true)
-  t.same(json.notes, { some: ['short'] })
+  t.strictSame(json.moldau.some.spread.recordsPerSecond, [500, 1500])
+  t.strictSame(json.ratios.some.goalMet, true)
+  t.strictSame(json.notes, { some: ['short'] })
   t.equal(notesOf(results), 'some: short')
   t.equal(
     JSON.parse(jsonOf(results, ['moldau'])).some.recordsPerSecond,
@@ -221,7 +221,7 @@ test('the benchmark computes medians, ranges, costs and ratios of its rounds', a
 test('each row of the benchmark has a unique name by which it can be selected', async t => {
   const names = [...ROWS.map(each => each.name), ...new Set(ROWS.map(each => each.group))]
   const twice = names.filter((name, index) => names.indexOf(name) !== index)
-  t.same(twice, [], 'every name is unique')
+  t.strictSame(twice, [], 'every name is unique')
   for (const [alias, name] of Object.entries(ALIASES)) {
     t.notOk(names.includes(alias))
     t.ok(names.includes(name))
@@ -244,7 +244,7 @@ test('the profile lists self time by function, and system calls by name', async 
   ]
   const span = { fromMicros: 6000, untilMicros: 20_000 }
   const times = selfTimes({ nodes, samples, timeDeltas, startTime: 1000 }, span)
-  t.same(times, [
+  t.strictSame(times, [
     { name: 'parse protocol/records/batch.js:10', ms: 3, share: 0.75 },
     { name: '(garbage collector)', ms: 1, share: 0.25 }
   ])
@@ -255,7 +255,7 @@ test('the profile lists self time by function, and system calls by name', async 
     '  1.25    0.046690           4     10304           write',
     '100.00    3.736000                 12153       122 total'
   ].join('\n')
-  t.same(
+  t.strictSame(
     callsOf(text).map(each => each.trim().split(' ').at(-1)),
     ['futex', 'write']
   )
@@ -267,7 +267,7 @@ test('the benchmark counts only the event-loop turns that happen between two req
       .map((bound, index) => `moldau_loop_turn_cpu_seconds_bucket{le="${bound}"} ${counts[index]}`)
       .join('\n')
   const before = turnsIn(text([100, 100, 150]))
-  t.same(
+  t.strictSame(
     before.map(each => each.boundMs),
     [1, 10, Number.POSITIVE_INFINITY]
   )

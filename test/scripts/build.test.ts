@@ -47,18 +47,18 @@ function build(root: string, words: readonly string[] = [], env: NodeJS.ProcessE
 
 test('two concurrent builds produce one program, and the program stays usable during the rebuild', async t => {
   const root = clone(t)
-  t.same(await Promise.all([build(root), build(root)]), [0, 0])
+  t.strictSame(await Promise.all([build(root), build(root)]), [0, 0])
   t.equal(said(root), 'one')
   writeFileSync(join(root, 'clients', 'word.ts'), "export const word = 'two'\n")
   let missing = 0
   const watch = setInterval(() => {
     if (!existsSync(programOf(root))) missing++
   }, 1)
-  t.same(await Promise.all([build(root, ['--force']), build(root, ['--force'])]), [0, 0])
+  t.strictSame(await Promise.all([build(root, ['--force']), build(root, ['--force'])]), [0, 0])
   clearInterval(watch)
   t.equal(missing, 0)
   t.equal(said(root), 'two')
-  t.same(
+  t.strictSame(
     readdirSync(root).filter(name => name.startsWith('.build')),
     []
   )

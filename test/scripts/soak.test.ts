@@ -37,9 +37,9 @@ test('the soak summary counts a run once, and only if it was complete, under loa
     SETTINGS
   )
   t.equal(sum.statistics.runs, 3)
-  t.same([...sum.seeds], [1, 2, 8])
+  t.strictSame([...sum.seeds], [1, 2, 8])
   t.equal(sum.lastSeed, 8, 'the next start continues with the following seed')
-  t.same(Object.fromEntries(sum.left), {
+  t.strictSame(Object.fromEntries(sum.left), {
     'a seed that was counted before': 1,
     'other options': 1,
     'less than 20 % under load': 1,
@@ -166,6 +166,6 @@ test("the soak test's disk quota acts like a full disk: one short write, then er
   const options = { encoding: 'utf8', env: { ...process.env, QUOTA_FLAG: flag } } as const
   const { stdout, stderr } = spawnSync(process.execPath, args, options)
   t.equal(stderr, '')
-  t.same(JSON.parse(stdout), [6, 4, 'ENOSPC', 'ENOSPC', 2, 'abcdefabcdgh'])
+  t.strictSame(JSON.parse(stdout), [6, 4, 'ENOSPC', 'ENOSPC', 2, 'abcdefabcdgh'])
   t.end()
 })

@@ -87,13 +87,13 @@ test('the simulated admin adds a replica while another replica is down, and late
   const brokers = [1, 2, 3]
   const whole = { replicas: [1, 2], isr: [1, 2], live: brokers, brokers }
   t.equal(replicasFor(whole), null)
-  t.same(replicasFor({ ...whole, isr: [2], live: [2, 3] }), [1, 2, 3])
+  t.strictSame(replicasFor({ ...whole, isr: [2], live: [2, 3] }), [1, 2, 3])
   t.equal(replicasFor({ ...whole, live: [1, 2] }), null, 'both replicas are live')
   t.equal(replicasFor({ ...whole, isr: [2], live: [2] }), null, 'no live broker is left')
   const added = { ...whole, replicas: [1, 2, 3], isr: [2, 3], live: [2, 3] }
   t.equal(replicasFor(added), null, 'one replica is enough')
   t.equal(replicasFor({ ...added, live: brokers }), null, 'the returned replica is not in sync yet')
-  t.same(replicasFor({ ...added, isr: brokers, live: brokers }), [1, 2])
+  t.strictSame(replicasFor({ ...added, isr: brokers, live: brokers }), [1, 2])
   t.end()
 })
 
@@ -118,14 +118,14 @@ test("the simulator's history records how long each partition has been waiting f
   const first = history.begin({ ...draft, producerId: 7, sentMs: 10 })
   history.begin({ ...draft, producerId: 7, sentMs: 30, fingerprint: 2 })
   history.begin({ ...draft, producerId: -1, sentMs: 5, fingerprint: 3 })
-  t.same(
+  t.strictSame(
     [...history.waitingSinceMs()],
     [['events-0', 10]],
     'only idempotent producers count, because others may give up'
   )
   history.attempt(first)
   history.end(first, 'acked', 0, 40)
-  t.same([...history.waitingSinceMs()], [['events-0', 30]])
+  t.strictSame([...history.waitingSinceMs()], [['events-0', 30]])
   t.equal(history.lastAckMsOf.get('events-0'), 40)
   t.end()
 })

@@ -18,7 +18,8 @@ test('three simulated nodes form a cluster', async t => {
   t.ok(world.nowMs < 1000, `ready after ${world.nowMs} ms`)
   await world.run(1000)
   const images = world.nodes.map(({ broker }) => broker!.services.metadata.image)
-  for (const { brokers } of images) t.same([...brokers.values()].map(each => each.fenced).sort(), [false, false, false])
+  for (const { brokers } of images)
+    t.strictSame([...brokers.values()].map(each => each.fenced).sort(), [false, false, false])
   t.equal(new Set(world.nodes.map(({ broker }) => broker!.clusterId)).size, 1)
   world.end()
 })
@@ -26,7 +27,7 @@ test('three simulated nodes form a cluster', async t => {
 test('failures that close connections lose no acknowledged record, and delay clients by under a second', async t => {
   for (let seed = 1; seed <= 3; seed++) {
     const story = await tellOfCluster({ seed, rounds: 3, faults: NOTICED, longestMs: 3000 })
-    t.same(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
+    t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 1000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
     t.ok(story.acked > 100)
   }
@@ -92,7 +93,7 @@ test('a topic that is requested while the controller changes is created, or repo
 test('silent node failures lose no acknowledged record, and writes resume once the broker sessions expire', async t => {
   for (let seed = 1; seed <= 3; seed++) {
     const story = await tellOfCluster({ seed, rounds: 3, faults: SILENT })
-    t.same(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
+    t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 15_000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
   }
 })

@@ -22,7 +22,7 @@ test('so it does after a kill', async t => {
 test('the checkpoints of a stop leave the last free space to the next start', async t => {
   t.strictSame(await stories.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
   const planted = await withBug(t, one('storage/log/checkpoint.js', 'isUrgent || diskSpace', 'true || diskSpace'))
-  t.notSame(await planted.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
+  t.strictNotSame(await planted.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
 })
 
 test('a node of a cluster starts on a full disk, and is in sync again when it has room', async t => {
@@ -45,7 +45,7 @@ test('of two topics that differ in case, a disk that ignores case holds one, and
   t.strictSame(await stories.pairMeetsFoldedCase(), { before: [1, 0], taken: 1, after: 2 })
   const planted = await withBug(t, one('storage/catalog/catalog.js', 'found.ignoresCase', 'false'))
   // Depending on the order of events, the second log takes the directory or ends the broker.
-  t.notSame(
+  t.strictNotSame(
     await planted.pairMeetsFoldedCase().then(
       ({ before }) => before,
       () => 'failed'

@@ -60,23 +60,23 @@ test('the fault injector does not count faults that had no effect', async t => {
   ]
   for (const kind of ['failed-sync', 'flipped-bit'] as const) {
     strike(kind, 0)
-    t.same(counts(kind), [1, 0], 'a fault counts until its effect is known')
+    t.strictSame(counts(kind), [1, 0], 'a fault counts until its effect is known')
     await run(10_000)
-    t.same(counts(kind), [0, 1], `${kind} without effect does not count`)
+    t.strictSame(counts(kind), [0, 1], `${kind} without effect does not count`)
     results.sync = results.flip = true
     strike(kind, 0)
     await run(10_000)
-    t.same(counts(kind), [1, 1])
+    t.strictSame(counts(kind), [1, 1])
     results.sync = results.flip = false
   }
   for (const node of [0, 1, 2]) down.add(node)
   strike('restart-all', 0)
   strike('power-loss-all', 0)
   await run(3000)
-  t.same(counts('restart-all'), [0, 1], 'no process was running')
+  t.strictSame(counts('restart-all'), [0, 1], 'no process was running')
   down.clear()
   await run(60_000)
-  t.same(counts('power-loss-all'), [0, 1], 'no process was running')
+  t.strictSame(counts('power-loss-all'), [0, 1], 'no process was running')
   t.ok(injector.isQuiet)
 })
 
@@ -86,12 +86,12 @@ test('when one fault ends, other faults on the same node stay active', async t =
   strike('slow-disk', 1, 9000)
   strike('failed-sync', 1, 1000)
   await run(2000)
-  t.same(notes, ['fill 1', 'slow 1'])
+  t.strictSame(notes, ['fill 1', 'slow 1'])
   strike('disk-full', 1, 6000)
   await run(3000)
-  t.same(notes, ['fill 1', 'slow 1', 'fill 1'], 'the other fault continues')
+  t.strictSame(notes, ['fill 1', 'slow 1', 'fill 1'], 'the other fault continues')
   await run(10_000)
-  t.same(notes, ['fill 1', 'slow 1', 'fill 1', 'empty 1', 'fast 1'])
+  t.strictSame(notes, ['fill 1', 'slow 1', 'fill 1', 'empty 1', 'fast 1'])
 })
 
 test('the fault injector reports a broker that exits by itself although its disk has no fault', async t => {
@@ -121,7 +121,7 @@ test('a node that cannot start after a flipped bit gets an empty disk, and the r
     t.equal(injector.disksReplaced, isFlip ? 1 : 0)
     t.notOk(injector.isQuiet, 'the node has not started yet')
     if (isFlip)
-      t.same(
+      t.strictSame(
         notes,
         ['kill 0', 'before loss 0', 'before loss 0', 'wipe 0'],
         'the checkers look at the disk before it is replaced'

@@ -33,14 +33,14 @@ test("the checker's mirror of a log follows truncations and segment rolls", t =>
   }
   write(batch({ base: 0 }))
   write(batch({ base: 1, count: 2 }))
-  t.same(look(3), [0, 1])
+  t.strictSame(look(3), [0, 1])
   segments.push({ baseOffset: 3, bytes: batch({ base: 3 }) })
-  t.same(look(4), [0, 1, 3])
+  t.strictSame(look(4), [0, 1, 3])
   // Since the last call, the log was truncated to offset 1, which removed the second segment. Then new records were
   // written to the first segment.
   segments = [{ baseOffset: 0, bytes: Buffer.concat([batch({ base: 0 }), batch({ base: 1, epoch: 2, count: 5 })]) }]
-  t.same(look(6), [0, 1])
-  t.same(
+  t.strictSame(look(6), [0, 1])
+  t.strictSame(
     gone.map(each => each.base),
     [1, 3]
   )

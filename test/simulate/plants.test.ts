@@ -47,11 +47,11 @@ test('the seeds that reveal the planted bugs cause no violation in the unchanged
 test('a planted bug counts as found only if an expected invariant is violated', t => {
   const planted = { name: 'x', expected: ['one-leader', 'complete-leader'], changes: [] } satisfies Plant
   const caught = { plant: 'x', seeds: 1, invariant: 'complete-leader', message: 'told' } as const
-  t.same(verdictOf(planted, caught), { holds: true, line: 'x: 1 seeds, told' })
+  t.strictSame(verdictOf(planted, caught), { holds: true, line: 'x: 1 seeds, told' })
   const start = verdictOf(planted, { ...caught, invariant: 'healthy-broker' })
   t.notOk(start.holds)
   t.match(start.line, /SEEN AS ANOTHER: healthy-broker, not one-leader or complete-leader/)
-  t.same(verdictOf(planted, { ...caught, seeds: null, invariant: null }), { holds: false, line: 'x: NOT SEEN' })
+  t.strictSame(verdictOf(planted, { ...caught, seeds: null, invariant: null }), { holds: false, line: 'x: NOT SEEN' })
   t.end()
 })
 
@@ -60,11 +60,11 @@ test('each set of faults that is tried with a planted bug is also tried without 
   const few = { ...all, name: 'few', kinds: ['kill'] } satisfies Plant
   const controls = (...caught: [Plant, number | null][]) =>
     controlsOf(caught, 50).map(([plant, seeds]) => [plant.kinds ?? 'all', seeds])
-  t.same(controls([all, 3], [few, 7], [few, 2], [all, null]), [
+  t.strictSame(controls([all, 3], [few, 7], [few, 2], [all, null]), [
     ['all', 50],
     [['kill'], 7]
   ])
-  t.same(controls([all, 60], [few, null]), [['all', 60]])
+  t.strictSame(controls([all, 60], [few, null]), [['all', 60]])
   t.end()
 })
 

@@ -30,7 +30,7 @@ async function runTwice(t: Test, clients: readonly ClientKind[]): Promise<Statis
   t.ok(struck.length > 1, `${struck.length} faults`)
   const again = await simulate({ ...WITH_ALL_FAULTS, clients })
   t.equal(again.traceHash, traceHash)
-  t.same({ ...again.statistics, cpuMs: 0 }, { ...statistics, cpuMs: 0 })
+  t.strictSame({ ...again.statistics, cpuMs: 0 }, { ...statistics, cpuMs: 0 })
   return statistics
 }
 
@@ -59,7 +59,7 @@ test('no acknowledged record is lost after a long node outage, a disk failure an
   const o = { seed: 2, ms: downMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, clients: BASIC }
   const { violation, struck, statistics } = await simulate(o)
   t.equal(violation, null, violation?.message ?? 'no invariant is violated')
-  t.same(
+  t.strictSame(
     struck.map(({ kind }) => kind),
     ['kill', 'wipe', 'power-loss-all']
   )
@@ -91,7 +91,7 @@ test('the faults of a run depend on the seed, and all kinds of faults are equall
   t.ok(Math.max(...counts) - Math.min(...counts) <= 2, counts.join(' '))
   t.ok(faults.length > 200 && faults.length < 470, `${faults.length} faults in an hour`)
   t.ok(faults.every(({ node, other }) => node !== other && node < 3 && other <= 3))
-  t.same(drawFaults(new Dice('x'), { ...plan, kinds: [] }), [])
+  t.strictSame(drawFaults(new Dice('x'), { ...plan, kinds: [] }), [])
   const alone = drawFaults(new Dice('x'), { ...plan, nodes: 1 })
   t.notOk(
     [...alone, ...drawFaults(new Dice('x'), { ...plan, nodes: 2 })].some(
@@ -106,9 +106,9 @@ test('the faults of a run depend on the seed, and all kinds of faults are equall
 })
 
 test('the simulator parses its options and the names of faults, and refuses invalid ones', t => {
-  t.same(parseKinds('all').kinds, FAULT_KINDS)
-  t.same(parseKinds('none'), { kinds: [], unknown: [] })
-  t.same(parseKinds('wipe, kill,flood'), { kinds: ['kill', 'wipe'], unknown: ['flood'] })
+  t.strictSame(parseKinds('all').kinds, FAULT_KINDS)
+  t.strictSame(parseKinds('none'), { kinds: [], unknown: [] })
+  t.strictSame(parseKinds('wipe, kill,flood'), { kinds: ['kill', 'wipe'], unknown: ['flood'] })
   const texts = {
     seed: '5',
     runs: '2',
@@ -123,7 +123,7 @@ test('the simulator parses its options and the names of faults, and refuses inva
   t.match(optionsFrom(texts), { seed: 5, runs: 2, hours: 0.5, brokers: 3, kinds: ['kill'], everyMs: 20_000 })
   t.throws(() => optionsFrom({ ...texts, faults: 'flood' }), /unknown kind of fault: flood/)
   t.match(optionsFrom({ ...texts, runs: '1', only: '3,17' }), { only: [3, 17] })
-  t.same(optionsFrom(texts).clients, ['basic', 'share'])
+  t.strictSame(optionsFrom(texts).clients, ['basic', 'share'])
   const wrong: [Record<string, string>, RegExp][] = [
     [{ clients: 'share,queue' }, /--clients takes .* not 'queue'/],
     [{ clients: 'transactions' }, /also needs basic/],
@@ -145,7 +145,7 @@ test('the simulator parses its options and the names of faults, and refuses inva
     [{ runs: '1', only: '3,' }, /--only must be a number/]
   ]
   for (const [change, said] of wrong) t.throws(() => optionsFrom({ ...texts, ...change }), said)
-  t.same(optionsFrom({ ...texts, brokers: '1', faults: 'none' }).kinds, [])
+  t.strictSame(optionsFrom({ ...texts, brokers: '1', faults: 'none' }).kinds, [])
   t.end()
 })
 
@@ -156,7 +156,7 @@ test('the simulator shrinks the list of faults that reproduces a failure', async
   const fails = (list: readonly Fault[]): Promise<boolean> =>
     Promise.resolve([7, 31].every(wanted => list.some(each => each.atMs === wanted)))
   const { faults: kept, tries } = await shrink(faults, fails, 1000)
-  t.same(
+  t.strictSame(
     kept.map(each => each.atMs),
     [7, 31]
   )
@@ -173,7 +173,7 @@ test('the report of a failure names each fault with its broker, and the command 
   t.ok(drawn.length > 3, `${drawn.length} faults`)
   const result = await simulate({ ...asked, only: [1], clients: [] })
   t.equal(result.violation, null, result.violation?.message ?? 'no invariant is violated')
-  t.same(
+  t.strictSame(
     result.struck.map(({ fault }) => fault),
     [drawn[1]]
   )
@@ -206,7 +206,7 @@ test('the simulator sums up the statistics of several runs', t => {
     { kind: 'pause', node: 2, fromMs: 11, toMs: 12 }
   ])
   t.match(one.faults, { kill: 1, cut: 1, pause: 2 })
-  t.same(one.overlaps, { 'kill cut': 1, 'pause cut': 2 })
+  t.strictSame(one.overlaps, { 'kill cut': 1, 'pause cut': 2 })
   const sum = noStatistics()
   addUp(sum, { ...one, ackedRecords: 5, runs: 1 })
   addUp(sum, { ...one, ackedRecords: 6, runs: 1 })

@@ -127,7 +127,7 @@ test("if a node's disk fills up, produce requests succeed within 2 s; the node r
   await world.run(20_000)
   const epochs = [0, 1, 2].map(index => sick.partition(index).partitionEpoch)
   await world.run(5000)
-  t.same(
+  t.strictSame(
     [0, 1, 2].map(index => sick.partition(index).partitionEpoch),
     epochs,
     'the in-sync sets stay unchanged'
@@ -147,7 +147,7 @@ test('if a leader cannot read an old segment, another replica leads, and the dam
   world.node(1).disk.inject(fault)
   t.not((await world.until(sick.read(0), LIMIT_MS)).errorCode, 0)
   t.ok(await world.waitFor(() => sick.partition(0).leader !== 1, 2000))
-  t.same(await world.until(sick.read(0), LIMIT_MS), { errorCode: 0, endOffset: 25 })
+  t.strictSame(await world.until(sick.read(0), LIMIT_MS), { errorCode: 0, endOffset: 25 })
   world.node(1).disk.withdraw(fault)
   t.ok(await world.waitFor(() => sick.partition(0).isr.length === 3, 30_000), 'all replicas are in sync again')
   t.ok(

@@ -66,7 +66,7 @@ test('a leader may commit a voter change, append the next one and resign within 
   for (const role of ['active', 'elected'] as const) {
     const watch = watchWith([2, 3], role)
     t.doesNotThrow(() => watch.look(resignedAt(2)), role)
-    t.same(watch.voters.committed, [1, 2, 3, 4].map(keyOf))
+    t.strictSame(watch.voters.committed, [1, 2, 3, 4].map(keyOf))
   }
 })
 

@@ -19,7 +19,7 @@ import { tell } from './replay.ts'
 
 test('a seed gives the same simulated run in this process and in another', async t => {
   const [first, again, other] = [await tell(11), await tell(11), await tell(12)]
-  t.same(again, first)
+  t.strictSame(again, first)
   t.not(other.hash, first.hash)
   const [program, ...options] = UNHOOKED
   const script = fileURLToPath(new URL('./replay.js', import.meta.url))
@@ -31,11 +31,11 @@ test('a single simulated broker loses no acknowledged record, no matter how its 
   const seen = new Set<string>()
   for (let seed = 1; seed <= 12; seed++) {
     const { acked, lost, deaths } = await tell(seed)
-    t.same(lost, [], `seed ${seed}: no acknowledged record is lost after ${deaths}`)
+    t.strictSame(lost, [], `seed ${seed}: no acknowledged record is lost after ${deaths}`)
     t.ok(acked > 20, `seed ${seed}: ${acked} records acknowledged`)
     for (const each of deaths) seen.add(each)
   }
-  t.same([...seen].sort(), ['crash', 'kill', 'pause', 'power-off', 'stop'])
+  t.strictSame([...seen].sort(), ['crash', 'kill', 'pause', 'power-off', 'stop'])
 })
 
 test('the simulator orders events by time, then by insertion, and settles promises between two events', async t => {
@@ -54,7 +54,7 @@ test('the simulator orders events by time, then by insertion, and settles promis
   for (const each of cancelled) agenda.cancel(each)
   agenda.after(30, say('later'))
   t.equal(await agenda.run(25, () => false), false)
-  t.same(seen, ['a', 'promise of a', 'b', 'c'])
+  t.strictSame(seen, ['a', 'promise of a', 'b', 'c'])
   t.equal(agenda.nowUs, 25)
   t.equal(await agenda.run(100, () => seen.at(-1) === 'later'), true)
   t.equal(agenda.nowUs, 30)
@@ -73,7 +73,7 @@ test('the simulator orders events by time, then by insertion, and settles promis
   }
   await agenda.run(10_000, () => false)
   t.ok(times.length > 1000)
-  t.same(
+  t.strictSame(
     times,
     [...times].sort((a, b) => a - b)
   )
@@ -95,11 +95,11 @@ test('a simulated process does nothing after it exits; after a pause, its timers
   agenda.after(3000, () => process.run('io', say('io 3')))
   process.pause()
   await agenda.run(10_000, () => false)
-  t.same(seen, [])
+  t.strictSame(seen, [])
   process.resume()
   cancelled.cancel()
   await agenda.run(20_000, () => false)
-  t.same(seen, ['timer 2', 'timer 5', 'io 1', 'io 3'])
+  t.strictSame(seen, ['timer 2', 'timer 5', 'io 1', 'io 3'])
   process.clock.endOfTurn(say('end of a dead turn'))
   process.clock.after(1, say('timer of the dead'))
   process.pause()
@@ -156,13 +156,13 @@ test('a simulated connection delivers bytes in order, and can be closed by one s
   }
   stream.end()
   await world.run(20)
-  t.same(heard, [`data early, ${Array.from({ length: 200 }, (_, i) => `${i};`).join('')}`, 'end'])
-  t.same(own, ['connect'], 'the other side can still send')
+  t.strictSame(heard, [`data early, ${Array.from({ length: 200 }, (_, i) => `${i};`).join('')}`, 'end'])
+  t.strictSame(own, ['connect'], 'the other side can still send')
   accepted[0]?.write('answer')
   accepted[0]?.end()
   await world.run(20)
-  t.same(own, ['connect', 'data answer', 'end', 'close'])
-  t.same(heard.slice(1), ['end', 'close'])
+  t.strictSame(own, ['connect', 'data answer', 'end', 'close'])
+  t.strictSame(heard.slice(1), ['end', 'close'])
   t.ok(stream.destroyed && accepted[0]?.destroyed)
   t.match(accepted[0]?.remoteAddress, /^10\./)
 })
@@ -173,7 +173,7 @@ test('a simulated connection fails like a real one if there is no listener, no r
   call(near, refused as string[], 'far', 2)
   call(near, unknown as string[], 'nowhere')
   await world.run(50)
-  t.same(
+  t.strictSame(
     [refused, unknown],
     [
       ['ECONNREFUSED', 'close'],
@@ -207,15 +207,15 @@ test('a simulated connection fails like a real one if there is no listener, no r
   )
   call(near, silent as string[], 'far', 2)
   await world.run(126_000)
-  t.same(silent, [])
+  t.strictSame(silent, [])
   await world.run(2000)
-  t.same(silent, ['ETIMEDOUT', 'close'])
+  t.strictSame(silent, ['ETIMEDOUT', 'close'])
   const late: string[] = []
   call(near, late)
   await world.run(2500)
   world.network.heal('far', 'near')
   await world.run(1000)
-  t.same(late, ['connect'], 'the connection succeeds after a retry')
+  t.strictSame(late, ['connect'], 'the connection succeeds after a retry')
   far.process.pause()
   t.equal(
     await world.until(probe(near.network, near.clock, address, 500), 1000),
@@ -235,25 +235,25 @@ test('a cut simulated link delivers data only after it is healed, and never deli
   await world.run(5000)
   stream.write('b')
   await world.run(5000)
-  t.same([own, heard], [['connect', 'data the other way'], []])
+  t.strictSame([own, heard], [['connect', 'data the other way'], []])
   world.network.heal('near', 'far')
   await world.run(1000)
-  t.same(heard, ['data ab'])
+  t.strictSame(heard, ['data ab'])
   world.network.isolate('near')
   stream.resetAndDestroy()
   await world.run(1000)
   world.network.healAll()
   await world.run(1000)
-  t.same(heard, ['data ab'], 'the end of the connection is not visible')
+  t.strictSame(heard, ['data ab'], 'the end of the connection is not visible')
   accepted[0]?.write('hello?')
   await world.run(1000)
-  t.same(heard, ['data ab', 'ECONNRESET', 'close'])
+  t.strictSame(heard, ['data ab', 'ECONNRESET', 'close'])
   const other: string[] = []
   call(near, other)
   await world.run(10)
   t.equal(world.network.reset('near', 'far'), 1)
   await world.run(10)
-  t.same(other, ['connect', 'ECONNRESET', 'close'])
+  t.strictSame(other, ['connect', 'ECONNRESET', 'close'])
 })
 
 test("a slow simulated link delays data, and a peer that does not read fills the sender's buffer", async t => {
@@ -263,9 +263,9 @@ test("a slow simulated link delays data, and a peer that does not read fills the
   world.network.delay('near', 'far', 100)
   stream.write('x')
   await world.run(90)
-  t.same(heard, [])
+  t.strictSame(heard, [])
   await world.run(20)
-  t.same(heard, ['data x'])
+  t.strictSame(heard, ['data x'])
   world.network.delay('near', 'far', 0)
   let drained = 0
   stream.on('drain', () => drained++)
@@ -294,9 +294,9 @@ test('a simulated kill resets connections at once; a power failure resets them o
     const again: string[] = []
     call(near, again)
     await world.run(10)
-    t.same(again, ['ECONNREFUSED', 'close'])
+    t.strictSame(again, ['ECONNREFUSED', 'close'])
   }
-  t.same([...seen].sort(), ['connect ECONNRESET close', 'connect end close'])
+  t.strictSame([...seen].sort(), ['connect ECONNRESET close', 'connect end close'])
   const { world, near, far, heard } = await pair(5)
   const own: string[] = []
   const stream = call(near, own)
@@ -305,10 +305,10 @@ test('a simulated kill resets connections at once; a power failure resets them o
   far.process.end()
   stream.write('hello?')
   await world.run(30_000)
-  t.same([own, heard], [['connect'], []])
+  t.strictSame([own, heard], [['connect'], []])
   world.network.powerOn('far')
   await world.run(1000)
-  t.same(own, ['connect', 'ECONNRESET', 'close'])
+  t.strictSame(own, ['connect', 'ECONNRESET', 'close'])
 })
 
 /** Starts a process that uses the disk. */

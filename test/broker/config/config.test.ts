@@ -23,7 +23,7 @@ test("the values of a settings file are parsed by Kafka's rules", async t => {
   t.equal(config.get('log.flush.interval.messages'), Infinity)
   t.equal(config.textOf('log.flush.interval.messages'), '9223372036854775807', 'the exact text is kept')
   t.equal(config.get('log.cleaner.min.cleanable.ratio'), 0.25)
-  t.same(config.get('group.coordinator.rebalance.protocols'), ['classic', 'consumer'])
+  t.strictSame(config.get('group.coordinator.rebalance.protocols'), ['classic', 'consumer'])
   t.equal(config.get('broker.rack'), '')
   t.equal(config.get('log.retention.ms'), null)
   t.equal(canonicalText(settingOf('topic', 'cleanup.policy') as Setting, ' delete , compact'), 'delete,compact')
@@ -74,7 +74,7 @@ test('flags override the environment, which overrides the file', async t => {
   t.equal(config.get('default.replication.factor'), 3)
   t.equal(config.get('broker.rack'), 'c=d')
   t.equal(config.get('moldau.log.flush.policy'), 'page-cache')
-  t.same(warnings, [])
+  t.strictSame(warnings, [])
 })
 
 test('an unknown setting causes one warning, but variables such as KAFKA_HEAP_OPTS cause none', async t => {
@@ -92,7 +92,7 @@ test('an unknown setting causes one warning, but variables such as KAFKA_HEAP_OP
       KAFKA_SSL___X: ''
     }
   })
-  t.same(warnings, [
+  t.strictSame(warnings, [
     's:1: unknown setting log.retention.hour; did you mean log.retention.hours?',
     's:2: zookeeper.connect has no meaning since Kafka 4.0',
     's:3: unknown setting confluent.x',
@@ -115,7 +115,7 @@ test('setting an ignored key to a non-default value causes one warning that give
       'listener.name.plaintext.max.connections.per.ip=5'
     ]
   })
-  t.same(warnings, [
+  t.strictSame(warnings, [
     'without effect: num.io.threads, num.network.threads (a single event loop does the work of these threads)',
     'without effect: ssl.provider (there is no JVM)',
     'without effect: listener.name.plaintext.max.connections.per.ip (one value applies to all listeners)'
@@ -159,10 +159,14 @@ test("a broker uses development defaults without a settings file, and Kafka's de
     return REPLICATION.map(key => config.get(key))
   }
   const two = ['node.id=1', 'controller.quorum.voters=1@a:9093,2@b:9093']
-  t.same(copies(), [1, 1, 1, 1, 1])
-  t.same(copies('controller.quorum.voters=1@a:9093'), [1, 1, 1, 1, 1])
-  t.same(copies(...two), [3, 3, 2, 3, 2], 'two voters: internal topics have 3 replicas, also without a settings file')
-  t.same(
+  t.strictSame(copies(), [1, 1, 1, 1, 1])
+  t.strictSame(copies('controller.quorum.voters=1@a:9093'), [1, 1, 1, 1, 1])
+  t.strictSame(
+    copies(...two),
+    [3, 3, 2, 3, 2],
+    'two voters: internal topics have 3 replicas, also without a settings file'
+  )
+  t.strictSame(
     copies(...two, 'offsets.topic.replication.factor=1'),
     [1, 3, 2, 3, 2],
     'an explicit replication factor takes precedence'
@@ -189,16 +193,18 @@ log.dirs=/data/one
 offsets.topic.replication.factor=1
 group.initial.rebalance.delay.ms=0`
   const { config, warnings } = loadConfig({ file: { path: 's', text } })
-  t.same(warnings, [])
+  t.strictSame(warnings, [])
   t.equal(config.nodeId, 7)
-  t.same(
+  t.strictSame(
     config.listeners.map(each => [each.name, each.controller]),
     [
       ['PLAINTEXT', false],
       ['CONTROLLER', true]
     ]
   )
-  t.same(config.advertisedListeners, [{ name: 'PLAINTEXT', protocol: 'PLAINTEXT', host: '127.0.0.1', port: 19092 }])
+  t.strictSame(config.advertisedListeners, [
+    { name: 'PLAINTEXT', protocol: 'PLAINTEXT', host: '127.0.0.1', port: 19092 }
+  ])
 })
 
 test('listeners and advertised.listeners are parsed into names, hosts and ports', async t => {
@@ -210,11 +216,11 @@ test('listeners and advertised.listeners are parsed into names, hosts and ports'
       'inter.broker.listener.name=internal'
     ]
   })
-  t.same(
+  t.strictSame(
     config.listeners.map(each => `${each.name} ${each.host} ${each.port}`),
     ['INTERNAL ::1 9092', 'EXTERNAL 0.0.0.0 0', 'PLAINTEXT  9093', 'PRIVATE 127.0.0.1 9092']
   )
-  t.same(
+  t.strictSame(
     config.advertisedListeners.map(each => `${each.name} ${each.host} ${each.port}`),
     ['EXTERNAL kafka.example.org 9192', 'INTERNAL fe80::1 9092']
   )
@@ -252,7 +258,7 @@ test('a controller advertises its configured address, or else its voter address,
     const names = ['controller.listener.names=C', 'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT']
     const listeners = 'listeners=PLAINTEXT://:9092,C://0.0.0.0:9093'
     const { config } = loadConfig({ set: ['node.id=1', listeners, ...names, ...set] })
-    t.same(
+    t.strictSame(
       config.advertisedListeners.map(each => each.name),
       ['PLAINTEXT'],
       'clients do not get the addresses of controllers'
@@ -261,23 +267,23 @@ test('a controller advertises its configured address, or else its voter address,
   }
   const voters = 'controller.quorum.voters=1@host1:19093,2@host2:9093'
   const advertised = 'advertised.listeners=PLAINTEXT://host1:9092'
-  t.same(told(voters, `${advertised},C://one.example.org:29093`), ['C one.example.org 29093'])
-  t.same(told(`${advertised},c://one.example.org:0`), ['C one.example.org 9093'])
-  t.same(told(voters), ['C host1 19093'])
-  t.same(
+  t.strictSame(told(voters, `${advertised},C://one.example.org:29093`), ['C one.example.org 29093'])
+  t.strictSame(told(`${advertised},c://one.example.org:0`), ['C one.example.org 9093'])
+  t.strictSame(told(voters), ['C host1 19093'])
+  t.strictSame(
     told(voters, advertised),
     ['C host1 19093'],
     'advertised.listeners without a controller listener: the address comes from the voters'
   )
-  t.same(told(voters, 'listeners=PLAINTEXT://:9092,C://inside:9093'), ['C inside 9093'])
-  t.same(told(), [`C ${hostname()} 9093`])
-  t.same(told('controller.quorum.voters=1@anything:0'), ['C anything 9093'])
+  t.strictSame(told(voters, 'listeners=PLAINTEXT://:9092,C://inside:9093'), ['C inside 9093'])
+  t.strictSame(told(), [`C ${hostname()} 9093`])
+  t.strictSame(told('controller.quorum.voters=1@anything:0'), ['C anything 9093'])
   const two = [
     'listeners=PLAINTEXT://:9092,C://:9093,D://:9094',
     'controller.listener.names=C,D',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,D:PLAINTEXT'
   ]
-  t.same(told(voters, ...two), ['C host1 19093', 'D host1 9094'])
+  t.strictSame(told(voters, ...two), ['C host1 19093', 'D host1 9094'])
   const nowhere = `${advertised},C://0.0.0.0:9093`
   t.throws(() => told(nowhere), { code: 'ERR_CONFIG', message: /cannot connect to 0\.0\.0\.0/ })
   t.throws(() => told('advertised.listeners=C://one:1'), { code: 'ERR_CONFIG', message: /at least one is needed/ })
@@ -288,7 +294,7 @@ test('a dynamic setting overrides the static value, applies to topics, and trigg
   const heard: string[][] = []
   const end = config.onChange(changed => heard.push([...changed].sort()))
   const before = config.logConfig()
-  t.same(
+  t.strictSame(
     config.applyDynamic(
       new Map(),
       new Map([
@@ -304,11 +310,11 @@ test('a dynamic setting overrides the static value, applies to topics, and trigg
   t.equal(before.compacts, false, 'an earlier settings object does not change')
   config.applyDynamic(new Map([['log.retention.ms', '3']]), new Map([['log.retention.ms', '2']]))
   t.equal(config.get('log.retention.ms'), 3)
-  t.same(
+  t.strictSame(
     config.sourcesOf('log.retention.ms').map(each => `${each.origin} ${each.text}`),
     ['dynamic broker 3', 'dynamic default 2', 'static 1']
   )
-  t.same(heard, [
+  t.strictSame(heard, [
     ['log.cleanup.policy', 'log.retention.ms'],
     ['log.cleanup.policy', 'log.retention.ms']
   ])

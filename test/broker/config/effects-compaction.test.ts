@@ -69,7 +69,7 @@ test('log.cleaner.enable=false disables compaction', async t => {
   await until(isDirty, 'there is something to compact')
   world.clock.advance(5000)
   await cleaner.cleanAll()
-  t.same(await offsets(world, 'a'), [0, 1, 2, 3])
+  t.strictSame(await offsets(world, 'a'), [0, 1, 2, 3])
 })
 
 test('min.cleanable.dirty.ratio and log.cleaner.min.cleanable.ratio determine when a log is compacted', async t => {
@@ -83,7 +83,7 @@ test('min.cleanable.dirty.ratio and log.cleaner.min.cleanable.ratio determine wh
     await world.produce(topic, [{ key: 'k', value: '5' }])
   }
   await cleanedTo(world, 'eager', [3, 4])
-  t.same(await offsets(world, 'lazy'), [2, 3, 4])
+  t.strictSame(await offsets(world, 'lazy'), [2, 3, 4])
 })
 
 test('min.compaction.lag.ms and max.compaction.lag.ms set the earliest and the latest time of compaction', async t => {

@@ -36,9 +36,9 @@ test('listeners, advertised.listeners: a client gets the advertised address of t
     return brokers.map(each => [each.host, each.port, each.rack])
   }
   const portOf = (name: string) => world.broker.listeners.find(each => each.name === name)?.port
-  t.same(await told('PLAINTEXT'), [['outside.example.org', 1234, 'shelf']])
-  t.same(await told('INSIDE'), [['127.0.0.1', portOf('INSIDE'), 'shelf']])
-  t.same(
+  t.strictSame(await told('PLAINTEXT'), [['outside.example.org', 1234, 'shelf']])
+  t.strictSame(await told('INSIDE'), [['127.0.0.1', portOf('INSIDE'), 'shelf']])
+  t.strictSame(
     await told('OPEN'),
     [['127.0.0.1', portOf('OPEN'), 'shelf']],
     'without a host in the setting, clients get the address that they connected to'
@@ -53,24 +53,24 @@ test('max.connections limits the number of connections, even after a dynamic cha
     await isServed(world),
     await isServed(world)
   ]
-  t.same(await served(), [true, true, true, false])
+  t.strictSame(await served(), [true, true, true, false])
   t.match(world.lines.at(-1), { msg: 'connection-refused', limit: 'max.connections' })
   const dynamic = await worldOf(t, 'max.connections=9')
   await dynamic.client()
   t.equal(await dynamic.set(BROKER, '', 'max.connections', '2'), 0)
-  t.same([await isServed(dynamic), await isServed(dynamic)], [true, false])
+  t.strictSame([await isServed(dynamic), await isServed(dynamic)], [true, false])
 })
 
 test('max.connections.per.ip and its overrides limit the number of connections from one IP address', async t => {
   const one = await worldOf(t, 'max.connections.per.ip=1')
-  t.same([await isServed(one), await isServed(one)], [true, false])
+  t.strictSame([await isServed(one), await isServed(one)], [true, false])
   const two = await worldOf(
     t,
     'max.connections.per.ip=1',
     'max.connections.per.ip.overrides=10.0.0.1:9,127.0.0.1:2',
     'listeners=PLAINTEXT://:0'
   )
-  t.same(
+  t.strictSame(
     [await isServed(two), await isServed(two), await isServed(two)],
     [true, true, false],
     'an IPv4 address counts as the same on an IPv6 socket'

@@ -80,7 +80,7 @@ test('group.initial.rebalance.delay.ms: the first rebalance of an empty group wa
   for (let n = 0; n < 20; n++) await committed(world)
   t.equal(answered, 0)
   const responses = await world.passing(Promise.all(joins), 10)
-  t.same(
+  t.strictSame(
     responses.map(each => each.generationId),
     [1, 1],
     'both members are in generation 1'

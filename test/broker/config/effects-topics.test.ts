@@ -80,8 +80,8 @@ test('preallocate: a new segment file gets its full size, and is trimmed when th
     for (let n = 0; n < 2; n++) await world.produce(topic, [{ value: 'x'.repeat(600_000) }])
   const sizes = (topic: string) =>
     world.logFiles(topic).map(each => statSync(`${world.directory}/${topic}-0/${each}`).size > 1_000_000)
-  t.same(sizes('a'), [false, true])
-  t.same(sizes('b'), [false, false])
+  t.strictSame(sizes('a'), [false, true])
+  t.strictSame(sizes('b'), [false, false])
 })
 
 test('a batch larger than max.message.bytes or message.max.bytes is refused', async t => {
@@ -240,7 +240,7 @@ test('moldau.log.flush.policy, flush.messages, flush.ms determine when a log is 
   await cached.create('b', { 'flush.messages': '3', 'flush.ms': '9223372036854775807' })
   await cached.create('c', { 'flush.ms': '5000' })
   for (const topic of ['a', 'b', 'c']) await cached.produce(topic, [{ value: 'v' }])
-  t.same(
+  t.strictSame(
     ['a', 'b', 'c'].map(topic => syncsOf(cached, topic)),
     [0, 0, 0],
     'page-cache: the log is not synced before the acknowledgement'

@@ -214,12 +214,12 @@ test('every setting that has an effect is mentioned in the test file that is lis
       else if (!textOf(path).includes(word ?? key)) wrong.push(`${scope} ${key}: ${path} does not speak of it`)
     }
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 test('for every setting that has no effect, the settings table gives the reason', async t => {
   const silent = (scope: 'topic' | 'broker', keys: readonly string[]) =>
     keys.filter(key => !settingOf(scope, key)?.ignored)
-  t.same(silent('topic', IGNORED_OF_TOPICS), [])
-  t.same(silent('broker', IGNORED_OF_BROKERS), [])
+  t.strictSame(silent('topic', IGNORED_OF_TOPICS), [])
+  t.strictSame(silent('broker', IGNORED_OF_BROKERS), [])
 })

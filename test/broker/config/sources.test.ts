@@ -29,7 +29,7 @@ test('a settings file is read in every common encoding', async t => {
     t.equal(warnings.length, name === 'Latin-1' ? 1 : 0, name)
   }
   const { warnings } = loadConfig({ file: readSettingsFile('f', Buffer.from('# \xe9t\xe9\nnode.id=1', 'latin1')) })
-  t.same(warnings, [], 'comments cause no warning')
+  t.strictSame(warnings, [], 'comments cause no warning')
 })
 
 test('a file that is not a settings file is refused, and the error says why', async t => {
@@ -53,10 +53,10 @@ test('a file without any known setting is refused, and quotation marks in a valu
     4,
     'a file without settings is accepted if there are settings elsewhere'
   )
-  t.same(load('log.dirs=/data/\x24{NODE}').warnings, [
+  t.strictSame(load('log.dirs=/data/\x24{NODE}').warnings, [
     'f:1: log.dirs: \x24{NODE} is used literally, because no provider in config.providers replaces it'
   ])
-  t.same(load('log.dirs="/data"').warnings, ['f:1: log.dirs: the quotation marks are part of the value'])
+  t.strictSame(load('log.dirs="/data"').warnings, ['f:1: log.dirs: the quotation marks are part of the value'])
 })
 
 test('a settings value with a trailing comment, quotation marks or single backslashes causes a warning', async t => {
@@ -70,7 +70,7 @@ test('a settings value with a trailing comment, quotation marks or single backsl
     'log.dirs=D:\\\\kafka',
     '# log.dirs=/data # old\nnode.id=1'
   ]) {
-    t.same(warningsFor(sound), [], sound)
+    t.strictSame(warningsFor(sound), [], sound)
   }
 })
 
@@ -84,7 +84,7 @@ test('environment variables of container images set the corresponding settings',
     CLUSTER_ID: ''
   }
   const { config, warnings } = loadConfig({ env })
-  t.same(warnings, [])
+  t.strictSame(warnings, [])
   t.equal(config.get('num.partitions'), 5)
   t.equal(config.dataDirectory, '/var/lib/kafka', 'KAFKA_LOG_DIRS takes precedence over KAFKA_CFG_LOG_DIRS')
   const cluster = (more: Record<string, string>, set: string[] = []) =>
@@ -109,7 +109,7 @@ test('the environment variables that Kubernetes sets for Services are not read a
     [`${name}_SERVICE_PORT`, '9092'],
     [`${name}_SERVICE_PORT_CLIENTS`, '9092']
   ])
-  t.same(loadConfig({ env: Object.fromEntries(services) }).warnings, [])
+  t.strictSame(loadConfig({ env: Object.fromEntries(services) }).warnings, [])
   t.match(loadConfig({ env: { KAFKA_PORT: '9092' } }).warnings, [/^KAFKA_PORT: unknown setting port/])
 })
 
@@ -122,11 +122,11 @@ test('CLUSTER_ID sets the id of a new cluster, and is ignored if the directory a
     writeFileSync(join(directory, 'meta.properties'), `version=1\nnode.id=1\ncluster.id=${id}\n`)
   mkdirSync(directory, { recursive: true })
   write('wanted')
-  t.same((await load()).warnings, [])
+  t.strictSame((await load()).warnings, [])
   write('found')
   const { config, warnings } = await load()
   t.equal(config.get('moldau.cluster.id'), null)
-  t.same(warnings, ['CLUSTER_ID=wanted: without effect; the data directory belongs to cluster found'])
+  t.strictSame(warnings, ['CLUSTER_ID=wanted: without effect; the data directory belongs to cluster found'])
   t.equal(
     (await load(['moldau.cluster.id=flag'])).config.get('moldau.cluster.id'),
     'flag',

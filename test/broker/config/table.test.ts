@@ -116,14 +116,14 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
     if (row.scope === 'topic' && (synonymsOf(row.name)[0]?.[0] ?? '') !== row.rest) wrong.push(`${id}: synonym`)
     if (row.scope === 'group' && (GROUP_SYNONYMS[row.name] ?? '') !== row.rest) wrong.push(`${id}: synonym`)
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
   // Kafka has no default for some settings (`!` in its list), because they must be set. This broker has defaults for
   // them.
   const ours = rows.filter(
     row => row.scope === 'broker' && (settingOf('broker', row.name)?.defaultText ?? '-') !== row.text
   )
   t.equal(ours.length, 5)
-  t.same(
+  t.strictSame(
     ours
       .filter(
         ({ name }) =>
@@ -137,7 +137,7 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
   )
   const theirs = new Set(rows.map(each => `${each.scope}|${each.name}`))
   const all = Object.entries(SCOPES).flatMap(([scope, settings]) => Object.keys(settings).map(key => `${scope}|${key}`))
-  t.same(
+  t.strictSame(
     all.filter(id => !theirs.has(id) && !id.includes('|moldau.')),
     // Kafka's authorizer reads these two settings itself.
     ['broker|super.users', 'broker|allow.everyone.if.no.acl.found'],
@@ -153,7 +153,7 @@ test('every setting has documentation and a default that can be parsed', async t
       if (!/^[A-Z/].{8,}\.$/s.test(setting.doc)) wrong.push(`${scope} ${key}: doc`)
     }
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
 })
 
 test("an unset topic setting inherits the broker's value in the topic's unit, or else the default", async t => {
@@ -203,19 +203,19 @@ test('invalid topic settings are reported together in one line', async t => {
 
 test('properties files are parsed as in Java', async t => {
   const read = (text: string) => readProperties(text, 'f').map(({ key, value, line }) => [key, value, line])
-  t.same(read('a=1\r\n  b : 2\n\n# c\n! d\ne f g\nh\ni=\n'), [
+  t.strictSame(read('a=1\r\n  b : 2\n\n# c\n! d\ne f g\nh\ni=\n'), [
     ['a', '1', 1],
     ['b', '2', 2],
     ['e', 'f g', 6],
     ['h', '', 7],
     ['i', '', 8]
   ])
-  t.same(read('a=1,\\\n   2,\\\n   3\nb=x\\\\\nc=\\'), [
+  t.strictSame(read('a=1,\\\n   2,\\\n   3\nb=x\\\\\nc=\\'), [
     ['a', '1,2,3', 1],
     ['b', 'x\\', 4],
     ['c', '', 5]
   ])
-  t.same(read('k\\=\\:\\ x = a=b:c \\u0041\\t\\z'), [['k=: x', 'a=b:c A\tz', 1]])
-  t.same(read('\uFEFFa==1'), [['a', '=1', 1]])
+  t.strictSame(read('k\\=\\:\\ x = a=b:c \\u0041\\t\\z'), [['k=: x', 'a=b:c A\tz', 1]])
+  t.strictSame(read('\uFEFFa==1'), [['a', '=1', 1]])
   t.throws(() => read('x\na=\\u12'), { code: 'ERR_CONFIG', message: /^f:2: \\u must be followed/ })
 })

@@ -23,20 +23,20 @@ group.initial.rebalance.delay.ms=0`
 test('the settings files of three Kafka nodes work for three moldau nodes', async t => {
   for (const id of [1, 2, 3]) {
     const { config, warnings } = loadConfig({ file: { path: `${id}.properties`, text: NODE_OF_THREE(id) } })
-    t.same(
+    t.strictSame(
       warnings.filter(each => !/transaction\.state|share\.coordinator/.test(each)),
       [],
       'the only warnings are for features that this broker does not have'
     )
     t.equal(config.nodeId, id)
-    t.same(config.voters, [
+    t.strictSame(config.voters, [
       { nodeId: 1, host: '127.0.0.1', port: 19192 },
       { nodeId: 2, host: '127.0.0.1', port: 19193 },
       { nodeId: 3, host: '127.0.0.1', port: 19194 }
     ])
     t.equal(config.interBrokerListener, 'PLAINTEXT')
   }
-  t.same(loadConfig().config.voters, [], 'without the setting there are no other voters')
+  t.strictSame(loadConfig().config.voters, [], 'without the setting there are no other voters')
   t.equal(loadConfig().config.get('broker.heartbeat.interval.ms'), 500)
   t.equal(loadConfig().config.get('broker.session.timeout.ms'), 6000)
 })
@@ -50,7 +50,7 @@ test('controller.quorum.voters is parsed, and must list this node at an address 
     ]
     return loadConfig({ set: [...controller, `controller.quorum.voters=${voters}`, ...more] }).config.voters
   }
-  t.same(load('1@[::1]:9093, 2@b.example:1'), [
+  t.strictSame(load('1@[::1]:9093, 2@b.example:1'), [
     { nodeId: 1, host: '::1', port: 9093 },
     { nodeId: 2, host: 'b.example', port: 1 }
   ])
@@ -94,7 +94,7 @@ offsets.topic.replication.factor=1`
 
 test("a node joins an existing quorum if its bootstrap servers include another node's controller", async t => {
   const own = loadConfig({ file: { path: 's', text: KAFKAS_OWN } })
-  t.same(
+  t.strictSame(
     [own.config.voters, own.warnings],
     [[], []],
     'the settings file of a single Apache Kafka node works without changes'

@@ -102,8 +102,12 @@ test('a slow CreateTopics request does not close the connection that other forwa
   for (const part of encodeResponse(envelope, 0, first.correlationId, { errorCode: 0, responseData })) {
     first.socket.write(part)
   }
-  t.same(Buffer.concat(await forwarded).subarray(4), responseData, 'the response is that of the first and only attempt')
+  t.strictSame(
+    Buffer.concat(await forwarded).subarray(4),
+    responseData,
+    'the response is that of the first and only attempt'
+  )
   t.equal(peer.asked.filter(({ apiKey }) => apiKey === envelope.key).length, 1)
   channel.close()
-  t.same([...(await made)], [['wanted', ErrorCode.LEADER_NOT_AVAILABLE]])
+  t.strictSame([...(await made)], [['wanted', ErrorCode.LEADER_NOT_AVAILABLE]])
 })

@@ -21,7 +21,7 @@ test('new replicas go to the directory with the fewest replicas, but not to a co
   t.match(await node.set('cordoned.log.dirs', '/x'), '/x is not in log.dirs')
   t.equal(await node.set('cordoned.log.dirs', '/a,/c'), null)
   for (const topic of ['four', 'five']) await node.create(topic)
-  t.same(await node.layout(), { '/a': 'one', '/b': 'two,four,five', '/c': 'three' })
+  t.strictSame(await node.layout(), { '/a': 'one', '/b': 'two,four,five', '/c': 'three' })
   t.equal(await node.move('two', '/a'), 'INVALID_REPLICA_ASSIGNMENT')
   await node.set('cordoned.log.dirs', '*')
   await until(() => node.services.metadata.image.brokers.get(1)?.cordonedLogDirs?.length === 3)
@@ -35,21 +35,21 @@ test('when a log directory fails at runtime or startup, only its partitions are 
   await until(() => node.stateOf('two').leader === -1)
   await node.create('three')
   for (const when of ['at run time', 'after a start']) {
-    t.same(await node.layout(), { '/a': 'one,three', '/b': STORAGE }, when)
-    t.same([await node.write('one', when), await node.write('two', when)], ['NONE', STORAGE])
+    t.strictSame(await node.layout(), { '/a': 'one,three', '/b': STORAGE }, when)
+    t.strictSame([await node.write('one', when), await node.write('two', when)], ['NONE', STORAGE])
     const { topics } = await node.send(metadata, { topics: [{ name: 'two' }] })
-    t.same(topics[0]?.partitions[0]?.offlineReplicas, [1])
+    t.strictSame(topics[0]?.partitions[0]?.offlineReplicas, [1])
     t.equal(await node.move('one', '/b'), STORAGE)
     t.ok(node.events.includes('log-directory-offline'))
     const counted = new Replicas(node.services)
     Array.from(counted.read())
-    t.same([counted.offline, node.services.catalog.offlineCount], [1, 1], 'the figures of /metrics')
+    t.strictSame([counted.offline, node.services.catalog.offlineCount], [1, 1], 'the figures of /metrics')
     await node.stop()
     if (when === 'after a start') node.files.heal()
     await node.start()
   }
   t.equal(await node.write('two', 'new'), 'NONE')
-  t.same(await node.read('two'), ['old', 'new'])
+  t.strictSame(await node.read('two'), ['old', 'new'])
   t.equal(node.fatal, null)
 })
 
@@ -71,8 +71,11 @@ test('a partition that loses its only replica is offline until disk repair or an
     for (const settings of [without, without, 'log.dirs=/b,/a', without]) {
       await node.start(settings)
       const isBack = settings !== without
-      t.same([await node.write('one', 'new'), await node.write('two', 'new')], ['NONE', isBack ? 'NONE' : STORAGE])
-      if (isBack) t.same(await node.read('two'), ['old', 'new'])
+      t.strictSame(
+        [await node.write('one', 'new'), await node.write('two', 'new')],
+        ['NONE', isBack ? 'NONE' : STORAGE]
+      )
+      if (isBack) t.strictSame(await node.read('two'), ['old', 'new'])
       await node.stop()
     }
     await node.start(without)
@@ -80,7 +83,7 @@ test('a partition that loses its only replica is offline until disk repair or an
     t.equal(await node.write('two', 'anew'), 'NONE')
     await node.stop()
     await node.start(`${without},/b`)
-    t.same(await node.read('two'), ['anew'], 'the old disk no longer counts')
+    t.strictSame(await node.read('two'), ['anew'], 'the old disk no longer counts')
   }
 })
 
@@ -89,9 +92,9 @@ test('a partition that was moved by hand while the broker was stopped is found',
   await node.stop()
   node.files.rename('/b/two-0', '/a/two-0')
   await node.start()
-  t.same(await node.layout(), { '/a': 'one,two', '/b': '' })
-  t.same(node.stateOf('two').directories, node.stateOf('one').directories)
-  t.same(await node.read('two'), ['old'])
+  t.strictSame(await node.layout(), { '/a': 'one,two', '/b': '' })
+  t.strictSame(node.stateOf('two').directories, node.stateOf('one').directories)
+  t.strictSame(await node.read('two'), ['old'])
 })
 
 test('the broker refuses to start with duplicate log directories or with the wrong metadata.log.dir', async t => {
@@ -125,20 +128,20 @@ test('other brokers lead the partitions of a failed log directory, which are ref
   second.breakDisk('/b')
   await second.write('two', 'refused')
   await until(() => first.services.partitions.locate('two', null, 0).partition !== null)
-  t.same([first.stateOf('one').leader, first.stateOf('two').isr], [2, [1]])
+  t.strictSame([first.stateOf('one').leader, first.stateOf('two').isr], [2, [1]])
   t.equal(await first.write('two', 'new'), 'NONE')
   await second.stop()
   await second.start('log.dirs=/a,/empty')
   await until(() => first.stateOf('two').isr.length === 2)
-  t.same(await second.layout(), { '/a': 'one', '/empty': 'two' })
-  t.same(await second.read('two'), ['old', 'new'])
+  t.strictSame(await second.layout(), { '/a': 'one', '/empty': 'two' })
+  t.strictSame(await second.read('two'), ['old', 'new'])
 })
 
 test('a full log directory refuses appends and its partitions get new leaders; other directories work', async t => {
   const [first, second] = await pair(t)
   second.files.diskUsage = async path => ({ totalBytes: 2 ** 30, freeBytes: unixPath(path) === '/b' ? 0 : 2 ** 30 })
   await second.services.catalog.members[1]?.diskSpace.check()
-  t.same([await second.write('two', 'new'), await second.write('one', 'new')], [STORAGE, 'NONE'])
+  t.strictSame([await second.write('two', 'new'), await second.write('one', 'new')], [STORAGE, 'NONE'])
   await until(() => first.stateOf('two').leader === 1)
   t.equal(first.stateOf('one').leader, 2)
   t.equal(await second.move('one', '/b'), STORAGE)
@@ -161,7 +164,7 @@ test('a replica added by a reassignment is created in the directory chosen earli
   t.equal(await second.move('three', '/b'), 'REPLICA_NOT_AVAILABLE')
   await first.send(alterPartitionReassignments, { topics: [{ name: 'three', partitions: [{ replicas: [1, 2] }] }] })
   await until(() => first.stateOf('three').isr.length === 2)
-  t.same(await second.layout(), { '/a': 'one', '/b': 'two,three' })
+  t.strictSame(await second.layout(), { '/a': 'one', '/b': 'two,three' })
 })
 
 test('a starting broker waits for current metadata before it picks the directory for a missing replica', async t => {
@@ -170,6 +173,6 @@ test('a starting broker waits for current metadata before it picks the directory
   const topic = node.services.metadata.image.topicsByName.get('one')!
   const starting = new ReplicaDirectories({ ...node.services, openPartition: () => undefined })
   t.equal(starting.homeOf(topic, 0)?.directory, undefined)
-  t.same(await starting.caughtUp(), [[topic, 0]])
+  t.strictSame(await starting.caughtUp(), [[topic, 0]])
   t.equal(unixPath(starting.homeOf(topic, 0)?.directory ?? ''), '/m')
 })

@@ -45,8 +45,8 @@ test('a replica moves between log directories under load, without errors or a ne
   t.match(node.stateOf('one'), { leaderEpoch, directories: node.stateOf('two').directories })
   node.cutPower()
   await node.start()
-  t.same(await node.layout(), { '/a': '', '/b': 'one,two' })
-  t.same(await node.read('one'), acked)
+  t.strictSame(await node.layout(), { '/a': '', '/b': 'one,two' })
+  t.strictSame(await node.read('one'), acked)
 })
 
 /** Moves the topic `one` under load, and calls `fault` at the given disk operation of the move. Operations on the
@@ -108,7 +108,7 @@ for (const directory of ['/a', '/b']) {
 test('a throttled replica move can be listed and cancelled, survives restarts, and ends on topic deletion', async t => {
   const node = await nodeWithTopics(t)
   await node.set(RATE, '0')
-  t.same([await node.move('one', '/x'), await node.move('one', '/m')], ['LOG_DIR_NOT_FOUND', 'LOG_DIR_NOT_FOUND'])
+  t.strictSame([await node.move('one', '/x'), await node.move('one', '/m')], ['LOG_DIR_NOT_FOUND', 'LOG_DIR_NOT_FOUND'])
   await node.move('one', '/b')
   await until(() => hasFuture(node))
   await node.move('one', '/a')
@@ -117,11 +117,11 @@ test('a throttled replica move can be listed and cancelled, survives restarts, a
   await node.move('two', '/a')
   await node.stop()
   await node.start()
-  t.same(await node.layout(), { '/a': 'one,future two', '/b': 'two,future one' })
+  t.strictSame(await node.layout(), { '/a': 'one,future two', '/b': 'two,future one' })
   await node.send(deleteTopics, { topics: [{ name: 'two' }] })
   await node.set(RATE, null)
   await node.logged('replica-moved')
-  t.same(await node.layout(), { '/a': '', '/b': 'one' })
+  t.strictSame(await node.layout(), { '/a': '', '/b': 'one' })
   t.notOk(hasFuture(node))
 })
 
@@ -152,7 +152,7 @@ test('during a replica move, truncation and the deletion of old records also app
   await finish()
   node.cutPower()
   await node.start()
-  t.same(await node.read('one'), ['first', 'other', 'other'])
+  t.strictSame(await node.read('one'), ['first', 'other', 'other'])
 })
 
 test('compaction pauses while a replica moves, and continues in the new directory', async t => {
@@ -201,7 +201,7 @@ test('if the broker stops just before a replica move completes, the metadata kee
   const announced = new Promise(resolve => node.services.metadata.onChange(resolve))
   await Promise.all([node.move('one', '/b'), announced.then(() => node.stop())])
   t.ok(node.events.includes('replica-move-ended'))
-  t.same(node.stateOf('one').directories, directories)
+  t.strictSame(node.stateOf('one').directories, directories)
 })
 
 test('if the source directory fails during a replica move, the copy in the target directory is kept', async t => {

@@ -57,18 +57,18 @@ test('a fetch session returns only changed partitions, and moves partitions with
   const cache = sessions()
   const first = opened(cache, ask(0, 0, [target(0), target(1), target(2)]))
   const { sessionId, include } = first.finish([result(5), result(0), result(0)])
-  t.same(include, [true, true, true], 'the first response of a session contains all partitions')
+  t.strictSame(include, [true, true, true], 'the first response of a session contains all partitions')
   t.not(sessionId, 0)
 
   const second = opened(cache, ask(sessionId, 1))
-  t.same(
+  t.strictSame(
     second.targets.map(each => each.partition),
     [0, 1, 2]
   )
-  t.same(second.finish([result(5, 100), result(1), result(0)]).include, [true, true, false])
+  t.strictSame(second.finish([result(5, 100), result(1), result(0)]).include, [true, true, false])
 
   const third = opened(cache, ask(sessionId, 2, [{ ...target(0), fetchOffset: 5 }]))
-  t.same(
+  t.strictSame(
     third.targets.map(each => [each.partition, each.fetchOffset]),
     [
       [1, 0],
@@ -76,17 +76,17 @@ test('a fetch session returns only changed partitions, and moves partitions with
       [0, 5]
     ]
   )
-  t.same(third.finish([result(1), result(0), result(5)]).include, [false, false, false])
+  t.strictSame(third.finish([result(1), result(0), result(5)]).include, [false, false, false])
 
   const forgotten = [{ topic: 'orders', topicId: ZERO_UUID, partition: 1 }]
   const fourth = opened(cache, ask(sessionId, 3, [], { forgotten }))
-  t.same(
+  t.strictSame(
     fourth.targets.map(each => each.partition),
     [2, 0]
   )
-  t.same(fourth.finish([result(0, 0, ErrorCode.NOT_LEADER_OR_FOLLOWER), result(5)]).include, [true, false])
+  t.strictSame(fourth.finish([result(0, 0, ErrorCode.NOT_LEADER_OR_FOLLOWER), result(5)]).include, [true, false])
   const fifth = opened(cache, ask(sessionId, 4))
-  t.same(
+  t.strictSame(
     fifth.finish([result(0), result(5)]).include,
     [true, false],
     'a partition with an error is in the next response too'
@@ -98,15 +98,15 @@ test('a fetch session reports a diverging epoch even if nothing else has changed
   const { sessionId } = opened(cache, ask(0, 0, [target(0), target(1)])).finish([result(5), result(5)])
   const second = opened(cache, ask(sessionId, 1))
   const diverging = { ...result(5), divergingEpoch: { epoch: 2, endOffset: 3 } }
-  t.same(second.finish([result(5), diverging]).include, [false, true])
+  t.strictSame(second.finish([result(5), diverging]).include, [false, true])
 })
 
 test('a fetch is refused for a wrong session epoch or id, or a switch between topic names and ids', async t => {
   const cache = sessions()
   const { sessionId } = opened(cache, ask(0, 0, [target(0)])).finish([result(0)])
-  t.same(cache.open(ask(sessionId, 7), 0), { errorCode: ErrorCode.INVALID_FETCH_SESSION_EPOCH })
-  t.same(cache.open(ask(999, 1), 0), { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND })
-  t.same(cache.open(ask(sessionId, 1, [], { usesTopicIds: true }), 0), {
+  t.strictSame(cache.open(ask(sessionId, 7), 0), { errorCode: ErrorCode.INVALID_FETCH_SESSION_EPOCH })
+  t.strictSame(cache.open(ask(999, 1), 0), { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND })
+  t.strictSame(cache.open(ask(sessionId, 1, [], { usesTopicIds: true }), 0), {
     errorCode: ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR
   })
   t.equal(opened(cache, ask(sessionId, -1, [target(0)])).finish([result(0)]).sessionId, 0)
@@ -121,9 +121,9 @@ test('in a full session cache, followers can evict any consumer session, and con
   t.equal(open(1000), 0, 'a full cache: the fetch works without a session')
   const follower = open(1000, { isFollower: true })
   t.not(follower, 0)
-  t.same(cache.open(ask(a, 1), 1000), { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND })
+  t.strictSame(cache.open(ask(a, 1), 1000), { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND })
   opened(cache, ask(follower, 1), 120_500).finish([result(0)])
   t.not(open(121_000), 0, 'the session of b was idle for two minutes and is replaced')
-  t.same(cache.open(ask(b, 1), 121_000), { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND })
+  t.strictSame(cache.open(ask(b, 1), 121_000), { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND })
   t.equal(cache.size, 2)
 })

@@ -53,9 +53,9 @@ for (const role of ['leader', 'follower'] as const) {
     const { state, clock, ended, seek } = scene()
     for (const record of seek) role === 'leader' ? state.apply(record, 4) : state.replay(record)
     await clock.advance(3_100)
-    t.same(ended, [], 'kafkajs would not send a heartbeat yet')
+    t.strictSame(ended, [], 'kafkajs would not send a heartbeat yet')
     await clock.advance(400)
-    t.same(ended, ['t:0', 'u:1'])
+    t.strictSame(ended, ['t:0', 'u:1'])
     await clock.advance(60_000)
     t.equal(ended.length, 2)
   })
@@ -70,7 +70,7 @@ test('a group seek does not end pending fetches if all members have rejoined or 
   reverted.state.rollback(0)
   for (const { clock, ended } of [returned, reverted]) {
     await clock.advance(10_000)
-    t.same(ended, [])
+    t.strictSame(ended, [])
   }
 })
 
@@ -85,7 +85,7 @@ test('ordinary rebalances do not end pending fetches, and a shutdown cancels the
   afterSeek.close()
   t.equal(clock.timerCount, 0)
   await clock.advance(10_000)
-  t.same(ended, [])
+  t.strictSame(ended, [])
 })
 
 test("within a heartbeat interval, a group seek ends an idle member's pending fetch, but no other fetch", async t => {
@@ -118,7 +118,7 @@ test("within a heartbeat interval, a group seek ends an idle member's pending fe
   await until(() => [...partitions.all()].filter(each => each.consumers.size > 0).length === 2, 'two waiting fetches')
   world.clock.advance(3_500)
   t.match(await fetches[0], { errorCode: 0, records: Buffer.alloc(0) })
-  t.same(answered, ['moved'])
+  t.strictSame(answered, ['moved'])
   world.clock.advance(60_000)
   await fetches[1]
 })

@@ -87,7 +87,7 @@ test('range assignor: static members come first, and topics of equal size are di
       }
     ])
   )
-  t.same(
+  t.strictSame(
     [...targets.values()].map(each => partitionsOf(each).join()),
     ['t:3,u:3', 't:2,u:2', 't:0,t:1,u:0,u:1']
   )
@@ -136,14 +136,17 @@ test("sticky assignor: each task runs once, loads are even, and a task's copies 
 
 test('sticky assignor: a task goes to the member that has its standby task or its newest state on disk', async t => {
   const task = [{ subtopologyId: '0', partitions: [0] }]
-  t.same(sticky([0, 1, 2], [1], 0, new Map([['m2', { ...NO_TASKS, standbyTasks: task }]])).get('m2')?.activeTasks, task)
+  t.strictSame(
+    sticky([0, 1, 2], [1], 0, new Map([['m2', { ...NO_TASKS, standbyTasks: task }]])).get('m2')?.activeTasks,
+    task
+  )
   const members = [5, 9, 7].map(offset => ({
     memberId: `${offset}`,
     processId: `${offset}`,
     previous: NO_TASKS,
     taskOffsets: [{ subtopologyId: '0', partition: 0, offset }]
   }))
-  t.same(
+  t.strictSame(
     finish(assignTasks(members, [{ subtopologyId: '0', taskCount: 1, hasState: true }], 0)).get('9')?.activeTasks,
     task
   )

@@ -13,23 +13,23 @@ async function pair(settings = {}, ofSecond = {}) {
 
 test('a partition gets a new owner only after the previous owner has confirmed the revocation', async t => {
   const { scene, a, b } = await pair()
-  t.same([a.partitions, b.partitions, scene.listed], [[0, 1, 2, 3], [], 'consumer Reconciling'])
+  t.strictSame([a.partitions, b.partitions, scene.listed], [[0, 1, 2, 3], [], 'consumer Reconciling'])
   await a.beat()
-  t.same([a.partitions, a.epoch], [[0, 1], 2])
+  t.strictSame([a.partitions, a.epoch], [[0, 1], 2])
   await a.beat({ topicPartitions: null })
   await b.beat()
-  t.same(b.partitions, [], 'a heartbeat without a list of partitions is no report')
+  t.strictSame(b.partitions, [], 'a heartbeat without a list of partitions is no report')
   await scene.converge(a, b)
-  t.same([b.partitions, a.epoch, scene.listed], [[2, 3], 3, 'consumer Stable'])
+  t.strictSame([b.partitions, a.epoch, scene.listed], [[2, 3], 3, 'consumer Stable'])
   const { appends } = scene.log
   await a.beat()
-  t.same([a.last.assignment, scene.log.appends], [null, appends], 'an idle heartbeat writes nothing')
+  t.strictSame([a.last.assignment, scene.log.appends], [null, appends], 'an idle heartbeat writes nothing')
   t.match(scene.reasons, 'member b (client) joined')
 })
 
 test('the heartbeat interval is shortened while a member awaits partitions, and after a member has left', async t => {
   const { scene, a, b } = await pair({ 'group.consumer.heartbeat.interval.ms': 6000 })
-  t.same([a.last.heartbeatIntervalMs, b.last.heartbeatIntervalMs], [6000, 100])
+  t.strictSame([a.last.heartbeatIntervalMs, b.last.heartbeatIntervalMs], [6000, 100])
   await b.beat({ memberEpoch: -1 })
   scene.surroundings.ofGroups.set('consumer.heartbeat.interval.ms', '7000')
   for (const expected of [500, 7000]) {
@@ -48,7 +48,7 @@ test('a heartbeat with the previous member epoch is accepted only if it lists no
   await scene.done(a.send())
   t.equal(await a.beat({ topicPartitions: all }), E.FENCED_MEMBER_EPOCH)
   t.equal(await a.beat({ memberEpoch: 9 }), E.FENCED_MEMBER_EPOCH)
-  t.same([await a.beat(), a.epoch], [0, 3])
+  t.strictSame([await a.beat(), a.epoch], [0, 3])
 })
 
 test('a member is removed if its session expires, or if it is too slow to give up revoked partitions', async t => {
@@ -60,7 +60,7 @@ test('a member is removed if its session expires, or if it is too slow to give u
   await scene.clock.advance(1)
   t.equal(await a.beat(), E.UNKNOWN_MEMBER_ID)
   await b.beat()
-  t.same(b.partitions, [0, 1, 2, 3])
+  t.strictSame(b.partitions, [0, 1, 2, 3])
   await scene.clock.advance(49_999)
   t.equal(scene.listed, 'consumer Stable')
   await scene.clock.advance(1)
@@ -70,7 +70,7 @@ test('a member is removed if its session expires, or if it is too slow to give u
 
 test('the assignment interval delays the next assignment, and a full group refuses new members', async t => {
   const { scene, b } = await pair({ 'group.consumer.assignment.interval.ms': 800, 'group.consumer.max.size': 2 })
-  t.same([scene.listed, b.last.heartbeatIntervalMs], ['consumer Assigning', 800])
+  t.strictSame([scene.listed, b.last.heartbeatIntervalMs], ['consumer Assigning', 800])
   await scene.clock.advance(800)
   await b.beat()
   t.equal(scene.listed, 'consumer Reconciling')
@@ -85,7 +85,10 @@ test('a static member that restarts gets its partitions back without a new epoch
   await b.beat({ memberEpoch: -2 })
   await scene.restart('crash')
   await scene.converge(a, successor)
-  t.same([a.partitions, successor.partitions, successor.epoch, scene.listed], [[0, 1], [2, 3], 3, 'consumer Stable'])
+  t.strictSame(
+    [a.partitions, successor.partitions, successor.epoch, scene.listed],
+    [[0, 1], [2, 3], 3, 'consumer Stable']
+  )
   t.equal(await b.beat({ memberEpoch: 3 }), E.FENCED_INSTANCE_ID)
   await scene.done(scene.coordinator.leaveGroup('g', [{ memberId: '', groupInstanceId: 'i', reason: null }]))
   t.equal(await successor.beat(), E.UNKNOWN_MEMBER_ID, 'an administrator can remove it')
@@ -107,11 +110,11 @@ test('assignments are updated for regex subscriptions, new partitions, deleted t
   }
   const b = await scene.joined('b')
   await scene.converge(a, b)
-  t.same(b.partitions, [2, 3])
+  t.strictSame(b.partitions, [2, 3])
   await b.beat({ serverAssignor: 'uniform' })
   t.match(scene.reasons, 'the assignor changed to uniform')
   await a.beat({ subscribedTopicRegex: '' })
-  t.same(a.partitions, [])
+  t.strictSame(a.partitions, [])
 })
 
 test('a commit with an older epoch is accepted only for partitions that the member had in that epoch', async t => {
@@ -151,7 +154,7 @@ test('after a group seek and a coordinator crash, stale commits fail and members
   await a.rejoin()
   await b.rejoin()
   t.equal(await scene.commit('a', 3, 0), E.STALE_MEMBER_EPOCH)
-  t.same([a.partitions, await scene.offsets(), scene.listed], [[0, 1], [77], 'consumer Stable'])
+  t.strictSame([a.partitions, await scene.offsets(), scene.listed], [[0, 1], [77], 'consumer Stable'])
 })
 
 test('committed offsets expire only if no member subscribes to their topic; an empty group expires too', async t => {
@@ -160,11 +163,11 @@ test('committed offsets expire only if no member subscribes to their topic; an e
   const a = await scene.joined('a')
   await scene.commit('a', a.epoch, 0)
   for (let i = 0; i < 16; i++) await scene.clock.advance(40_000).then(() => a.beat())
-  t.same(await scene.offsets(), [1])
+  t.strictSame(await scene.offsets(), [1])
   t.match(await scene.coordinator.deleteGroups(['g']), [{ errorCode: E.NON_EMPTY_GROUP }])
   await scene.clock.advance(600_000)
   await scene.restart('crash')
-  t.same([await scene.offsets(), scene.listed], [[], ''])
+  t.strictSame([await scene.offsets(), scene.listed], [[], ''])
 })
 
 test('a group change is rolled back if its append fails, and a failed removal of a member is retried', async t => {
@@ -172,7 +175,7 @@ test('a group change is rolled back if its append fails, and a failed removal of
   await scene.converge(a, b)
   scene.log.failAppends = new MoldauError('ERR_LOG_OFFLINE', 'the disk is full')
   t.equal(await b.beat({ memberEpoch: -1 }), E.NOT_COORDINATOR)
-  t.same([await a.beat(), a.partitions], [0, [0, 1]])
+  t.strictSame([await a.beat(), a.partitions], [0, [0, 1]])
   await scene.clock.advance(50_000)
   t.equal(scene.listed, 'consumer Stable')
   scene.log.failAppends = null
@@ -186,11 +189,11 @@ test('a member does not see a group change before its record is committed', asyn
   scene.log.isHeld = true
   const responses = Promise.all([b.send({ memberEpoch: -1 }), a.send(), a.send()])
   await scene.restart('crash')
-  t.same(
+  t.strictSame(
     (await responses).map(each => each.errorCode),
     Array(3).fill(E.NOT_COORDINATOR)
   )
-  t.same([await b.beat(), scene.listed], [0, 'consumer Stable'])
+  t.strictSame([await b.beat(), scene.listed], [0, 'consumer Stable'])
 })
 
 test("a follower that becomes the coordinator knows each partition's owner without rereading the log", async t => {
@@ -201,7 +204,7 @@ test("a follower that becomes the coordinator knows each partition's owner witho
   await scene.clock.settle()
   const { reads } = scene.log
   await scene.start()
-  t.same([await b.beat(), b.partitions, scene.log.reads], [0, [], reads])
+  t.strictSame([await b.beat(), b.partitions, scene.log.reads], [0, [], reads])
 })
 
 test('a group of 1,000 members and 10,000 partitions converges, and moves few partitions after a change', async t => {
@@ -211,7 +214,7 @@ test('a group of 1,000 members and 10,000 partitions converges, and moves few pa
   const converge = () => scene.converge(...Array(2).fill({ beat: () => beatTogether(scene, members) }))
   const sizes = () => [...new Set(members.map(each => each.partitions.length))].sort()
   await converge()
-  t.same([sizes(), new Set(members.flatMap(each => each.partitions)).size], [[10], 10_000])
+  t.strictSame([sizes(), new Set(members.flatMap(each => each.partitions)).size], [[10], 10_000])
 
   const gone = members.pop() as Consumer
   const before = members.map(each => each.partitions)
@@ -236,5 +239,5 @@ test('if member ids are very long, target assignments and tombstones are split i
   await scene.clock.advance(1_000)
   await beatTogether(scene, members)
   await scene.clock.advance(45_000)
-  t.same([scene.listed, scene.log.batches.filter(each => each.length > 1e6).length], ['consumer Empty', 0])
+  t.strictSame([scene.listed, scene.log.batches.filter(each => each.length > 1e6).length], ['consumer Empty', 0])
 })

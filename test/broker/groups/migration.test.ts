@@ -13,13 +13,13 @@ async function mixed(policy = 'bidirectional', fields: Partial<ClassicConsumer> 
 test('a classic member keeps its partitions and can commit while its group becomes a consumer group', async t => {
   const { scene, old, modern } = await mixed()
   await scene.restart('crash')
-  t.same([scene.listed, modern.partitions], ['consumer Reconciling', []])
+  t.strictSame([scene.listed, modern.partitions], ['consumer Reconciling', []])
   t.equal(await scene.commit(old.memberId, old.generationId, 1, 5), 0)
   await old.beat()
   await modern.beat()
-  t.same([old.partitions, modern.partitions], [[0, 1], []])
+  t.strictSame([old.partitions, modern.partitions], [[0, 1], []])
   await scene.converge(old, modern)
-  t.same([modern.partitions, scene.listed], [[2, 3], 'consumer Stable'])
+  t.strictSame([modern.partitions, scene.listed], [[2, 3], 'consumer Stable'])
   t.equal(await scene.commit(old.memberId, 1, 2, 5), E.ILLEGAL_GENERATION)
   t.equal(await new ClassicConsumer(scene).join('other'), E.INCONSISTENT_GROUP_PROTOCOL)
 })
@@ -32,7 +32,7 @@ test('a consumer group is converted back to classic and rebalances, even after a
   await scene.restart('crash')
   t.equal(await scene.commit(old.memberId, old.generationId, 0, 5), 0)
   await old.beat()
-  t.same([old.partitions, scene.listed], [[0, 1, 2, 3], 'classic Stable'])
+  t.strictSame([old.partitions, scene.listed], [[0, 1, 2, 3], 'classic Stable'])
 })
 
 test('a pending JoinGroup request is answered when the group is converted to a consumer group', async t => {
@@ -50,17 +50,17 @@ test('a classic member that does not rejoin is removed, and loses its partitions
     await scene.clock.advance(5_000)
   }
   await modern.beat()
-  t.same([modern.partitions, await old.join()], [[0, 1, 2, 3], E.UNKNOWN_MEMBER_ID])
+  t.strictSame([modern.partitions, await old.join()], [[0, 1, 2, 3], E.UNKNOWN_MEMBER_ID])
 })
 
 test('a static member can restart with the other protocol and keep its partitions', async t => {
   const { scene, old, modern } = await mixed('bidirectional', { groupInstanceId: 'i' })
   await scene.converge(old, modern)
   const successor = await scene.joined('successor', { instanceId: 'i' })
-  t.same([successor.partitions, await old.heartbeat()], [[0, 1], E.FENCED_INSTANCE_ID])
+  t.strictSame([successor.partitions, await old.heartbeat()], [[0, 1], E.FENCED_INSTANCE_ID])
   const back = Object.assign(new ClassicConsumer(scene), { groupInstanceId: 'i' })
   await back.join()
-  t.same(back.partitions, [0, 1])
+  t.strictSame(back.partitions, [0, 1])
 })
 
 test('a seek removes the classic members of a consumer group', async t => {
@@ -76,7 +76,10 @@ test('a classic group is unchanged if its conversion to a consumer group is refu
     await mixed('DISABLED'),
     await mixed('upgrade', { userData })
   ]) {
-    t.same([modern.last.errorCode, await old.heartbeat(), scene.listed], [E.GROUP_ID_NOT_FOUND, 0, 'classic Stable'])
+    t.strictSame(
+      [modern.last.errorCode, await old.heartbeat(), scene.listed],
+      [E.GROUP_ID_NOT_FOUND, 0, 'classic Stable']
+    )
   }
   const { scene, old, modern } = await mixed('upgrade')
   await modern.beat({ memberEpoch: -1 })
@@ -91,11 +94,11 @@ test('an empty group can change its type under every migration policy, and keeps
   const old = new ClassicConsumer(scene)
   t.equal(await old.join(), E.INCONSISTENT_GROUP_PROTOCOL)
   await modern.beat({ memberEpoch: -1 })
-  t.same([await old.join(), scene.listed], [0, 'classic Stable'])
+  t.strictSame([await old.join(), scene.listed], [0, 'classic Stable'])
   await scene.clock.advance(10_000)
   await modern.rejoin()
   await scene.restart('crash')
-  t.same([scene.listed, await scene.offsets()], ['consumer Stable', [1]])
+  t.strictSame([scene.listed, await scene.offsets()], ['consumer Stable', [1]])
 })
 
 test('a consumer group is not converted to classic if it is too large for a classic group record', async t => {
@@ -103,5 +106,5 @@ test('a consumer group is not converted to classic if it is too large for a clas
   scene.surroundings.configure({ 'message.max.bytes': 100, 'group.consumer.assignment.interval.ms': 0 })
   await modern.beat({ memberEpoch: -1 })
   await old.beat()
-  t.same([scene.listed, old.partitions], ['consumer Stable', [0, 1, 2, 3]])
+  t.strictSame([scene.listed, old.partitions], ['consumer Stable', [0, 1, 2, 3]])
 })

@@ -45,7 +45,7 @@ test("records of __consumer_offsets have the same bytes as Apache Kafka's", asyn
     const bytes = encodeRecord(record)
     t.equal(bytes.key.toString('hex'), key)
     t.equal(bytes.value?.toString('hex'), value)
-    t.same(decodeRecord(Buffer.from(key, 'hex'), Buffer.from(value, 'hex')), record)
+    t.strictSame(decodeRecord(Buffer.from(key, 'hex'), Buffer.from(value, 'hex')), record)
     t.match(
       decodeRecord(Buffer.from(key, 'hex'), null),
       { kind: record.kind, value: null },
@@ -92,6 +92,6 @@ test('records of consumer, share and streams groups are decoded and encoded back
     const key = Buffer.from([0, 17, 0, 2, 0xc3, 0xa9])
     const record = decodeRecord(key, value)
     t.match(record, { kind: 'assigned', group: 'é' })
-    t.same(record && encodeRecord(record), { key, value })
+    t.strictSame(record && encodeRecord(record), { key, value })
   }
 })

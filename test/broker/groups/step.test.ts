@@ -226,20 +226,20 @@ test('a group is restored from its stored record', async t => {
     members: [member]
   }
   const group = groupFrom('g', stored)
-  t.same(inconsistencies(group), [])
+  t.strictSame(inconsistencies(group), [])
   t.match(group, { state: 'Stable', generationId: 7, protocolName: 'range', leaderId: 'm', stateTimestampMs: 5 })
   t.equal(
     group.members.get('m')?.rebalanceTimeoutMs,
     10_000,
     'a record without a rebalance timeout: the session timeout applies'
   )
-  t.same([...(group.subscribedTopics ?? [])], ['t'])
+  t.strictSame([...(group.subscribedTopics ?? [])], ['t'])
   const empty = groupFrom('g', { ...stored, protocol: null, leader: null, members: [] })
   t.match(empty, { state: 'Empty', protocolType: 'consumer', leaderId: null })
 })
 
 test('if a subscription cannot be decoded, its topics count as unknown, and no error is thrown', async t => {
-  t.same(
+  t.strictSame(
     subscribedTopicsOf(Buffer.from([0, 3, 0, 0, 0, 1, 0, 1, 116, 9, 9])),
     ['t'],
     'the topics of a later version are read'
@@ -269,7 +269,7 @@ test('group ids map to the same partitions as in Java', async t => {
     ['馬🐴', 29, 1],
     ['app-333', 7, 0]
   ]
-  for (const [id, of50, of3] of known) t.same([partitionFor(id, 50), partitionFor(id, 3)], [of50, of3], id)
+  for (const [id, of50, of3] of known) t.strictSame([partitionFor(id, 50), partitionFor(id, 3)], [of50, of3], id)
 })
 
 test('group deadlines expire in order, and a rescheduled deadline expires only once', async t => {

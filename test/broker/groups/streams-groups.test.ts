@@ -109,7 +109,7 @@ test('partition counts of internal topics are derived from the source topics and
   t.match(layoutOf(topology, around.topics).problem, { statusCode: S.MISSING_SOURCE_TOPICS, statusDetail: 't, u' })
   around.setTopic('t', 4)
   around.setTopic('u', 2)
-  t.same(
+  t.strictSame(
     layoutOf(topology, around.topics).missing.map(each => `${each.name} ${each.partitions}`),
     ['free 4', 'fixed 9', 'store 9', 'joined 2']
   )
@@ -132,15 +132,15 @@ test('tasks are assigned after the initial delay and the creation of the interna
   const { create } = a
   a.create = async () => 'too few brokers'
   await scene.converge(a)
-  t.same([a.statuses, scene.listed], [[S.ASSIGNMENT_DELAYED, S.MISSING_INTERNAL_TOPICS], 'streams NotReady'])
+  t.strictSame([a.statuses, scene.listed], [[S.ASSIGNMENT_DELAYED, S.MISSING_INTERNAL_TOPICS], 'streams NotReady'])
   t.match(a.last, { heartbeatIntervalMs: 5000, status: [{}, { statusDetail: 'too few brokers' }] })
   a.create = create
   await scene.clock.advance(2_999)
   await scene.converge(a)
-  t.same([a.statuses, a.has('activeTasks')], [[S.ASSIGNMENT_DELAYED], []])
+  t.strictSame([a.statuses, a.has('activeTasks')], [[S.ASSIGNMENT_DELAYED], []])
   await scene.clock.advance(1)
   await a.beat()
-  t.same([a.statuses, a.has('activeTasks'), scene.listed], [[], [0, 1, 2, 3], 'streams Stable'])
+  t.strictSame([a.statuses, a.has('activeTasks'), scene.listed], [[], [0, 1, 2, 3], 'streams Stable'])
 })
 
 test('an active task moves only after it was revoked, and the number of standby tasks is configurable', async t => {
@@ -151,19 +151,19 @@ test('an active task moves only after it was revoked, and the number of standby 
   await a.beat()
   await scene.restart('crash')
   await b.beat()
-  t.same([b.has('activeTasks'), b.has('standbyTasks')], [[], [0, 1]])
+  t.strictSame([b.has('activeTasks'), b.has('standbyTasks')], [[], [0, 1]])
   await scene.converge(a, b)
-  t.same(
+  t.strictSame(
     [b.has('activeTasks'), a.has('standbyTasks')],
     [
       [2, 3],
       [2, 3]
     ]
   )
-  t.same([await scene.commit('a', epoch, 0), await scene.commit('a', epoch, 2)], [0, E.STALE_MEMBER_EPOCH])
+  t.strictSame([await scene.commit('a', epoch, 0), await scene.commit('a', epoch, 2)], [0, E.STALE_MEMBER_EPOCH])
   scene.surroundings.ofGroups.set('streams.num.standby.replicas', '0')
   await scene.converge(a, b)
-  t.same([a.has('standbyTasks'), scene.listed], [[], 'streams Stable'])
+  t.strictSame([a.has('standbyTasks'), scene.listed], [[], 'streams Stable'])
 })
 
 test('a member is not assigned a task while another member of the same process still holds that task', async t => {
@@ -172,7 +172,7 @@ test('a member is not assigned a task while another member of the same process s
   const sibling = new Thread(scene, 'b2')
   await a.beat({ memberEpoch: -1 })
   await scene.converge(sibling)
-  t.same(sibling.tasks, NO_TASKS)
+  t.strictSame(sibling.tasks, NO_TASKS)
   await scene.converge(b, sibling)
   t.equal(sibling.has('activeTasks').length, 2)
 })
@@ -189,7 +189,7 @@ test('heartbeat responses contain the endpoints only after a change, and once af
     }
   ]
   for (let i = 0; i < 3; i++) {
-    t.same(a.last.partitionsByUserEndpoint, expected)
+    t.strictSame(a.last.partitionsByUserEndpoint, expected)
     await a.beat()
     t.equal(a.last.partitionsByUserEndpoint, null)
     await scene.restart('clean')
@@ -203,14 +203,14 @@ test('heartbeat statuses report a stale topology, missing client tags and a shut
   await a.beat(fields)
   t.equal(await b.beat({ topology: { ...topologyOf({ sourceTopics: ['t'] }), epoch: 1 } }), E.INVALID_REQUEST)
   await scene.converge(a, b)
-  t.same([b.statuses, b.tasks], [[S.STALE_TOPOLOGY, S.MISSING_CLIENT_TAGS], NO_TASKS])
+  t.strictSame([b.statuses, b.tasks], [[S.STALE_TOPOLOGY, S.MISSING_CLIENT_TAGS], NO_TASKS])
   await b.beat({ memberEpoch: -1, shutdownApplication: true })
   await a.beat()
-  t.same(a.statuses, [S.SHUTDOWN_APPLICATION])
+  t.strictSame(a.statuses, [S.SHUTDOWN_APPLICATION])
   await a.beat({ memberEpoch: -1 })
   const next = new Thread(scene, 'c')
   await next.beat(fields)
-  t.same(next.statuses, [])
+  t.strictSame(next.statuses, [])
 })
 
 test('a member gets its previous tasks back after a static restart, and after a group seek', async t => {
@@ -220,10 +220,10 @@ test('a member gets its previous tasks back after a static restart, and after a 
   const successor = new Thread(scene, 'a2')
   await a.beat({ instanceId: 'i', memberEpoch: -2 })
   await successor.beat({ instanceId: 'i' })
-  t.same([successor.tasks, successor.epoch], [a.tasks, b.epoch])
+  t.strictSame([successor.tasks, successor.epoch], [a.tasks, b.epoch])
   const before = b.has('activeTasks')
   await scene.seek(9)
-  t.same([await b.beat(), await b.beat(), b.has('activeTasks')], [E.FENCED_MEMBER_EPOCH, 0, before])
+  t.strictSame([await b.beat(), await b.beat(), b.has('activeTasks')], [E.FENCED_MEMBER_EPOCH, 0, before])
 })
 
 test('an application can switch from the classic to the streams protocol only while it is stopped', async t => {
@@ -231,7 +231,7 @@ test('an application can switch from the classic to the streams protocol only wh
   await new ClassicConsumer(scene).join()
   t.equal(await a.beat(), E.GROUP_ID_NOT_FOUND)
   await scene.clock.advance(10_000)
-  t.same([await a.beat(), await new ClassicConsumer(scene).join()], [0, E.INCONSISTENT_GROUP_PROTOCOL])
+  t.strictSame([await a.beat(), await new ClassicConsumer(scene).join()], [0, E.INCONSISTENT_GROUP_PROTOCOL])
 })
 
 test('a request to shut down the application is cleared when all static members have left', async t => {
@@ -239,5 +239,5 @@ test('a request to shut down the application is cleared when all static members 
   await a.beat({ instanceId: 'i' })
   await a.beat({ instanceId: 'i', memberEpoch: -2, shutdownApplication: true })
   await b.beat({ instanceId: 'i' })
-  t.same(b.statuses, [])
+  t.strictSame(b.statuses, [])
 })

@@ -31,7 +31,7 @@ test('for a topic setting, DescribeConfigs returns the value, the broker-level s
     isSensitive: false,
     configType: 5
   })
-  t.same(before.byName.get('retention.ms')?.synonyms, [])
+  t.strictSame(before.byName.get('retention.ms')?.synonyms, [])
   t.match(before.byName.get('max.message.bytes'), { value: '2000000', configSource: ConfigSource.STATIC_BROKER })
   t.match(before.byName.get('flush.ms'), { value: '9223372036854775807', configSource: ConfigSource.DEFAULT })
   t.match(before.byName.get('remote.storage.enable'), {
@@ -66,12 +66,12 @@ test('topic settings support SET, APPEND, SUBTRACT, DELETE and replacement; inva
     ['retention.ms', SET, '5'],
     ['cleanup.policy', APPEND, 'compact']
   ])
-  t.same(own(), { 'retention.ms': '5', 'cleanup.policy': 'delete,compact' })
+  t.strictSame(own(), { 'retention.ms': '5', 'cleanup.policy': 'delete,compact' })
   await change(TOPIC, 'orders', [
     ['retention.ms', DELETE, null],
     ['cleanup.policy', SUBTRACT, 'delete']
   ])
-  t.same(own(), { 'cleanup.policy': 'compact' })
+  t.strictSame(own(), { 'cleanup.policy': 'compact' })
 
   const refusals: [[string, number, string | null][], number, RegExp][] = [
     [
@@ -118,7 +118,7 @@ test('topic settings support SET, APPEND, SUBTRACT, DELETE and replacement; inva
     { errorCode: 0 },
     'validateOnly changes nothing'
   )
-  t.same(own(), { 'cleanup.policy': 'compact' })
+  t.strictSame(own(), { 'cleanup.policy': 'compact' })
 
   const replace = (configs: { name: string; value: string }[]) =>
     onAlterConfigs.handle(
@@ -127,7 +127,7 @@ test('topic settings support SET, APPEND, SUBTRACT, DELETE and replacement; inva
       services
     )
   await replace([{ name: 'retention.ms', value: '9' }])
-  t.same(own(), { 'retention.ms': '9' }, 'settings that the request leaves out return to their defaults')
+  t.strictSame(own(), { 'retention.ms': '9' }, 'settings that the request leaves out return to their defaults')
   t.match((await replace([{ name: 'nope', value: '9' }]))!.responses, [{ errorCode: ErrorCode.INVALID_CONFIG }])
 })
 
@@ -149,7 +149,7 @@ test('IncrementalAlterConfigs returns its results in request order, whichever no
     context,
     services
   )
-  t.same(
+  t.strictSame(
     response!.responses!.map(each => [each.resourceType, each.resourceName, each.errorCode]),
     [
       [BROKER_LOGGER, '1', ErrorCode.NONE],
@@ -184,7 +184,7 @@ test('per-broker and cluster-wide dynamic settings take effect before the respon
   await change(BROKER, '', [['log.cleanup.policy', DELETE, null]])
   t.equal(await value(), `delete ${ConfigSource.STATIC_BROKER}`)
   t.equal(config.logConfig().compacts, false)
-  t.same((await describe(BROKER, '')).configs, [])
+  t.strictSame((await describe(BROKER, '')).configs, [])
 })
 
 test('DescribeConfigs lists all broker settings, hides passwords, and marks read-only settings', async t => {
@@ -205,7 +205,7 @@ test('DescribeConfigs lists all broker settings, hides passwords, and marks read
     synonyms: [{ value: null, source: ConfigSource.STATIC_BROKER }]
   })
   t.match(byName.get('log.retention.ms'), { value: null })
-  t.same(byName.get('log.retention.ms')?.synonyms, [])
+  t.strictSame(byName.get('log.retention.ms')?.synonyms, [])
   t.notOk(byName.has('log.initial.task.delay.ms'), 'internal settings are not listed')
   t.match(byName.get('num.io.threads'), { documentation: /Without effect: a single event loop/ })
   const refusals: [string, string, string, RegExp][] = [

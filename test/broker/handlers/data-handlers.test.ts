@@ -50,23 +50,23 @@ test('ListOffsets returns the offset for each kind of timestamp that the version
       t.equal(found?.leaderEpoch, found?.offset === -1 ? -1 : leaderEpoch)
       return found?.errorCode ? errorName(found.errorCode) : [found?.offset, found?.timestamp]
     }
-    t.same(await ask(-1), [6, -1])
-    t.same(await ask(-2), [0, -1])
-    t.same(await ask(0), [0, now - 3000])
-    t.same(await ask(now - 2999), [1, now - 2999])
-    t.same(
+    t.strictSame(await ask(-1), [6, -1])
+    t.strictSame(await ask(-2), [0, -1])
+    t.strictSame(await ask(0), [0, now - 3000])
+    t.strictSame(await ask(now - 2999), [1, now - 2999])
+    t.strictSame(
       await ask(now - 2998),
       [2, now - 1000],
       'the first record with this or a later timestamp, in order of offsets'
     )
-    t.same(await ask(now), [-1, -1], 'no record has this or a later timestamp')
-    t.same(await ask(now, 'empty'), [-1, -1])
+    t.strictSame(await ask(now), [-1, -1], 'no record has this or a later timestamp')
+    t.strictSame(await ask(now, 'empty'), [-1, -1])
     const since = (first: number, answer: unknown) => (version >= first ? answer : 'UNSUPPORTED_VERSION')
-    t.same(await ask(-3), since(7, [3, now - 999]))
-    t.same(await ask(-3, 'empty'), since(7, [-1, -1]))
-    t.same(await ask(-4), since(8, [0, -1]))
-    t.same(await ask(-5), since(9, [-1, -1]))
-    t.same(await ask(-6), since(11, [-1, -1]))
+    t.strictSame(await ask(-3), since(7, [3, now - 999]))
+    t.strictSame(await ask(-3, 'empty'), since(7, [-1, -1]))
+    t.strictSame(await ask(-4), since(8, [0, -1]))
+    t.strictSame(await ask(-5), since(9, [-1, -1]))
+    t.strictSame(await ask(-6), since(11, [-1, -1]))
     t.equal(await ask(-7), 'UNSUPPORTED_VERSION')
   }
 })
@@ -79,15 +79,15 @@ test('ListOffsets returns a separate error for each partition that has an error'
   const epoch = epochOf(world, 't')
   const codes = async (topic: string, ...asked: Asked[]) =>
     (await offsets(client, 9, topic, asked)).map(each => errorName(each.errorCode))
-  t.same(await codes('nowhere', { timestamp: -1 }), ['UNKNOWN_TOPIC_OR_PARTITION'])
-  t.same(await codes('t', { timestamp: -1, partitionIndex: 4 }), ['UNKNOWN_TOPIC_OR_PARTITION'])
-  t.same(await codes('t', { timestamp: -1, currentLeaderEpoch: epoch + 1 }), ['UNKNOWN_LEADER_EPOCH'])
-  t.same(
+  t.strictSame(await codes('nowhere', { timestamp: -1 }), ['UNKNOWN_TOPIC_OR_PARTITION'])
+  t.strictSame(await codes('t', { timestamp: -1, partitionIndex: 4 }), ['UNKNOWN_TOPIC_OR_PARTITION'])
+  t.strictSame(await codes('t', { timestamp: -1, currentLeaderEpoch: epoch + 1 }), ['UNKNOWN_LEADER_EPOCH'])
+  t.strictSame(
     await codes('t', { timestamp: -1, currentLeaderEpoch: -7 }),
     ['FENCED_LEADER_EPOCH'],
     'only epoch -1 means that there is none'
   )
-  t.same(
+  t.strictSame(
     await codes('t', { timestamp: -1 }, { timestamp: -2 }),
     ['INVALID_REQUEST'],
     'a request that contains a partition twice'
@@ -178,16 +178,16 @@ test('DeleteRecords stops at the high watermark, never lowers the log start, and
       const answer = response.topics[0]?.partitions[0]
       return [errorName(answer?.errorCode ?? -1), answer?.lowWatermark]
     }
-    t.same(await remove(version + 1), ['NONE', version + 1])
-    t.same(await remove(0), ['NONE', version + 1], 'the log start offset never decreases')
-    t.same(await remove(5), ['OFFSET_OUT_OF_RANGE', -1])
-    t.same(await remove(-2), ['OFFSET_OUT_OF_RANGE', -1])
-    t.same(await remove(1, 'nowhere'), ['UNKNOWN_TOPIC_OR_PARTITION', -1])
-    t.same(await remove(1, 't', 9), ['UNKNOWN_TOPIC_OR_PARTITION', -1])
-    t.same(await remove(1, 'compacted'), ['POLICY_VIOLATION', -1])
-    t.same(await remove(version + 1, 'both'), ['NONE', version + 1])
-    t.same(await remove(version + 1, 'kept'), ['NONE', version + 1], 'an empty cleanup.policy allows it')
-    t.same(await remove(0, '__consumer_offsets'), ['INVALID_TOPIC_EXCEPTION', -1])
+    t.strictSame(await remove(version + 1), ['NONE', version + 1])
+    t.strictSame(await remove(0), ['NONE', version + 1], 'the log start offset never decreases')
+    t.strictSame(await remove(5), ['OFFSET_OUT_OF_RANGE', -1])
+    t.strictSame(await remove(-2), ['OFFSET_OUT_OF_RANGE', -1])
+    t.strictSame(await remove(1, 'nowhere'), ['UNKNOWN_TOPIC_OR_PARTITION', -1])
+    t.strictSame(await remove(1, 't', 9), ['UNKNOWN_TOPIC_OR_PARTITION', -1])
+    t.strictSame(await remove(1, 'compacted'), ['POLICY_VIOLATION', -1])
+    t.strictSame(await remove(version + 1, 'both'), ['NONE', version + 1])
+    t.strictSame(await remove(version + 1, 'kept'), ['NONE', version + 1], 'an empty cleanup.policy allows it')
+    t.strictSame(await remove(0, '__consumer_offsets'), ['INVALID_TOPIC_EXCEPTION', -1])
   }
   t.equal((await world.fetch('t', 0)).errorCode, ErrorCode.OFFSET_OUT_OF_RANGE)
   t.equal(await world.offset('t', -2), 3)
@@ -212,10 +212,10 @@ test('OffsetForLeaderEpoch returns the end offset of a leader epoch', async t =>
       const { errorCode, leaderEpoch: found, endOffset } = response.topics[0]!.partitions[0]!
       return errorCode === 0 ? [found, endOffset] : errorName(errorCode)
     }
-    t.same(await ask(epoch), [epoch, 2])
-    t.same(await ask(epoch, epoch), [epoch, 2])
-    t.same(await ask(epoch + 1), [-1, -1])
-    t.same(await ask(-1), [-1, -1])
+    t.strictSame(await ask(epoch), [epoch, 2])
+    t.strictSame(await ask(epoch, epoch), [epoch, 2])
+    t.strictSame(await ask(epoch + 1), [-1, -1])
+    t.strictSame(await ask(-1), [-1, -1])
     t.equal(await ask(epoch, epoch + 1), 'UNKNOWN_LEADER_EPOCH')
     t.equal(await ask(epoch, -2), 'FENCED_LEADER_EPOCH')
     t.equal(await ask(epoch, -1, 'nowhere'), 'UNKNOWN_TOPIC_OR_PARTITION')
@@ -296,21 +296,21 @@ test('Metadata returns topics by name and by id at every version, and creates mi
       { partitionIndex: 1, leaderEpoch: version >= 7 ? epochOf(world, 't') : -1 }
     ])
     t.match(await codes([{ name: 'a/b' }, { name: '' }], true), ['INVALID_TOPIC_EXCEPTION', 'INVALID_TOPIC_EXCEPTION'])
-    if (version >= 4) t.same(await codes([{ name: `no${version}` }]), ['UNKNOWN_TOPIC_OR_PARTITION'])
-    t.same(
+    if (version >= 4) t.strictSame(await codes([{ name: `no${version}` }]), ['UNKNOWN_TOPIC_OR_PARTITION'])
+    t.strictSame(
       await codes([{ name: `new${version}` }], true),
       ['NONE'],
       'the new topic is usable when the request is answered'
     )
-    if (version >= 1) t.same((await ask([])).topics, [])
+    if (version >= 1) t.strictSame((await ask([])).topics, [])
     t.ok((await ask(version === 0 ? [] : null)).topics.length > version)
     if (version < 10) continue
     const byId = { name: null, topicId }
-    if (version < 12) t.same(await codes([byId]), ['INVALID_REQUEST'])
+    if (version < 12) t.strictSame(await codes([byId]), ['INVALID_REQUEST'])
     else {
       t.match((await ask([byId])).topics, [{ errorCode: 0, name: 't', topicId }])
       t.match((await ask([{ name: 'wrong', topicId }], true)).topics, [{ errorCode: 0, name: 't' }])
-      t.same(await codes([{ name: null, topicId: UNKNOWN_ID }]), ['UNKNOWN_TOPIC_ID'])
+      t.strictSame(await codes([{ name: null, topicId: UNKNOWN_ID }]), ['UNKNOWN_TOPIC_ID'])
     }
   }
   t.notOk(world.broker.services.metadata.image.topicsByName.has('wrong'))
@@ -321,7 +321,7 @@ test('Metadata returns every topic that the Java client requests by id with an e
   const ids = [(await world.create('a')).topicId, (await world.create('b')).topicId, 'EREREREREREREREREREREQ']
   const client = await world.client()
   const { topics } = await client.send(metadata, 13, { topics: ids.map(topicId => ({ name: '', topicId })) })
-  t.same(
+  t.strictSame(
     topics.map(({ name, errorCode }) => `${name} ${errorName(errorCode)}`),
     ['a NONE', 'b NONE', 'null UNKNOWN_TOPIC_ID']
   )

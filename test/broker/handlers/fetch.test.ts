@@ -68,33 +68,33 @@ test('a fetch returns only whole batches, and returns the first batch even if it
   const size = BATCH.length
   const all = [at(0, 0), at(1, 0), at(2, 0)]
   const ask = async (partitions: Wanted[], more?: More) => summary(await get(client, partitions, more))
-  t.same(await ask(all), [
+  t.strictSame(await ask(all), [
     [0, 'NONE', [0, 1, 2]],
     [1, 'NONE', [0, 1, 2]],
     [2, 'NONE', [0, 1, 2]]
   ])
-  t.same(await ask(all, { maxBytes: 4 * size }), [
+  t.strictSame(await ask(all, { maxBytes: 4 * size }), [
     [0, 'NONE', [0, 1, 2]],
     [1, 'NONE', [0]],
     [2, 'NONE', []]
   ])
-  t.same(await ask(all, { maxBytes: 0 }), [
+  t.strictSame(await ask(all, { maxBytes: 0 }), [
     [0, 'NONE', [0]],
     [1, 'NONE', []],
     [2, 'NONE', []]
   ])
-  t.same(await ask([at(0, 3), at(1, 1, { partitionMaxBytes: 1 }), at(2, 0, { partitionMaxBytes: 1 })]), [
+  t.strictSame(await ask([at(0, 3), at(1, 1, { partitionMaxBytes: 1 }), at(2, 0, { partitionMaxBytes: 1 })]), [
     [0, 'NONE', []],
     [1, 'NONE', [1]],
     [2, 'NONE', []]
   ])
-  t.same(await ask([at(0, 0, { partitionMaxBytes: 2 * size + 5 })]), [[0, 'NONE', [0, 1]]])
-  t.same(await ask([at(0, 3), at(1, 1, { partitionMaxBytes: -5 }), at(2, 0, { partitionMaxBytes: -1 })]), [
+  t.strictSame(await ask([at(0, 0, { partitionMaxBytes: 2 * size + 5 })]), [[0, 'NONE', [0, 1]]])
+  t.strictSame(await ask([at(0, 3), at(1, 1, { partitionMaxBytes: -5 }), at(2, 0, { partitionMaxBytes: -1 })]), [
     [0, 'NONE', []],
     [1, 'NONE', [1]],
     [2, 'NONE', []]
   ])
-  t.same(await ask([at(0, 0)], { maxBytes: -1 }), [[0, 'NONE', [0]]])
+  t.strictSame(await ask([at(0, 0)], { maxBytes: -1 }), [[0, 'NONE', [0]]])
 })
 
 test("a fetch with an invalid offset, partition or leader epoch gets Kafka's error", async t => {
@@ -150,7 +150,7 @@ test('Fetch works at every version, with topic names up to 12 and topic ids from
           preferredReadReplica: -1
         }
       ])
-      t.same(offsetsIn(response.responses[0]?.partitions[0]?.records ?? null), [0, 1])
+      t.strictSame(offsetsIn(response.responses[0]?.partitions[0]?.records ?? null), [0, 1])
     }
     const nowhere = { topic: 'nowhere', topicId: 'zzzzzzzzzzzzzzzzzzzzzw', partitions: [at(0, 0)] }
     const response = await client.send(fetch, version, { ...wanting([]), topics: [nowhere] })
@@ -177,27 +177,27 @@ test('a fetch session returns only changed partitions, and the longest-waiting p
     sessionEpoch++
     return summary(response)
   }
-  t.same(await next([], { maxBytes: 1 }), [[0, 'NONE', [0]]])
-  t.same(
+  t.strictSame(await next([], { maxBytes: 1 }), [[0, 'NONE', [0]]])
+  t.strictSame(
     await next([], { maxBytes: 1 }),
     [[1, 'NONE', [0]]],
     'a partition whose records were returned moves to the end'
   )
-  t.same(await next([], { maxBytes: 1 }), [[0, 'NONE', [0]]])
-  t.same(await next([at(0, 2), at(1, 2)]), [], 'an unchanged partition is left out')
+  t.strictSame(await next([], { maxBytes: 1 }), [[0, 'NONE', [0]]])
+  t.strictSame(await next([at(0, 2), at(1, 2)]), [], 'an unchanged partition is left out')
   await fill(client, 't', [0, 0, 1])
-  t.same(await next(), [[2, 'NONE', [0]]])
+  t.strictSame(await next(), [[2, 'NONE', [0]]])
   await client.send(deleteRecords, 2, { topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }] })
-  t.same(await next([at(2, 1)]), [[0, 'NONE', []]], 'a change of the log start offset is returned')
-  t.same(await next([at(1, 77)]), [[1, 'OFFSET_OUT_OF_RANGE', []]])
-  t.same(await next(), [[1, 'OFFSET_OUT_OF_RANGE', []]], 'an error is returned until it is resolved')
-  t.same(await next([at(1, 2)]), [[1, 'NONE', []]])
+  t.strictSame(await next([at(2, 1)]), [[0, 'NONE', []]], 'a change of the log start offset is returned')
+  t.strictSame(await next([at(1, 77)]), [[1, 'OFFSET_OUT_OF_RANGE', []]])
+  t.strictSame(await next(), [[1, 'OFFSET_OUT_OF_RANGE', []]], 'an error is returned until it is resolved')
+  t.strictSame(await next([at(1, 2)]), [[1, 'NONE', []]])
   const wrong = { ...wanting([]), sessionId, sessionEpoch: sessionEpoch + 1 }
   t.equal((await client.send(fetch, 13, wrong)).errorCode, ErrorCode.INVALID_FETCH_SESSION_EPOCH)
   const byName = { ...wanting([]), sessionId, sessionEpoch }
   t.equal((await client.send(fetch, 12, byName)).errorCode, ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
   await client.send(deleteTopics, 6, { topics: [{ name: 't', topicId: ZERO_UUID }], timeoutMs: 5000 })
-  t.same(await next(), [
+  t.strictSame(await next(), [
     [1, 'UNKNOWN_TOPIC_ID', []],
     [0, 'UNKNOWN_TOPIC_ID', []],
     [2, 'UNKNOWN_TOPIC_ID', []]
@@ -235,7 +235,7 @@ test('waiting fetches do not read the log until a record is appended to one of t
   await fill(client, 'other', [1])
   t.equal(looks.count, 200, 'no waiting fetch reads the log')
   await fill(client, 't', [1])
-  for (const response of await Promise.all(waiting)) t.same(summary(response), [[0, 'NONE', [0]]])
+  for (const response of await Promise.all(waiting)) t.strictSame(summary(response), [[0, 'NONE', [0]]])
   t.equal(looks.count, 300, 'each fetch of this partition reads the log once')
 })
 
@@ -249,25 +249,25 @@ test('if appends are frequent, many waiting fetches are answered at short interv
   let waiting = waitAt(0)
   await until(() => looks.count === 40, 'all fetches wait')
   await fill(client, 't', [1])
-  for (const response of await Promise.all(waiting)) t.same(summary(response), [[0, 'NONE', [0]]])
+  for (const response of await Promise.all(waiting)) t.strictSame(summary(response), [[0, 'NONE', [0]]])
   // The broker answers these fetches in periodic rounds. The clock does not advance, so the next round does not begin.
   let answered = 0
   waiting = waitAt(1)
   for (const each of waiting) each.then(() => answered++)
   await fill(client, 't', [3])
-  t.same(
+  t.strictSame(
     summary(await get(client, [at(0, 0)], { maxWaitMs: 60_000 })),
     [[0, 'NONE', [0, 1, 2, 3]]],
     'a consumer that is behind gets records at once'
   )
-  t.same(
+  t.strictSame(
     summary(await get(client, [at(0, 2)])),
     [[0, 'NONE', [2, 3]]],
     'a fetch that does not wait is answered at once'
   )
   t.equal(answered, 0)
   for (const response of await world.passing(Promise.all(waiting), 5))
-    t.same(summary(response), [[0, 'NONE', [1, 2, 3]]])
+    t.strictSame(summary(response), [[0, 'NONE', [1, 2, 3]]])
 })
 
 test('fetches woken by the same append each get the records that they requested', async t => {
@@ -289,7 +289,7 @@ test('fetches woken by the same append each get the records that they requested'
   ]
   await until(() => looks.count === 18, 'all fetches wait')
   await fill(client, 't', [1, 1])
-  t.same(await Promise.all(waiting), [
+  t.strictSame(await Promise.all(waiting), [
     [[0, 'NONE', [0, 1, 2, 3]]],
     [[0, 'NONE', [0, 1, 2, 3]]],
     [
@@ -318,7 +318,7 @@ test('fetches woken by the same append each get the records that they requested'
   const topicData = [{ name: 't', partitionData: [{ index: 1, records: longer }] }]
   await client.send(produce, 9, { acks: -1, timeoutMs: 5000, topicData })
   for (const { responses } of await Promise.all(both)) {
-    t.same(
+    t.strictSame(
       responses[0]?.partitions.map(each => each.records?.length),
       [size, longer.length]
     )
@@ -338,19 +338,19 @@ test('a waiting fetch ends when enough bytes arrive, on a timeout or error, or i
   await world.fetch('t', 0)
   t.notOk(isAnswered, 'one batch is less than min.bytes')
   await fill(producer, 't', [0, 1])
-  t.same(summary(await enough), [
+  t.strictSame(summary(await enough), [
     [0, 'NONE', [0]],
     [1, 'NONE', [0]]
   ])
   const late = get(client, [at(0, 1)], { maxWaitMs: 500 })
-  t.same(summary(await world.passing(late, 50)), [[0, 'NONE', []]])
+  t.strictSame(summary(await world.passing(late, 50)), [[0, 'NONE', []]])
   const started = world.clock.monotonicMs()
-  t.same(summary(await get(client, [at(0, 1), at(1, 99)], { maxWaitMs: 60_000, minBytes: 1000 })), [
+  t.strictSame(summary(await get(client, [at(0, 1), at(1, 99)], { maxWaitMs: 60_000, minBytes: 1000 })), [
     [0, 'NONE', []],
     [1, 'OFFSET_OUT_OF_RANGE', []]
   ])
-  t.same(summary(await get(client, [at(0, 1)], { maxWaitMs: 60_000, minBytes: 0 })), [[0, 'NONE', []]])
-  t.same((await get(client, [], { maxWaitMs: 60_000 })).responses, [])
+  t.strictSame(summary(await get(client, [at(0, 1)], { maxWaitMs: 60_000, minBytes: 0 })), [[0, 'NONE', []]])
+  t.strictSame((await get(client, [], { maxWaitMs: 60_000 })).responses, [])
   t.equal(world.clock.monotonicMs(), started, 'none of these fetches waits')
   const looks = looksAt(world)
   get(client, [at(0, 1)], { maxWaitMs: 60_000 }).catch(() => {})

@@ -174,7 +174,7 @@ test("the broker's responses to group requests equal the recorded responses of A
     if (line.about !== undefined) continue
     const response = await conversation.hold(line)
     if (response === undefined || line.response === undefined) continue
-    t.same(
+    t.strictSame(
       response,
       conversation.sameOrder(line.response),
       `${about}, line ${i + 1}: ${line.api ?? 'the response'} ${line.version ?? ''}`

@@ -102,8 +102,8 @@ test('ListConfigResources returns the resources that have settings', async t => 
       ? response!.configResources!.map(each => `${each.resourceType} ${each.resourceName}`)
       : response!.errorCode
   }
-  t.same(await list(0, []), ['16 s'])
-  t.same(await list(1, []), ['2 orders', '4 1', '8 1', '16 s', '32 g'])
-  t.same(await list(1, [GROUP, GROUP]), ['32 g'])
+  t.strictSame(await list(0, []), ['16 s'])
+  t.strictSame(await list(1, []), ['2 orders', '4 1', '8 1', '16 s', '32 g'])
+  t.strictSame(await list(1, [GROUP, GROUP]), ['32 g'])
   t.equal(await list(1, [7]), ErrorCode.UNSUPPORTED_VERSION)
 })

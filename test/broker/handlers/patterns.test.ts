@@ -4,7 +4,7 @@ import { matcherOf } from '../../../broker/handlers/base/patterns.ts'
 
 test('a pattern must match the whole text', async t => {
   const matches = matcherOf('orders-[0-9a-f]{8}(-\\d{2,4}){3}', 100) as (text: string) => boolean
-  t.same(['orders-0123abcd-11-22-33', 'orders-0123abcd-11-22-33x'].map(matches), [true, false])
+  t.strictSame(['orders-0123abcd-11-22-33', 'orders-0123abcd-11-22-33x'].map(matches), [true, false])
 })
 
 test('a pattern with large repetitions is refused before it is compiled', async t => {

@@ -80,8 +80,8 @@ test('with a single log directory, AlterReplicaLogDirs accepts only that directo
       t.equal(results[0]?.topicName, 'orders')
       return results[0]?.partitions.map(each => each.errorCode)
     }
-    t.same(await move(world.broker.services.catalog.directory), [0, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
-    t.same(await move(NO_PLACE), [ErrorCode.LOG_DIR_NOT_FOUND, ErrorCode.LOG_DIR_NOT_FOUND])
+    t.strictSame(await move(world.broker.services.catalog.directory), [0, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
+    t.strictSame(await move(NO_PLACE), [ErrorCode.LOG_DIR_NOT_FOUND, ErrorCode.LOG_DIR_NOT_FOUND])
   }
 })
 
@@ -140,13 +140,13 @@ test('DescribeClientQuotas returns the stored quotas that match the filter', asy
     const response = await onDescribeClientQuotas.handle({ components: asked, strict }, context, services)
     return response?.errorCode === 0 ? response.entries?.map(each => each.values?.[0]?.value) : response?.errorCode
   }
-  t.same(await find([]), [1, 2, 3])
-  t.same(await find([['user', 0, 'ann']]), [1, 3])
-  t.same(await find([['user', 0, 'ann']], true), [1])
-  t.same(await find([['user', 1, null]]), [2])
-  t.same(await find([['user', 2, null]]), [1, 2, 3])
-  t.same(await find([['client-id', 2, null]]), [3])
-  t.same(await find([['ip', 2, null]]), [])
+  t.strictSame(await find([]), [1, 2, 3])
+  t.strictSame(await find([['user', 0, 'ann']]), [1, 3])
+  t.strictSame(await find([['user', 0, 'ann']], true), [1])
+  t.strictSame(await find([['user', 1, null]]), [2])
+  t.strictSame(await find([['user', 2, null]]), [1, 2, 3])
+  t.strictSame(await find([['client-id', 2, null]]), [3])
+  t.strictSame(await find([['ip', 2, null]]), [])
   const invalid: [string, number, string | null][][] = [
     [['', 2, null]],
     [['user', 3, null]],

@@ -108,7 +108,7 @@ test('Produce works at every version, with topic names up to 12 and topic ids fr
     const response = await client.send(produce, version, request)
     t.match(response, { throttleTimeMs: 0, nodeEndpoints: [] })
     t.match(response.responses, [{ name: byId ? '' : 't', topicId: byId ? topicId : ZERO_UUID }], `${version}`)
-    t.same(response.responses[0]?.partitionResponses, [
+    t.strictSame(response.responses[0]?.partitionResponses, [
       {
         index: 0,
         errorCode: 0,
@@ -145,7 +145,7 @@ test('if one partition of a produce request is refused, the other partitions sti
       { index: -1, records: batchOf(1) }
     ])
   )
-  t.same(
+  t.strictSame(
     responses.map(each => [each.index, errorName(each.errorCode), each.baseOffset]),
     [
       [0, 'NONE', 0],
@@ -158,7 +158,7 @@ test('if one partition of a produce request is refused, the other partitions sti
     ]
   )
   t.ok(responses.every(each => (each.errorCode === 0) === (each.errorMessage === null)))
-  t.same([await endOf(client, 't', 0), await endOf(client, 't', 1), await endOf(client, 't', 2)], [1, 0, 1])
+  t.strictSame([await endOf(client, 't', 0), await endOf(client, 't', 1), await endOf(client, 't', 2)], [1, 0, 1])
 })
 
 test("invalid produce requests are refused with Kafka's errors", async t => {
@@ -183,7 +183,7 @@ test("invalid produce requests are refused with Kafka's errors", async t => {
   t.equal(await ask(9, { ...one(batchOf()), transactionalId: 'x' }), 'NONE')
   const byBoth = askFor('t', [{ index: 0, records: batchOf() }], -1, topicId)
   t.equal(await ask(12, byBoth), 'NONE', 'up to version 12 the topic id is ignored')
-  t.same((await client.send(produce, 9, { acks: -1, timeoutMs: 1, topicData: [] })).responses, [])
+  t.strictSame((await client.send(produce, 9, { acks: -1, timeoutMs: 1, topicData: [] })).responses, [])
 })
 
 test('produce requests with acks=0 are appended in order without a response; an error closes the connection', async t => {
@@ -210,17 +210,17 @@ test('a retried idempotent batch is answered with its original offset once the o
     const [response] = await send(client, 9, from(baseSequence, producerEpoch))
     return [errorName(response?.errorCode ?? -1), response?.baseOffset]
   }
-  t.same(await ask(0), ['NONE', 0])
+  t.strictSame(await ask(0), ['NONE', 0])
   const release = world.holdSyncs()
   const first = send(await world.connect(), 9, from(2))
   const again = send(await world.connect(), 9, from(2))
   t.ok(await isPending(Promise.race([first, again])), 'neither request is answered before the record is committed')
   release()
   t.match(await Promise.all([first, again]), [[{ errorCode: 0, baseOffset: 2 }], [{ errorCode: 0, baseOffset: 2 }]])
-  t.same(await ask(0), ['NONE', 0])
-  t.same(await ask(6), ['OUT_OF_ORDER_SEQUENCE_NUMBER', -1])
-  t.same(await ask(0, 1), ['NONE', 4])
-  t.same(await ask(4, 0), ['INVALID_PRODUCER_EPOCH', -1])
+  t.strictSame(await ask(0), ['NONE', 0])
+  t.strictSame(await ask(6), ['OUT_OF_ORDER_SEQUENCE_NUMBER', -1])
+  t.strictSame(await ask(0, 1), ['NONE', 4])
+  t.strictSame(await ask(4, 0), ['INVALID_PRODUCER_EPOCH', -1])
   t.equal(await endOf(client, 't'), 6)
 })
 

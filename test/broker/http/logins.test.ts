@@ -54,7 +54,7 @@ test('the Authorization header is parsed for any Basic password, and a malformed
       return JSON.stringify(parsed) === JSON.stringify({ name: 'zoë', password: `${password}:` })
     })
   )
-  t.same(parseAuthorization('Bearer a.b-_.'), { token: 'a.b-_.' })
+  t.strictSame(parseAuthorization('Bearer a.b-_.'), { token: 'a.b-_.' })
   for (const header of [
     '',
     'Basic',
@@ -98,10 +98,10 @@ test('the response to a failed HTTP login is delayed', async t => {
   for (const name of ['alice', 'nobody'])
     void logins.check({ name, password: 'x' }, 'a').then(each => results.push(each))
   await clock.advance(DELAY_MS - 1)
-  t.same(results, [])
+  t.strictSame(results, [])
   await clock.advance(1)
   await clock.settle()
-  t.same(results, ['wrong', 'wrong'])
+  t.strictSame(results, ['wrong', 'wrong'])
 })
 
 test('password checks run one at a time, and pending checks are limited per address and in total', async t => {
@@ -158,5 +158,5 @@ test('/metrics shows only the groups and topics that the caller may see, even wi
   const sizes = (topic: string): string =>
     [0, 1].map(index => `size{topic="${topic}",partition="${index}"} 5\n`).join('')
   const mixed = ['a', 'ab', 'a', 'b'].map(sizes).join('')
-  t.same(await visiblePieces([mixed], (_, name) => name === 'a'), [sizes('a').repeat(2)])
+  t.strictSame(await visiblePieces([mixed], (_, name) => name === 'a'), [sizes('a').repeat(2)])
 })

@@ -120,12 +120,12 @@ test('each scrape shows the current values and partitions, although unchanged li
   const metrics = new Metrics({ turns: new LoopTurns(), memory, connections: 1, replicas: services })
   const ends = async () => [...((await metrics.read()).join('').match(/(?<=^kafka_log_log_logendoffset).*/gm) ?? [])]
   await world.create('a')
-  t.same(await ends(), ['{topic="a",partition="0"} 0'])
+  t.strictSame(await ends(), ['{topic="a",partition="0"} 0'])
   await (await world.client()).send(deleteTopics, 5, { topicNames: ['a'], timeoutMs: 10_000 })
   await world.create('b')
-  t.same(await ends(), ['{topic="b",partition="0"} 0'])
+  t.strictSame(await ends(), ['{topic="b",partition="0"} 0'])
   await world.produce('b', [{ value: 'x' }])
-  t.same(await ends(), ['{topic="b",partition="0"} 1'])
+  t.strictSame(await ends(), ['{topic="b",partition="0"} 1'])
 })
 
 test('metrics count open and finished transactions, and a transaction marker adds no time lag to a group', async t => {
@@ -167,7 +167,7 @@ test('for lag metrics, a broker gets the end offsets of remote partitions with o
     { topic: 'b', index: 0, leaderId: 3 },
     { topic: 'b', index: 1, leaderId: -1 }
   ]
-  t.same([...(await distantEnds(wanted, openLink))], [['a-0', 7]])
+  t.strictSame([...(await distantEnds(wanted, openLink))], [['a-0', 7]])
   t.equal(asked.length, 4, 'one request and one connection for each leader')
 })
 
@@ -203,11 +203,11 @@ test('the text of /metrics follows the Prometheus format', async t => {
 
 test('the metrics for recent activity cover the last one to two minutes', t => {
   const recent = new Recent()
-  t.same(recent.growth([10, 1], 1_000), [10, 1], 'at first since the start')
-  t.same(recent.growth([12, 1], 31_000), [12, 1])
-  t.same(recent.growth([15, 2], 61_000), [5, 1])
-  t.same(recent.growth([18, 2], 90_000), [8, 1])
-  t.same(recent.growth([20, 2], 121_000), [5, 0])
+  t.strictSame(recent.growth([10, 1], 1_000), [10, 1], 'at first since the start')
+  t.strictSame(recent.growth([12, 1], 31_000), [12, 1])
+  t.strictSame(recent.growth([15, 2], 61_000), [5, 1])
+  t.strictSame(recent.growth([18, 2], 90_000), [8, 1])
+  t.strictSame(recent.growth([20, 2], 121_000), [5, 0])
   t.end()
 })
 

@@ -47,10 +47,10 @@ test('/livez returns 200 while the process runs, and /readyz returns 200 only wh
     const response = await fetch(`http://127.0.0.1:${server.port}${path}`)
     return [response.status, await response.text()]
   }
-  t.same(await ask('/livez'), [200, '{"status":"live"}'])
-  t.same(await ask('/readyz'), [503, '{"status":"not ready","why":"starting"}'])
+  t.strictSame(await ask('/livez'), [200, '{"status":"live"}'])
+  t.strictSame(await ask('/readyz'), [503, '{"status":"not ready","why":"starting"}'])
   broker.readiness = 'ready'
-  t.same(await ask('/readyz'), [200, '{"status":"ready"}'])
+  t.strictSame(await ask('/readyz'), [200, '{"status":"ready"}'])
   t.equal((await ask('/other'))[0], 404)
   turns.start()
   while (turns.count < 3) await new Promise(setImmediate)
@@ -142,11 +142,11 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
       .concat(['offline_partitions_count'])
       .map(name => valueIn(said, `moldau_${name}`))
   }
-  t.same(await figures(), [5, 3, 1, 1, 2, 0, 1, 1])
+  t.strictSame(await figures(), [5, 3, 1, 1, 2, 0, 1, 1])
   replicas.catalog.offlineCount = 1
   replicas.partitions.isOffline = () => true
   replicas.controller.isActive = false
-  t.same(await figures(), [5, 3, 1, 1, 5, 1, 0, 0])
+  t.strictSame(await figures(), [5, 3, 1, 1, 5, 1, 0, 0])
 })
 
 test('if the HTTP port is in use, the broker takes the next free port, unless a port is set explicitly', async t => {

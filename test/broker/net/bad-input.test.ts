@@ -109,7 +109,7 @@ test('an ApiVersions request of unknown version is answered in version 0, and th
     const client = await world.connect()
     const answer = await client.exchange(framed(header(18, version), Buffer.from([0, 5, 6, 7])))
     const { body } = decodeResponse(apiVersions, 0, answer)
-    t.same(body.apiKeys, [{ apiKey: 18, minVersion: 0, maxVersion: 5 }])
+    t.strictSame(body.apiKeys, [{ apiKey: 18, minVersion: 0, maxVersion: 5 }])
     t.equal(body.errorCode, ErrorCode.UNSUPPORTED_VERSION)
     const next = await client.send(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
     t.equal(next.errorCode, 0)

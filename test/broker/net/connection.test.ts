@@ -110,7 +110,7 @@ test('refused connections are logged together in one line', async t => {
   nowMs += 10_000
   await refuse(2)
   const line = { address: '127.0.0.1', limit: 'open files (ulimit -n)' }
-  t.same(lines, [
+  t.strictSame(lines, [
     { ...line, refused: 1 },
     { ...line, refused: 5 }
   ])
@@ -217,10 +217,10 @@ test('an unread response uses only the memory budget of its reader: consumer, fo
   t.ok(begun.length > 1 && begun.length < 9, `${begun.length} of 9 responses were begun`)
   const { answers } = budget
   const holding = readers.filter(each => answers[each].usedBytes > 0)
-  t.same(holding, [begun.at(-1)], 'only the kind of reader whose response was begun last holds memory')
+  t.strictSame(holding, [begun.at(-1)], 'only the kind of reader whose response was begun last holds memory')
   socket.destroy()
   while (listeners.connections.size > 0) await new Promise(setImmediate)
-  t.same(
+  t.strictSame(
     readers.map(each => answers[each].usedBytes),
     [0, 0, 0]
   )

@@ -36,7 +36,7 @@ test('a single broker without a host name returns the IPv4 or IPv6 address that 
   const port = portOf(world, 'PLAINTEXT')
   // macOS has only one IPv4 loopback address.
   for (const host of ['127.0.0.1', '::1', ...(process.platform === 'darwin' ? [] : ['127.0.0.2'])]) {
-    t.same(await told(host, port), Array(3).fill(`${host} ${port}`))
+    t.strictSame(await told(host, port), Array(3).fill(`${host} ${port}`))
   }
 })
 
@@ -81,7 +81,7 @@ test('a broker in a container advertises localhost to the host, and its own addr
 test('a listener at localhost accepts connections at both loopback addresses', async t => {
   const world = await worldOf(t, 'listeners=PLAINTEXT://localhost:0')
   const port = portOf(world, 'PLAINTEXT')
-  for (const host of ['127.0.0.1', '::1']) t.same(await told(host, port), Array(3).fill(`localhost ${port}`))
+  for (const host of ['127.0.0.1', '::1']) t.strictSame(await told(host, port), Array(3).fill(`localhost ${port}`))
 })
 
 test('each listener returns its own advertised address', async t => {
@@ -93,8 +93,8 @@ test('each listener returns its own advertised address', async t => {
     'advertised.listeners=INSIDE://10.0.0.1:0,OUTSIDE://broker.example.org:39092'
   )
   const [inside, outside] = [portOf(world, 'INSIDE'), portOf(world, 'OUTSIDE')]
-  t.same(await told('127.0.0.1', inside), Array(3).fill(`10.0.0.1 ${inside}`))
-  t.same(await told('127.0.0.1', outside), Array(3).fill('broker.example.org 39092'))
+  t.strictSame(await told('127.0.0.1', inside), Array(3).fill(`10.0.0.1 ${inside}`))
+  t.strictSame(await told('127.0.0.1', outside), Array(3).fill('broker.example.org 39092'))
 })
 
 test('a controller listener accepts only the APIs of controllers', async t => {
@@ -144,5 +144,8 @@ test('DescribeCluster returns the advertised address of a controller', async t =
   const quorum = await client.send(describeQuorum, 2, { topics })
   t.match(quorum.nodes, [{ nodeId: 1, listeners: [{ name: 'CONTROLLER', host: 'one.example.org', port }] }])
   await client.close()
-  t.same(await told('127.0.0.1', portOf(world, 'PLAINTEXT')), Array(3).fill(`127.0.0.1 ${portOf(world, 'PLAINTEXT')}`))
+  t.strictSame(
+    await told('127.0.0.1', portOf(world, 'PLAINTEXT')),
+    Array(3).fill(`127.0.0.1 ${portOf(world, 'PLAINTEXT')}`)
+  )
 })

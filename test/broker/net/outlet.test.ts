@@ -95,7 +95,7 @@ test('small responses of one event-loop turn are joined into one write, and thei
   outlet.queue([Buffer.from('more')])
   t.equal(peer.sizes.length, 0)
   outlet.flush()
-  t.same(peer.sizes, [1008])
+  t.strictSame(peer.sizes, [1008])
   t.notOk(isHeld(), 'the responses were copied, so their memory is free')
   t.ok(outlet.isEmpty)
 })
@@ -122,22 +122,22 @@ test('a large response is written in pieces, before later responses', async t =>
   outlet.queue([head, bytes])
   outlet.hold(holds)
   outlet.flush()
-  t.same(peer.sizes, [MIB], 'the next piece waits until the system has taken this one')
+  t.strictSame(peer.sizes, [MIB], 'the next piece waits until the system has taken this one')
   t.equal(outlet.unsentBytes, 3 * MIB + 8)
   outlet.queue([numbered(100, 3 * MIB + 8)])
   outlet.flush()
-  t.same(peer.sizes, [MIB])
+  t.strictSame(peer.sizes, [MIB])
   for (let taken = 1; peer.writableLength > 0 || turn(); taken++) {
     t.ok(isHeld() || taken > 3)
     peer.take()
     t.ok(sent() <= 4)
   }
-  t.same(peer.sizes, [MIB, MIB, MIB + 8, 100], 'the last eight bytes do not make a piece of their own')
+  t.strictSame(peer.sizes, [MIB, MIB, MIB + 8, 100], 'the last eight bytes do not make a piece of their own')
   t.equal(sent(), 4)
   t.notOk(isHeld())
   t.ok(outlet.isEmpty)
   t.equal(outlet.unsentBytes, 0)
-  t.same(peer.received, numbered(3 * MIB + 108, 0))
+  t.strictSame(peer.received, numbered(3 * MIB + 108, 0))
 })
 
 test('the bytes written per event-loop turn are limited in total, and every connection makes progress', async t => {
@@ -179,7 +179,7 @@ test('memory that the operating system may still read is retained after the conn
   t.notOk(second.isHeld() || third.isHeld(), 'responses that were not yet given to the system release their memory')
   peer.take()
   t.notOk(first.isHeld())
-  t.same(peer.sizes, [MIB])
+  t.strictSame(peer.sizes, [MIB])
   t.equal(sent(), 0)
   t.ok(outlet.isEmpty)
 })
@@ -193,12 +193,12 @@ test('closing a connection releases the memory of responses that were deferred t
   outlet.queue([bytes])
   outlet.hold(holds)
   outlet.flush()
-  t.same(peer.sizes, [])
+  t.strictSame(peer.sizes, [])
   t.ok(isHeld())
   peer.destroyed = true
   outlet.close()
   t.notOk(isHeld())
-  while (turn()) t.same(peer.sizes, [])
+  while (turn()) t.strictSame(peer.sizes, [])
 })
 
 test('TCP pacing is disabled once per local connection, and never for a connection from another machine', async t => {
@@ -216,6 +216,6 @@ test('TCP pacing is disabled once per local connection, and never for a connecti
     outlet.queue([span, span])
     outlet.flush()
     await new Promise(setImmediate)
-    t.same({ calls, isSent: outlet.isEmpty }, { calls: expected, isSent: true }, remoteAddress)
+    t.strictSame({ calls, isSent: outlet.isEmpty }, { calls: expected, isSent: true }, remoteAddress)
   }
 })

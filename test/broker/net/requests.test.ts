@@ -54,7 +54,7 @@ test('a waiting fetch does not block a produce request on the same connection, a
     noting(order, 'offsets', client.send(listOffsets, 7, latest)),
     noting(order, 'metadata', client.send(metadata, 9, { topics: [{ name: 't' }] }))
   ])
-  t.same(order, ['fetch', 'produce', 'offsets', 'metadata'])
+  t.strictSame(order, ['fetch', 'produce', 'offsets', 'metadata'])
 })
 
 test('requests behind a pending JoinGroup take effect at once, but their responses wait for the join', async t => {
@@ -76,9 +76,9 @@ test('requests behind a pending JoinGroup take effect at once, but their respons
     noting(order, 'produce', client.send(produce, 9, append()))
   ]
   await until(() => endOf(world) === 1, 'the batch is in the log')
-  t.same(order, [])
+  t.strictSame(order, [])
   await world.passing(Promise.all(answers), 50)
-  t.same(order, ['join', 'produce'])
+  t.strictSame(order, ['join', 'produce'])
 })
 
 test('many requests on one connection take effect in order', async t => {
@@ -158,7 +158,7 @@ test('a client that does not read its fetch responses delays no other client', a
   })
   slow.resume()
   await until(() => answers.length === 100, 'the client gets all responses once it reads')
-  t.same(
+  t.strictSame(
     answers,
     answers.map((_, n) => n)
   )
@@ -265,7 +265,7 @@ test('consumers that do not read their responses delay neither other consumers, 
     const response = await soon(fetchAs(follower, brokerEpoch))
     t.ok(response.responses[0]?.partitions[0]?.records?.length, 'a follower is served')
   }
-  t.same(
+  t.strictSame(
     (await soon(waiting)).map(each => each.responses[0]?.partitions[0]?.errorCode),
     [0, 6, 6]
   )

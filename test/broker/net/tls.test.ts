@@ -196,7 +196,7 @@ test('the certificate is reloaded after a file change or AlterConfigs; a bad cer
   save('a.pem', { ...ofBroker, key: second.key })
   await poll('security-change-refused')
   t.equal(await shownCertificate(world), ofBroker.certificate)
-  t.same([linesOf(world, 'security-change-refused').length, linesOf(world, 'certificate-expires').length], [1, 0])
+  t.strictSame([linesOf(world, 'security-change-refused').length, linesOf(world, 'certificate-expires').length], [1, 0])
   save('a.pem', second)
   await poll('certificates-replaced')
   t.equal(await shownCertificate(world), second.certificate)
@@ -234,7 +234,7 @@ test('on an inter-broker listener, a new CA must be in the trust store before it
   ]
   const facts = { properties: new Map(), isBetweenNodes: true, nowMs: Date.now() }
   for (const [from, before] of steps.entries()) {
-    t.same(
+    t.strictSame(
       steps.map(after => replacementFault(before, after, facts) === null),
       steps.map((_, to) => Math.abs(to - from) <= 1)
     )
@@ -300,5 +300,5 @@ test('at the limit of pending handshakes, the oldest handshake of the busiest ad
   handshakes.begin('quiet', () => aborted.push('quiet'))
   handshakes.begin('busy', () => aborted.push('finished'))()
   for (let index = 0; index <= HANDSHAKES_MAX; index++) handshakes.begin('busy', () => aborted.push(`busy ${index}`))
-  t.same(aborted, ['busy 0', 'busy 1'])
+  t.strictSame(aborted, ['busy 0', 'busy 1'])
 })

@@ -47,7 +47,7 @@ test("a producer's large and small batches are appended in order, and do not del
     offsets,
     sizes.map((_, baseOffset) => ({ errorCode: 0, baseOffset }))
   )
-  t.same(order, ['b', 'a'])
+  t.strictSame(order, ['b', 'a'])
   const { records } = await world.fetch('a', 1, { partitionMaxBytes: 1 })
   const [record] = decodeRecords(records as Buffer, 0)
   t.equal(record?.value?.length, 5 * MIB, 'the large record is stored unchanged')

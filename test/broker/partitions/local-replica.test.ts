@@ -49,17 +49,17 @@ test('a consumer reads only from the leader, unless its fetch has the debugging 
   t.equal(two.partition().highWatermark, 1, 'the second record is not committed, because broker 3 has not synced it')
   for (let version = 4; version <= 18; version++) {
     const moved = ['NOT_LEADER_OR_FOLLOWER']
-    t.same(await read(two, version, DEBUGGING, 0), version >= 11 ? ['NONE', 0] : moved, `version ${version}`)
-    t.same(await read(two, version, CONSUMER, 0), moved)
-    t.same(await read(two, version, 3, 0), moved, 'a follower does not serve other followers')
-    for (const replicaId of [DEBUGGING, CONSUMER]) t.same(await read(one, version, replicaId, 0), ['NONE', 0])
+    t.strictSame(await read(two, version, DEBUGGING, 0), version >= 11 ? ['NONE', 0] : moved, `version ${version}`)
+    t.strictSame(await read(two, version, CONSUMER, 0), moved)
+    t.strictSame(await read(two, version, 3, 0), moved, 'a follower does not serve other followers')
+    for (const replicaId of [DEBUGGING, CONSUMER]) t.strictSame(await read(one, version, replicaId, 0), ['NONE', 0])
   }
   const { leaderEpoch } = cluster.registered()
   const asking = (currentLeaderEpoch: number) => read(two, 18, DEBUGGING, 0, { currentLeaderEpoch })
-  t.same(await asking(leaderEpoch), ['NONE', 0])
-  t.same(await asking(leaderEpoch + 1), ['UNKNOWN_LEADER_EPOCH'])
-  t.same(await read(two, 18, DEBUGGING, 3), ['OFFSET_OUT_OF_RANGE'])
-  t.same(await read(two, 18, DEBUGGING, 1), ['NONE'], 'an uncommitted record is not returned')
+  t.strictSame(await asking(leaderEpoch), ['NONE', 0])
+  t.strictSame(await asking(leaderEpoch + 1), ['UNKNOWN_LEADER_EPOCH'])
+  t.strictSame(await read(two, 18, DEBUGGING, 3), ['OFFSET_OUT_OF_RANGE'])
+  t.strictSame(await read(two, 18, DEBUGGING, 1), ['NONE'], 'an uncommitted record is not returned')
   let answered = false
   const next = read(two, 18, DEBUGGING, 1, { maxWaitMs: 60_000 }).finally(() => {
     answered = true
@@ -68,7 +68,7 @@ test('a consumer reads only from the leader, unless its fetch has the debugging 
   t.notOk(answered, 'the fetch waits')
   three.held.release()
   await cluster.until(() => answered, 'the fetch is answered after the next append', 5_000)
-  t.same(await next, ['NONE', 1])
+  t.strictSame(await next, ['NONE', 1])
   await waiting
 })
 
@@ -123,6 +123,6 @@ test('a follower answers old request versions with an error code that old client
   t.equal((await two.produce('2')).errorCode, 56)
   for (let version = 4; version <= 18; version++) {
     const code = version < 6 ? 'NOT_LEADER_OR_FOLLOWER' : 'KAFKA_STORAGE_ERROR'
-    t.same(await read(two, version, CONSUMER, 0), [code], `Fetch ${version}`)
+    t.strictSame(await read(two, version, CONSUMER, 0), [code], `Fetch ${version}`)
   }
 })

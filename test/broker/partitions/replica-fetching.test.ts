@@ -43,7 +43,7 @@ test('a follower that is low on disk space fetches no client records, and catche
   await cluster.until(() => !cluster.registered().isr.includes(2), 'the follower is removed from the in-sync set')
   t.ok((await acked).every(each => each.errorCode === 0))
   t.equal(two.partition().logEndOffset, 1)
-  t.same(cluster.registered('__consumer_offsets').isr, [1, 2, 3])
+  t.strictSame(cluster.registered('__consumer_offsets').isr, [1, 2, 3])
   t.notOk(two.partition().log.isOffline)
   const upto = async (offset: number) => {
     const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, offset }] }]
@@ -95,7 +95,7 @@ test('a follower divides its partitions among num.replica.fetchers connections t
     const asked = (request as FetchSent).topics?.flatMap(each => each.partitions.map(one => one.partition % 2)) ?? []
     if (from === 2 && asked.length > 0) shares.add([...new Set(asked)].join())
   }
-  t.same([...shares].sort(), ['0', '1'], 'the partitions are divided between both connections')
+  t.strictSame([...shares].sort(), ['0', '1'], 'the partitions are divided between both connections')
 })
 
 interface FetchSent {

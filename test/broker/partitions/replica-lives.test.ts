@@ -158,7 +158,7 @@ test('a broker that restarts and then becomes leader recognises the last five ba
     await cluster.until(() => isDone)
     return work
   }
-  t.same(await inTime(sendAll(one)), [0, 1, 2, 3, 4])
+  t.strictSame(await inTime(sendAll(one)), [0, 1, 2, 3, 4])
   for (const node of [two, three]) await checkpoint(node.partition().log.state)
   await two.crash()
   cluster.fence(2)
@@ -168,10 +168,10 @@ test('a broker that restarts and then becomes leader recognises the last five ba
   cluster.fence(1)
   await cluster.until(() => two.partition().isLeader || three.partition().isLeader)
   const [leader, other] = two.partition().isLeader ? [two, three] : [three, two]
-  t.same(await inTime(sendAll(leader)), [0, 1, 2, 3, 4], `broker ${leader.id}`)
+  t.strictSame(await inTime(sendAll(leader)), [0, 1, 2, 3, 4], `broker ${leader.id}`)
   await leader.crash()
   cluster.fence(leader.id)
   await cluster.until(() => other.partition().isLeader)
-  t.same(await inTime(sendAll(other)), [0, 1, 2, 3, 4], `broker ${other.id}`)
+  t.strictSame(await inTime(sendAll(other)), [0, 1, 2, 3, 4], `broker ${other.id}`)
   t.equal(other.partition().logEndOffset, 5)
 })

@@ -65,7 +65,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     t.ok(sizeInBytes > 30_000 && sizeInBytes < 43_000, `${sizeInBytes} bytes: 3 seconds, and a burst of 1 second`)
     throttle(cluster, null)
     await pass(cluster, 500)
-    t.same(cluster.registered().isr, [1, 2])
+    t.strictSame(cluster.registered().isr, [1, 2])
     await isOne(t, [cluster.node(1), cluster.node(2)], 'the logs are equal')
   })
 
@@ -90,7 +90,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
       await cluster.node(1).produce(RECORD, { index: 2 })
       await cluster.pass(10)
     }
-    t.same([cluster.registered('a', 0).isr, cluster.registered('a', 1).isr], [[1], [1, 2]])
+    t.strictSame([cluster.registered('a', 0).isr, cluster.registered('a', 1).isr], [[1], [1, 2]])
   })
 
   test(`the ${name} throttle does not apply to a caught-up replica that is waiting to join the ISR`, async t => {
@@ -134,6 +134,6 @@ test('during a reassignment, no record is committed that an eligible leader repl
   await cluster.until(() => cluster.registered().isr.includes(3))
   cluster.fence(3)
   await cluster.settled()
-  t.same(cluster.registered().elr, [3])
+  t.strictSame(cluster.registered().elr, [3])
   t.match(await cluster.node(1).produce(RECORD), { errorCode: 19 })
 })

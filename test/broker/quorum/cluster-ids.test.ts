@@ -80,7 +80,7 @@ test('a cluster id that is configured on one node applies to the cluster, whiche
     await world.startAll()
     const isFormed = () => world.isInStep() && world.nodes.every(node => node.log?.isCaughtUp)
     t.ok(await world.waitFor(isFormed, 5000), `seed ${seed}: ${world.nodes.map(node => node.failure)}`)
-    t.same(
+    t.strictSame(
       world.nodes.map(node => node.catalog?.clusterId),
       [NAMED, NAMED, NAMED]
     )

@@ -14,7 +14,7 @@ test('all nodes have the same committed records in one order after kills, power 
     t.ok(await world.waitFor(() => world.isInStep(), 30_000), `seed ${seed}: ${story.state()}`)
     t.equal(story.complaint, null, `seed ${seed}: ${story.complaint}`)
     const topics = new Set(leaderOf(world).topics)
-    t.same(
+    t.strictSame(
       [...story.committed].filter(name => !topics.has(name)),
       [],
       `seed ${seed}: every committed record is there`

@@ -42,7 +42,7 @@ test('a node that has lost its quorum-state file or its records does not vote be
     t.match(keeper.lines.join(''), /metadata-quorum-past-lost/)
     await world.until(leader.start())
     t.ok(await world.waitFor(() => world.isInStep() && world.nodes.every(node => node.log?.isCaughtUp)), what)
-    for (const node of world.nodes) t.same(node.topics, ['committed'], `${what}: node ${node.id}`)
+    for (const node of world.nodes) t.strictSame(node.topics, ['committed'], `${what}: node ${node.id}`)
     t.equal(keeper.log?.quorumFacts.isFresh, false, `${what}: the node votes again`)
     world.end()
   }
@@ -90,8 +90,8 @@ test('a leader writes a new metadata snapshot if the snapshot that a follower ne
     await world.until(away.start())
     t.ok(await world.waitFor(() => world.isInStep(), 10_000), `${count} damaged snapshots`)
     t.equal(leaderOf(world), leader)
-    t.same(away.topics.length, 40)
-    t.same(
+    t.strictSame(away.topics.length, 40)
+    t.strictSame(
       world.nodes.map(node => node.failure),
       [null, null, null]
     )

@@ -13,12 +13,12 @@ function listener(own: Uuid | null = null) {
 
 test("a node without a cluster id adopts another voter's id, and drops the id if that voter withdraws it", t => {
   const { cluster, lines } = listener()
-  t.same([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], [null, null, false])
+  t.strictSame([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], [null, null, false])
   cluster.hear(1, 'a')
   cluster.hear(9, 'z')
-  t.same([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], ['a', 'a', true])
+  t.strictSame([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], ['a', 'a', true])
   cluster.hear(3, 'b')
-  t.same(
+  t.strictSame(
     [cluster.clusterId, cluster.forNewCluster, cluster.isNamed],
     [null, 'a', true],
     'two different ids: no new cluster is formed'
@@ -26,9 +26,13 @@ test("a node without a cluster id adopts another voter's id, and drops the id if
   cluster.hear(3, 'b')
   t.equal(lines.length, 1, 'the conflict is logged once')
   cluster.hear(1, null)
-  t.same([cluster.clusterId, cluster.forNewCluster, cluster.isNamed], ['b', 'b', true], 'voter 1 has withdrawn its id')
+  t.strictSame(
+    [cluster.clusterId, cluster.forNewCluster, cluster.isNamed],
+    ['b', 'b', true],
+    'voter 1 has withdrawn its id'
+  )
   cluster.hear(3, null)
-  t.same(
+  t.strictSame(
     [cluster.clusterId, cluster.forNewCluster, cluster.isNamed],
     [null, null, false],
     'voter 3 has withdrawn its id too'
@@ -46,13 +50,13 @@ test("two voters that still report the old cluster id to each other adopt the th
     three.hear(2, two.clusterId)
     two.hear(3, three.clusterId)
   }
-  t.same([two.clusterId, three.clusterId], ['b', 'b'])
+  t.strictSame([two.clusterId, three.clusterId], ['b', 'b'])
   t.end()
 })
 
 test('a node with a configured cluster id ignores the cluster ids that other voters report', t => {
   const { cluster, lines } = listener('own')
   cluster.hear(1, 'a')
-  t.same([cluster.clusterId, cluster.forNewCluster, lines], ['own', 'own', []])
+  t.strictSame([cluster.clusterId, cluster.forNewCluster, lines], ['own', 'own', []])
   t.end()
 })

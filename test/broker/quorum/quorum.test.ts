@@ -15,7 +15,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   const facts = (id: number) => world.node(id).log?.quorumFacts
   const troubles = [[3, 'connection refused']]
   t.match(facts(1), { isFresh: true, leader: null, voters: [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }] })
-  t.same([...(facts(1)?.troubles ?? [])], troubles, 'the status contains the unreachable voter and the reason')
+  t.strictSame([...(facts(1)?.troubles ?? [])], troubles, 'the status contains the unreachable voter and the reason')
   await world.until(world.node(3).start())
   t.ok(
     await world.waitFor(() => world.isInStep() && world.nodes.every(node => node.log?.isCaughtUp), 1500),
@@ -33,7 +33,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   world.network.cut('node-1', 'node-2')
   await world.run(6000)
   t.match(facts(1), { isFresh: false, leader: null })
-  t.same(
+  t.strictSame(
     [...(facts(1)?.troubles ?? [])],
     [[2, 'no response to Vote within 2000 ms'], ...troubles],
     'a voter behind a firewall is in the status too'
@@ -43,7 +43,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   await world.startAll()
   t.ok(await world.waitFor(() => world.isInStep(), 2500), 'all nodes have the same log again')
   for (const node of world.nodes) {
-    t.same([node.catalog?.clusterId, node.topics], [clusterId, ['orders']])
+    t.strictSame([node.catalog?.clusterId, node.topics], [clusterId, ['orders']])
     t.ok(node.epoch > epoch, 'the epoch is higher than before the crash')
   }
   world.end()
@@ -60,11 +60,11 @@ test('a killed quorum leader is replaced within 200 ms, and no committed record 
     t.ok(await world.waitFor(() => world.leader !== null, 3000))
     const ms = (world.agenda.nowUs - began) / 1000
     t.ok(ms < 200, `seed ${seed}: ${ms} ms`)
-    t.same(leaderOf(world).topics, ['committed'], 'the new leader has the records before its controller starts')
+    t.strictSame(leaderOf(world).topics, ['committed'], 'the new leader has the records before its controller starts')
     leaderOf(world).append('after')
     await world.until(old.start())
     t.ok(await world.waitFor(() => world.isInStep(), 3000))
-    t.same(old.topics, ['after', 'committed'])
+    t.strictSame(old.topics, ['after', 'committed'])
     world.end()
   }
 })
@@ -84,19 +84,23 @@ test('an isolated quorum leader commits nothing, resigns, and drops its uncommit
   next.append('kept')
   await world.waitFor(() => next.topics.includes('kept'))
   await world.run(5000)
-  t.same(old.told, [...old.told.slice(0, -1), 'resign'], 'the controller is told once that its leadership has ended')
+  t.strictSame(
+    old.told,
+    [...old.told.slice(0, -1), 'resign'],
+    'the controller is told once that its leadership has ended'
+  )
   t.throws(() => old.append('more'), { code: 'ERR_NOT_LEADER' })
   t.equal(old.log?.logEndOffset, end)
-  t.same(old.topics, ['committed'], 'uncommitted records are not visible')
+  t.strictSame(old.topics, ['committed'], 'uncommitted records are not visible')
   world.network.healAll()
   t.ok(await world.waitFor(() => world.isInStep(), 5000), 'all nodes have the same log')
-  t.same(old.topics, ['committed', 'kept'])
+  t.strictSame(old.topics, ['committed', 'kept'])
   t.ok(old.epoch > epoch)
   t.match(old.lines.join(''), /metadata-log-truncated/)
   old.crash()
   await world.until(old.start())
   t.ok(await world.waitFor(() => world.isInStep(), 5000))
-  t.same(old.topics, ['committed', 'kept'], 'the truncated records do not return after a crash')
+  t.strictSame(old.topics, ['committed', 'kept'], 'the truncated records do not return after a crash')
   world.end()
 })
 
@@ -121,7 +125,7 @@ test('a quorum leader continues to lead if it is slow, or paused for a second', 
     await world.run(4000)
     one.process?.resume()
     t.ok(await world.waitFor(() => world.isInStep(), 2000))
-    t.same([world.leader, leader.epoch], [leader, epoch], `seed ${seed}: no election`)
+    t.strictSame([world.leader, leader.epoch], [leader, epoch], `seed ${seed}: no election`)
     world.end()
   }
 })
@@ -183,13 +187,13 @@ test('a node that was down for a long time fetches a snapshot, and its metadata 
   world.network.healAll()
   t.ok(await world.waitFor(() => world.isInStep(), 10_000), 'all nodes have the same log')
   t.match(away.lines.join(''), /metadata-snapshot-fetched/)
-  t.same(
+  t.strictSame(
     changed.sort(),
     away.topics.filter(name => name.startsWith('during')),
     'the listeners get each new topic once'
   )
   const { created, deleted } = told(seen, away.log?.cache.image as MetadataImage)
-  t.same([created.length, deleted.length], [60, 0])
+  t.strictSame([created.length, deleted.length], [60, 0])
   for (const node of world.nodes) node.crash()
   await world.startAll()
   t.ok(await world.waitFor(() => world.isInStep(), 5000))

@@ -309,16 +309,16 @@ test("invalid Vote, BeginQuorumEpoch and EndQuorumEpoch requests get Kafka's err
     )
     return [errorName(response.errorCode), errorName(response.topics[0]?.partitions[0]?.errorCode ?? -1)]
   }
-  t.same(await begin('elsewhere', epoch), ['INCONSISTENT_CLUSTER_ID', 'UNKNOWN_SERVER_ERROR'])
-  t.same(await begin(null, epoch - 1), ['NONE', 'FENCED_LEADER_EPOCH'])
+  t.strictSame(await begin('elsewhere', epoch), ['INCONSISTENT_CLUSTER_ID', 'UNKNOWN_SERVER_ERROR'])
+  t.strictSame(await begin(null, epoch - 1), ['NONE', 'FENCED_LEADER_EPOCH'])
   const end = async (clusterId: string | null, leaderEpoch: number) => {
     const response = await world.until(
       link.send(endQuorumEpoch, 1, { clusterId, topics: topics(leaderEpoch), leaderEndpoints: [] })
     )
     return [errorName(response.errorCode), errorName(response.topics[0]?.partitions[0]?.errorCode ?? -1)]
   }
-  t.same(await end('elsewhere', epoch), ['INCONSISTENT_CLUSTER_ID', 'UNKNOWN_SERVER_ERROR'])
-  t.same(await end(null, epoch - 1), ['NONE', 'FENCED_LEADER_EPOCH'])
+  t.strictSame(await end('elsewhere', epoch), ['INCONSISTENT_CLUSTER_ID', 'UNKNOWN_SERVER_ERROR'])
+  t.strictSame(await end(null, epoch - 1), ['NONE', 'FENCED_LEADER_EPOCH'])
   t.equal(world.leader, leader, 'the invalid requests did not end the leadership')
   t.equal(leader.epoch, epoch)
   world.end()
@@ -349,7 +349,7 @@ test('DescribeQuorum returns the progress of all nodes, and waits briefly for no
   const described = await ask(leader)
   t.match(described, { errorCode: 0, leaderId: leader.id, leaderEpoch: leader.epoch, highWatermark: end + 1 })
   const voters = new Map(described?.currentVoters.map(each => [each.replicaId, each]))
-  t.same([...voters.keys()], [1, 2, 3])
+  t.strictSame([...voters.keys()], [1, 2, 3])
   const nowMs = leader.process?.clock.nowMs() ?? 0
   t.equal(voters.get(leader.id)?.logEndOffset, end + 1)
   const ago = (ms: number | undefined) => nowMs - (ms ?? 0)
@@ -359,7 +359,7 @@ test('DescribeQuorum returns the progress of all nodes, and waits briefly for no
   t.equal(voters.get(silent.id)?.logEndOffset, before)
   const silentAgo = ago(voters.get(silent.id)?.lastFetchTimestamp)
   t.ok(silentAgo >= 1400 && silentAgo < 3000, `last fetch ${silentAgo} ms ago`)
-  t.same(
+  t.strictSame(
     described?.observers.map(({ replicaId, logEndOffset }) => [replicaId, logEndOffset]),
     [[9, 0]]
   )

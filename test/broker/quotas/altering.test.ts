@@ -36,20 +36,20 @@ test('AlterClientQuotas stores valid entries, and stores no part of an invalid e
   const codesOf = async (entries: (typeof VALID)[], validateOnly = false) =>
     (await admin.send(alterClientQuotas, 0, { entries, validateOnly })).entries.map(each => each.errorCode)
   for (const [what, entries] of Object.entries(INVALID))
-    t.same(await codesOf(entries), [ErrorCode.INVALID_REQUEST], what)
-  t.same(await codesOf([VALID], true), [0], 'validateOnly')
+    t.strictSame(await codesOf(entries), [ErrorCode.INVALID_REQUEST], what)
+  t.strictSame(await codesOf([VALID], true), [0], 'validateOnly')
   const tooMany = Array.from({ length: 10_001 }, (_, index) => entryOf({ user: `user-${index}` }, RATE))
-  t.same(new Set(await codesOf(tooMany)), new Set([ErrorCode.POLICY_VIOLATION]))
-  t.same(await stored(), [])
+  t.strictSame(new Set(await codesOf(tooMany)), new Set([ErrorCode.POLICY_VIOLATION]))
+  t.strictSame(await stored(), [])
 
-  t.same(await codesOf([entryOf({}, RATE), VALID]), [ErrorCode.INVALID_REQUEST, 0])
-  t.same(await stored(), [{ entity: entityOf(ANN), values: [{ key: 'producer_byte_rate', value: 5 }] }])
+  t.strictSame(await codesOf([entryOf({}, RATE), VALID]), [ErrorCode.INVALID_REQUEST, 0])
+  t.strictSame(await stored(), [{ entity: entityOf(ANN), values: [{ key: 'producer_byte_rate', value: 5 }] }])
   const { metadata, quotas } = world.broker.services
   const { endOffset } = metadata
   await setQuotas(admin, ANN, { ...RATE, consumer_byte_rate: null })
   t.equal(metadata.endOffset, endOffset, 'a request that changes nothing writes no record')
   await setQuotas(admin, ANN, { producer_byte_rate: null })
-  t.same(await stored(), [])
+  t.strictSame(await stored(), [])
   t.equal(quotas.hasClientQuotas, false)
 })
 

@@ -68,7 +68,7 @@ test('quotas apply to the clients of all brokers, and not to the brokers themsel
       t.equal(response.topics[0]?.errorCode, ErrorCode.THROTTLING_QUOTA_EXCEEDED)
       t.ok(response.throttleTimeMs > 0)
     }
-    t.same(
+    t.strictSame(
       services.map(each => each.quotas.mutedConnections),
       [1, 1, 1]
     )

@@ -35,20 +35,20 @@ function exemptUsers(api: Api, request: object, context: Partial<RequestContext>
 }
 
 test('inter-broker requests are exempt from quotas only if the sender has ClusterAction', async t => {
-  t.same(exemptUsers(fetch, fetchOf(2)), ['broker'])
-  t.same(exemptUsers(writeTxnMarkers, {}), ['broker'])
-  t.same(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 4 }), ['broker'])
-  t.same(exemptUsers(vote, {}, { listener: 'controller' }), ['broker'])
+  t.strictSame(exemptUsers(fetch, fetchOf(2)), ['broker'])
+  t.strictSame(exemptUsers(writeTxnMarkers, {}), ['broker'])
+  t.strictSame(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 4 }), ['broker'])
+  t.strictSame(exemptUsers(vote, {}, { listener: 'controller' }), ['broker'])
 })
 
 test('client requests are never exempt from quotas, whatever the principal', async t => {
-  for (const replicaId of [-2, -1, 1, 3]) t.same(exemptUsers(fetch, fetchOf(replicaId)), [])
-  t.same(exemptUsers(produce, {}), [])
-  t.same(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 3 }), [])
-  t.same(exemptUsers(createTopics, {}, { listener: 'controller', isForwarded: true }), [])
+  for (const replicaId of [-2, -1, 1, 3]) t.strictSame(exemptUsers(fetch, fetchOf(replicaId)), [])
+  t.strictSame(exemptUsers(produce, {}), [])
+  t.strictSame(exemptUsers(addPartitionsToTxn, {}, { apiVersion: 3 }), [])
+  t.strictSame(exemptUsers(createTopics, {}, { listener: 'controller', isForwarded: true }), [])
 })
 
 test('ApiVersions is exempt from quotas only before the login', async t => {
-  t.same(exemptUsers(apiVersions, {}, { listenerName: 'LOGIN' }), ['ANONYMOUS'])
-  t.same(exemptUsers(apiVersions, {}, { listenerName: 'OPEN' }), [])
+  t.strictSame(exemptUsers(apiVersions, {}, { listenerName: 'LOGIN' }), ['ANONYMOUS'])
+  t.strictSame(exemptUsers(apiVersions, {}, { listenerName: 'OPEN' }), [])
 })

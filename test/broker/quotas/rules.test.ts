@@ -57,7 +57,7 @@ test("two clients share a quota if and only if they have the same names for the 
 
 test('the quota of an IP address applies to every notation of that address, and overrides the default', async t => {
   const limits = limitsOf([{ ip: '0:0:0:0:0:0:0:1' }, { ip: '192.0.2.1' }, { ip: null }], 'connection_creation_rate')
-  t.same(
+  t.strictSame(
     ['::1', '192.0.2.1', '192.0.2.2'].map(each => limits.ofAddress(each)),
     [1, 2, 3]
   )
@@ -70,7 +70,7 @@ test("the rate meter allows a burst of ten seconds' quota, and forgets usage aft
   t.equal(rate.throttleMs(100, 0), 0)
   rate.add(250, 0)
   t.equal(rate.throttleMs(1e-9, 0), 2 ** 31 - 1, 'the throttle time fits into its field')
-  t.same(
+  t.strictSame(
     [0, 500, 10_999, 11_000].map(nowMs => rate.throttleMs(100, nowMs)),
     [2500, 2000, 1501, 0]
   )

@@ -46,7 +46,7 @@ for (const version of [3, 9]) {
     world.clock.advance(throttleMs - 1)
     t.equal((await admin.send(produce, version, request)).throttleTimeMs, 0, 'another client is not throttled')
     t.equal(await world.offset('events', LATEST), 2)
-    t.same(quotas.throttled.get('producer_byte_rate'), { count: 1, totalMs: throttleMs })
+    t.strictSame(quotas.throttled.get('producer_byte_rate'), { count: 1, totalMs: throttleMs })
     world.clock.advance(1)
     t.equal((await second).responses[0]?.partitionResponses[0]?.baseOffset, 2)
     t.equal(world.lines.filter(({ msg }) => msg === 'quota-exceeded').length, 1)
@@ -72,7 +72,7 @@ test('the default user quota is shared by all connections of one user, but not b
     const client = await world.connect('SASL_PLAINTEXT', await clientNetwork(properties))
     return (await client.send(produce, 9, producing(6000))).throttleTimeMs > 0
   }
-  t.same([await isThrottled('ann'), await isThrottled('bob'), await isThrottled('ann')], [false, false, true])
+  t.strictSame([await isThrottled('ann'), await isThrottled('bob'), await isThrottled('ann')], [false, false, true])
   // The teardown waits until the broker has closed each connection, and the broker closes a muted connection only when
   // its throttle time is over.
   world.clock.advance(3000)
@@ -113,13 +113,13 @@ test('a fetch is capped at the remaining quota; a throttled fetch is empty but k
   for (let count = 0; count < 5; count++) await admin.send(produce, 9, producing(4000))
   const batchBytes = bytesIn(await admin.send(fetch, 12, fetching(4)))
   const first = await greedy.send(fetch, 12, { ...fetching(0), minBytes: 1 << 20, maxWaitMs: 60_000, sessionEpoch: 0 })
-  t.same([bytesIn(first), first.throttleTimeMs], [2 * batchBytes, 0])
+  t.strictSame([bytesIn(first), first.throttleTimeMs], [2 * batchBytes, 0])
   const { sessionId } = first
   const second = await greedy.send(fetch, 12, { ...fetching(2), sessionId, sessionEpoch: 1 })
-  t.same([bytesIn(second), second.throttleTimeMs], [batchBytes, 3 * batchBytes - 10_000])
+  t.strictSame([bytesIn(second), second.throttleTimeMs], [batchBytes, 3 * batchBytes - 10_000])
   world.clock.advance(3000)
   const third = await greedy.send(fetch, 12, { ...fetching(3), sessionId, sessionEpoch: 2 })
-  t.same([third.responses, third.sessionId, third.throttleTimeMs], [[], sessionId, second.throttleTimeMs])
+  t.strictSame([third.responses, third.sessionId, third.throttleTimeMs], [[], sessionId, second.throttleTimeMs])
   world.clock.advance(8000)
   t.equal(
     bytesIn(await greedy.send(fetch, 12, { ...fetching(3), topics: [], sessionId, sessionEpoch: 3 })),
@@ -151,7 +151,10 @@ test('request_percentage counts processing time but not waiting, and throttles f
     return openSession(request, nowMs)
   }
   const throttleOf = async (client: Connection) => (await client.send(fetch, 12, fetching(0))).throttleTimeMs
-  t.same([await throttleOf(greedy), await throttleOf(greedy), await throttleOf(await open())], [0, 400 - 52, 1000])
+  t.strictSame(
+    [await throttleOf(greedy), await throttleOf(greedy), await throttleOf(await open())],
+    [0, 400 - 52, 1000]
+  )
   t.equal(await throttleOf(admin), 0)
   t.equal((await (await open()).send(createTopics, 7, creating(1, 'other'))).throttleTimeMs, 1000)
   await (await open()).send(metadata, 0, { topics: [] })

@@ -24,11 +24,11 @@ test('DescribeAcls and DeleteAcls filters match the same ACLs, and all brokers s
     const filter = { ...EVERY_ACL, ...fields }
     const matching = STORED_ACLS.filter((_, at) => positions.includes(at))
     await setAcls(admin, STORED_ACLS)
-    for (const each of admins) t.same(await described(each, filter), matching, JSON.stringify(fields))
+    for (const each of admins) t.strictSame(await described(each, filter), matching, JSON.stringify(fields))
     const { filterResults } = await admin.send(deleteAcls, 3, { filters: [filter, filter] })
     t.has(filterResults, [{ matchingAcls: matching }, { matchingAcls: matching }])
     for (const each of admins)
-      t.same(
+      t.strictSame(
         await described(each),
         STORED_ACLS.filter(acl => !matching.includes(acl))
       )
@@ -38,16 +38,16 @@ test('DescribeAcls and DeleteAcls filters match the same ACLs, and all brokers s
 test('an invalid ACL or filter does not fail other entries of the request; duplicates are stored once', async t => {
   const { admin } = await securedCluster(t)
   const valid = aclOf('READ TOPIC')
-  t.same(await addAcls(admin, [valid, ...INVALID_ACLS, valid]), [
+  t.strictSame(await addAcls(admin, [valid, ...INVALID_ACLS, valid]), [
     0,
     ...INVALID_ACLS.map(() => ErrorCode.INVALID_REQUEST),
     0
   ])
-  t.same(await addAcls(admin, [valid]), [0])
+  t.strictSame(await addAcls(admin, [valid]), [0])
   const filter = { ...EVERY_ACL, operation: 0 }
-  t.same(errorsIn(await admin.send(describeAcls, 3, filter)), ['INVALID_REQUEST'])
-  t.same(errorsIn(await admin.send(deleteAcls, 3, { filters: [filter] })), ['INVALID_REQUEST'])
-  t.same(await described(admin), [valid])
+  t.strictSame(errorsIn(await admin.send(describeAcls, 3, filter)), ['INVALID_REQUEST'])
+  t.strictSame(errorsIn(await admin.send(deleteAcls, 3, { filters: [filter] })), ['INVALID_REQUEST'])
+  t.strictSame(await described(admin), [valid])
 })
 
 test('an ACL request that is too large changes no ACL', async t => {
@@ -76,13 +76,13 @@ test('an ACL for a range of IP addresses needs metadata.version 4.4-IV1', async 
     return decideCreateAcls(image, [aclOf('READ TOPIC', 'a', { host: '10.0.0.0/8' })], { random: systemRandom })
       .response[0]?.errorCode
   })
-  t.same(codes, [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NONE])
+  t.strictSame(codes, [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.NONE])
 })
 
 test('a large number of ACLs is created in several batches, with the DENY ACLs first', async t => {
   const exception = aclOf('READ TOPIC', 'secret', DENY)
   const steps = creationSteps([...new Array(500).fill(aclOf('READ TOPIC')), exception])
-  t.same(
+  t.strictSame(
     steps.map(each => each.length),
     [250, 250, 1]
   )

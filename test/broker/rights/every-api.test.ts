@@ -63,9 +63,9 @@ function stateOf(nodes: readonly Services[]): string {
 }
 
 test('every API has a row in the rights table, and every API that needs a right has a sample request', async t => {
-  t.same(Object.keys(RIGHTS).sort(), HANDLERS.map(each => each.api.name).sort())
+  t.strictSame(Object.keys(RIGHTS).sort(), HANDLERS.map(each => each.api.name).sort())
   const sampled = new Set(samplesOf(NAME, UNKNOWN_ID).map(each => each.api.name))
-  t.same(
+  t.strictSame(
     [...sampled].sort(),
     Object.keys(RIGHTS)
       .filter(name => RIGHTS[name]?.guard)
@@ -95,7 +95,7 @@ for (const brokers of [1, 3]) {
       for (const [index, sample] of samples.entries()) {
         const present = await responsesTo(sample, alice)
         const absent = await responsesTo(ofAbsent[index]!, alice)
-        t.same(
+        t.strictSame(
           present.filter(each => !isDenied(sample, each)),
           [],
           `${sample.api.name} is denied`
@@ -113,7 +113,7 @@ for (const brokers of [1, 3]) {
         for (const need of needs) {
           await setAcls(admin, [...everything, aclOf(need, NAME, DENY), aclOf(alternative ?? need, NAME, DENY)])
           const served = (await responsesTo(sample, alice)).filter(each => !isDenied(sample, each))
-          t.same(served, [], `${api.name} needs ${need}`)
+          t.strictSame(served, [], `${api.name} needs ${need}`)
         }
         await setAcls(
           admin,
@@ -121,7 +121,7 @@ for (const brokers of [1, 3]) {
         )
         const before = denials()
         const denied = (await responsesTo(sample, alice)).filter(each => !isServed(sample, each))
-        t.same([denied, denials()], [[], before], `${api.name} is served with ${needs.join(', ')}`)
+        t.strictSame([denied, denials()], [[], before], `${api.name} is served with ${needs.join(', ')}`)
       }
     })
   })

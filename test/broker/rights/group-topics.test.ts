@@ -29,21 +29,22 @@ test('consumer, share and streams groups need rights on their topics', async t =
   await t.test('fetching records in a share group needs Read on the topic', async t => {
     const member = { groupId: 'g', memberId: 'a' }
     const topics = [ids.visible, ids.hidden].map(topicId => ({ topicId, partitions: [{ partitionIndex: 0 }] }))
-    t.same(errorsIn(await alice.send(shareFetch, 2, { ...member, topics, maxRecords: 1 })), [
+    t.strictSame(errorsIn(await alice.send(shareFetch, 2, { ...member, topics, maxRecords: 1 })), [
       DENIED,
       'UNKNOWN_TOPIC_ID'
     ])
     const accepted = [{ topicId: ids.visible, partitions: [{ acknowledgementBatches: [{ acknowledgeTypes: [1] }] }] }]
-    t.same(errorsIn(await alice.send(shareAcknowledge, 2, { ...member, shareSessionEpoch: -1, topics: accepted })), [
-      DENIED
-    ])
+    t.strictSame(
+      errorsIn(await alice.send(shareAcknowledge, 2, { ...member, shareSessionEpoch: -1, topics: accepted })),
+      [DENIED]
+    )
   })
 
   await t.test('describing share group offsets needs Describe on the topic, and changing them needs Read', async t => {
     t.equal(await ofAlice.offsets(), 'open 0+1 visible 0+1')
     const named = ['hidden', 'absent', 'open'].map(topicName => ({ topicName, partitions: [0] }))
     t.equal(await ofAlice.offsets(named), `hidden ${DENIED} absent ${DENIED} open 0+1`)
-    t.same([await ofAlice.alter('open', 1), await ofAlice.alter('visible', 1)], ['NONE', DENIED])
+    t.strictSame([await ofAlice.alter('open', 1), await ofAlice.alter('visible', 1)], ['NONE', DENIED])
     t.equal(await ofAlice.deleteOffsets('open', 'visible'), DENIED)
     t.equal(await ofAdmin.offsets(), 'visible 0+1 hidden 0+1')
   })
@@ -58,7 +59,7 @@ test('consumer, share and streams groups need rights on their topics', async t =
       await alice.send(consumerGroupDescribe, 1, { groupIds: ['c'] }),
       await alice.send(streamsGroupDescribe, 0, { groupIds: ['s'] })
     ]
-    t.same(errorsIn(responses), [DENIED, DENIED, DENIED])
+    t.strictSame(errorsIn(responses), [DENIED, DENIED, DENIED])
     t.notMatch(JSON.stringify(responses), 'hidden')
   })
 
@@ -67,7 +68,7 @@ test('consumer, share and streams groups need rights on their topics', async t =
       () => alice.send(consumerGroupHeartbeat, 1, { ...JOINING, groupId: 'r', subscribedTopicRegex: '.*en' }),
       each => Boolean(each.assignment?.topicPartitions.length)
     )
-    t.same(assignment?.topicPartitions, [{ topicId: ids.open, partitions: [0] }])
+    t.strictSame(assignment?.topicPartitions, [{ topicId: ids.open, partitions: [0] }])
   })
 
   await t.test('creating an internal topic of a streams group needs the Create right', async t => {
@@ -79,7 +80,7 @@ test('consumer, share and streams groups need rights on their topics', async t =
       return alice.send(streamsGroupHeartbeat, 1, { ...JOINING, ...NO_TASKS, groupId: name, processId: 'p', topology })
     }
     const exists = (name: string): boolean => active.metadata.image.topicsByName.has(name)
-    t.same(errorsIn(await join('refused')), [])
+    t.strictSame(errorsIn(await join('refused')), [])
     await eventually(
       () => join('created'),
       () => exists('created')

@@ -100,7 +100,7 @@ test('authorization between nodes that are not super users', async t => {
       acknowledged.every((each, at) => each > (acknowledged[at - 1] ?? -1)),
       'no offset is used twice'
     )
-    t.same(
+    t.strictSame(
       lines.filter(each => each.msg === 'access-denied'),
       []
     )
@@ -113,11 +113,11 @@ test('authorization between nodes that are not super users', async t => {
     void connected(first, each => addAcls(each, [aclOf('ALL CLUSTER')])).catch(() => {})
     await logged('denied-by-other-node', 'Fetch')
     await logged('denied-by-other-node', 'BrokerHeartbeat')
-    t.same(
+    t.strictSame(
       nodes.map(each => each.state),
       ['running', 'running', 'running']
     )
-    t.same(
+    t.strictSame(
       lines.filter(each => each.msg === 'heartbeat-refused'),
       []
     )
@@ -146,7 +146,7 @@ test('after a restart of the whole cluster, the ACLs apply from the first reques
   await Promise.all(cluster.nodes.map(each => each.start()))
   for (const alice of await onEachBroker('alice')) {
     const { topics } = await alice.send(metadata, 12, { topics: null })
-    t.same(
+    t.strictSame(
       topics.map(each => each.name),
       ['open']
     )

@@ -47,10 +47,10 @@ function reading(topic: string, fetchOffset = 0) {
 test('Produce appends only to the allowed topics; with acks=0, a denied topic closes the connection', async t => {
   const { alice, ends } = await withOpen(t, 'WRITE TOPIC')
   const { responses } = await alice.send(produce, 9, oneRecordTo('hidden', 'open'))
-  t.same(responses.map(errorsIn), [[DENIED], []])
-  t.same(ends(), [2, 1])
+  t.strictSame(responses.map(errorsIn), [[DENIED], []])
+  t.strictSame(ends(), [2, 1])
   await t.rejects(alice.send(produce, 9, { ...oneRecordTo('hidden', 'open'), acks: 0 }), { code: 'ERR_DISCONNECTED' })
-  t.same(ends(), [3, 1])
+  t.strictSame(ends(), [3, 1])
 })
 
 test('revoking a right affects a pending fetch and all later fetches of its session', async t => {
@@ -61,8 +61,8 @@ test('revoking a right affects a pending fetch and all later fetches of its sess
   await until(() => opened.calls.length > 0, 'the fetch waits')
   await setAcls(admin, [])
   await admin.send(produce, 9, oneRecordTo('open'))
-  t.same(errorsIn(await waiting), [DENIED])
-  t.same(errorsIn(await alice.send(fetch, 12, { sessionId, sessionEpoch: 2 })), [DENIED])
+  t.strictSame(errorsIn(await waiting), [DENIED])
+  t.strictSame(errorsIn(await alice.send(fetch, 12, { sessionId, sessionEpoch: 2 })), [DENIED])
   await setAcls(admin, [aclOf('READ TOPIC', 'open')])
   const again = await alice.send(fetch, 12, { sessionId, sessionEpoch: 3 })
   t.ok(again.responses[0]?.partitions[0]?.records?.length, 'the session continues when the right is granted again')
@@ -71,9 +71,9 @@ test('revoking a right affects a pending fetch and all later fetches of its sess
 test('a user can neither use nor close the fetch session of another user', async t => {
   const { alice, admin, active } = await withOpen(t, 'READ TOPIC')
   const { sessionId } = await admin.send(fetch, 12, { sessionEpoch: 0, topics: [reading('hidden')] })
-  t.same(errorsIn(await alice.send(fetch, 12, { sessionId, sessionEpoch: 1 })), ['FETCH_SESSION_ID_NOT_FOUND'])
+  t.strictSame(errorsIn(await alice.send(fetch, 12, { sessionId, sessionEpoch: 1 })), ['FETCH_SESSION_ID_NOT_FOUND'])
   await alice.send(fetch, 12, { sessionId, sessionEpoch: -1, topics: [reading('invented')] })
-  t.same(errorsIn(await admin.send(fetch, 12, { sessionId, sessionEpoch: 1 })), [])
+  t.strictSame(errorsIn(await admin.send(fetch, 12, { sessionId, sessionEpoch: 1 })), [])
   t.notOk(active.measures.topics.has('invented'), 'a denied name gets no counters')
 })
 
@@ -82,7 +82,7 @@ test('lists, cursors and counts in responses omit resources that the user may no
   await admin.send(offsetCommit, 8, { groupId: 'open', topics: [{ name: 'hidden', partitions: [{}] }] })
   const producer = await admin.send(initProducerId, 4, { transactionalId: 'open', transactionTimeoutMs: 60_000 })
   const topics = ['open', 'hidden'].map(name => ({ name, partitions: [0] }))
-  t.same(
+  t.strictSame(
     errorsIn(
       await admin.send(addPartitionsToTxn, 4, { transactions: [{ ...producer, transactionalId: 'open', topics }] })
     ),
@@ -99,7 +99,7 @@ test('lists, cursors and counts in responses omit resources that the user may no
     await alice.send(listTransactions, 0, {}),
     await alice.send(describeTransactions, 0, { transactionalIds: ['open'] })
   ]
-  t.same((await alice.send(describeCluster, 2, { includeMeasures: true })).measures, [])
+  t.strictSame((await alice.send(describeCluster, 2, { includeMeasures: true })).measures, [])
   t.equal((await alice.send(describeCluster, 2, { includePlacement: true })).traffic, null)
   await addAcls(admin, [aclOf('DESCRIBE CLUSTER')])
   responses.push(await alice.send(describeCluster, 2, { includeMeasures: true }))
@@ -116,10 +116,10 @@ test('lists, cursors and counts in responses omit resources that the user may no
 test('a request cannot reach a forbidden topic by combining its id with the name of an allowed topic', async t => {
   const { alice, ids, ends } = await withOpen(t, 'ALL TOPIC')
   const topics = [{ name: 'open', topicId: ids.hidden }]
-  t.same(errorsIn(await alice.send(metadata, 12, { topics })), ['UNKNOWN_TOPIC_ID'])
-  t.same(errorsIn(await alice.send(deleteTopics, 6, { topics })), ['INVALID_REQUEST'])
-  t.same(ends(), [1, 1])
-  t.same(errorsIn(await alice.send(deleteTopics, 6, { topics: [{ topicId: ids.open }] })), [])
+  t.strictSame(errorsIn(await alice.send(metadata, 12, { topics })), ['UNKNOWN_TOPIC_ID'])
+  t.strictSame(errorsIn(await alice.send(deleteTopics, 6, { topics })), ['INVALID_REQUEST'])
+  t.strictSame(ends(), [1, 1])
+  t.strictSame(errorsIn(await alice.send(deleteTopics, 6, { topics: [{ topicId: ids.open }] })), [])
 })
 
 test('the authorized operations in a response include the implied operations', async t => {
@@ -138,11 +138,11 @@ test('WriteTxnMarkers writes a limited number of markers; further markers get a 
     producerId: 7,
     topics: [{ name: 'open', partitionIndexes: new Array(count).fill(0) }]
   })
-  t.same(errorsIn(await admin.send(writeTxnMarkers, 1, { markers: new Array(1001).fill(markerFor(1)) })), [
+  t.strictSame(errorsIn(await admin.send(writeTxnMarkers, 1, { markers: new Array(1001).fill(markerFor(1)) })), [
     'REQUEST_TIMED_OUT'
   ])
   await admin.send(writeTxnMarkers, 1, { markers: [markerFor(100_001)] })
-  t.same(ends(), [1001, 1])
+  t.strictSame(ends(), [1001, 1])
 })
 
 test('authorization of requests that a broker forwards to the controller', async t => {
@@ -154,15 +154,15 @@ test('authorization of requests that a broker forwards to the controller', async
     for (const coordinatorKeys of [[], ['hidden']]) await alice.send(findCoordinator, 4, { coordinatorKeys })
     await alice.send(addOffsetsToTxn, 3, { transactionalId: 'hidden', groupId: 'hidden' })
     const { topics } = await alice.send(metadata, 12, { topics: [{ name: 'hidden' }, { name: 'open' }] })
-    t.same(topics.map(errorsIn), [[DENIED], []])
-    t.same(topicNames(), ['open'])
+    t.strictSame(topics.map(errorsIn), [[DENIED], []])
+    t.strictSame(topicNames(), ['open'])
   })
 
   await t.test("CreateTopics returns the topic's settings only if the user has DescribeConfigs", async t => {
     await setAcls(admin, [aclOf('CREATE CLUSTER'), aclOf('DESCRIBE_CONFIGS TOPIC', 'shown')])
     const asked = ['shown', 'hidden'].map(name => ({ name, numPartitions: 1, replicationFactor: 1 }))
     const { topics } = await alice.send(createTopics, 7, { topics: asked })
-    t.same(
+    t.strictSame(
       topics.map(each => [each.errorCode, each.topicConfigErrorCode, Boolean(each.configs?.length)]),
       [
         [0, 0, true],
@@ -183,8 +183,8 @@ test('authorization of requests that a broker forwards to the controller', async
       configs: [{ name: 'retention.ms', value: '1' }]
     }))
     const { responses } = await alice.send(incrementalAlterConfigs, 1, { resources })
-    t.same(responses.map(errorsIn), [[DENIED], [], [DENIED]])
-    t.same(
+    t.strictSame(responses.map(errorsIn), [[DENIED], [], [DENIED]])
+    t.strictSame(
       names.map(name => active.metadata.topicConfigs(name).size),
       [0, 1, 0]
     )

@@ -137,8 +137,8 @@ test('the authorizer agrees with a simple model, whether ACL changes arrive as r
 test('an authorization result names the deciding ACL', async t => {
   const acls = [aclOf('ALL TOPIC'), aclOf('WRITE TOPIC', 'a', DENY)]
   const policy = policyOf(acls, '', false)
-  t.same(judge(policy, ALICE, 'READ', 'TOPIC', 'a'), { isAllowed: true, reason: 'allowed-by-acl', acl: acls[0] })
-  t.same(judge(policy, ALICE, 'WRITE', 'TOPIC', 'a'), { isAllowed: false, reason: 'denied-by-acl', acl: acls[1] })
+  t.strictSame(judge(policy, ALICE, 'READ', 'TOPIC', 'a'), { isAllowed: true, reason: 'allowed-by-acl', acl: acls[0] })
+  t.strictSame(judge(policy, ALICE, 'WRITE', 'TOPIC', 'a'), { isAllowed: false, reason: 'denied-by-acl', acl: acls[1] })
 })
 
 test("IP address ranges in ACLs match the same addresses as Node's BlockList", async () => {
@@ -179,7 +179,7 @@ test('different notations of an IP address are equal, and malformed address rang
     '::1]:80#[',
     '::ffff:10.0.0.0/8'
   ]
-  t.same(
+  t.strictSame(
     invalid.filter(each => rangeOf(each) !== null),
     []
   )
@@ -188,7 +188,7 @@ test('different notations of an IP address are equal, and malformed address rang
 test('before the ACLs are loaded, only super users have rights, and a log line says what to do', async t => {
   const { authorizer, lines } = authorizerOf(true)
   const mayVote = (caller: Requester): boolean => authorizer.allows(caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
-  t.same([ROOT, ALICE, ALICE].map(mayVote), [true, false, false])
+  t.strictSame([ROOT, ALICE, ALICE].map(mayVote), [true, false, false])
   t.notOk(authorizer.allowsSome(ALICE, 'WRITE', 'TOPIC'))
   t.match(lines, [{ msg: 'access-denied-at-start', advice: /User:alice .* super\.users/ }])
   t.equal(lines.length, 1)

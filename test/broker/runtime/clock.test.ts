@@ -19,7 +19,7 @@ test('end-of-turn callbacks run after all other work of the event-loop turn, in 
       resolve()
     })
   })
-  t.same(order, ['write', 'write another', 'answer', 'send', 'next'])
+  t.strictSame(order, ['write', 'write another', 'answer', 'send', 'next'])
 })
 
 test('end-of-turn callbacks that schedule further callbacks do not block the event loop', async t => {

@@ -6,7 +6,7 @@ import { growthPercent } from '../../../broker/runtime/heap-headroom.ts'
 const MIB = 1024 * 1024
 
 test('a small heap may grow by 80 MiB, and a large one may double', async t => {
-  t.same(
+  t.strictSame(
     [0, 10, 20, 30, 50, 80, 4000].map(mebibytes => growthPercent(mebibytes * MIB)),
     [500, 500, 400, 300, 200, 100, 100]
   )

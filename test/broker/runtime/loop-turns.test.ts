@@ -52,7 +52,7 @@ test("the metric for the longest event-loop turn counts the thread's CPU time, b
   t.equal(turns.longestMs, 12)
   turn({ cpuMs: 2000, stolenMs: 300 })
   t.equal(turns.longestMs, 2000)
-  t.same(long, [12, 2000])
+  t.strictSame(long, [12, 2000])
   t.equal(turns.longMs, 2012)
   t.equal(turns.count, 5)
   t.equal(

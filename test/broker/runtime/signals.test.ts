@@ -11,10 +11,10 @@ test('a second signal right after the first is ignored, but a later signal is re
   source.emit('SIGINT')
   seconds = 0.4
   source.emit('SIGINT')
-  t.same(codes, [130])
+  t.strictSame(codes, [130])
   seconds = 0.6
   source.emit('SIGTERM')
-  t.same(codes, [130, 143])
+  t.strictSame(codes, [130, 143])
   t.end()
 })
 

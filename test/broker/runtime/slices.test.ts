@@ -32,15 +32,15 @@ test('a list is processed in order, in slices whose item count and duration are 
   t.equal(visited.length, 512)
   t.notOk(visited.includes(300))
   await endTurn()
-  t.same(visited.slice(512), [513, 514, 515], 'a slice ends when it takes more than four milliseconds')
+  t.strictSame(visited.slice(512), [513, 514, 515], 'a slice ends when it takes more than four milliseconds')
   t.equal(isOver, false)
   while (due.length > 0) await endTurn()
   await all
   t.equal(visited.length, 599)
-  t.same(visited, [...list])
+  t.strictSame(visited, [...list])
 
   const few: number[] = []
   await inSlices(clock, [1, 2, 3], each => void few.push(each))
-  t.same(few, [1, 2, 3])
+  t.strictSame(few, [1, 2, 3])
   t.equal(due.length, 0, 'a short list needs no further turn')
 })

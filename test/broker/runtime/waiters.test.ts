@@ -79,7 +79,7 @@ test('if only a few consumers are waiting, every append wakes all of them', asyn
   const few = Array.from({ length: 7 }, () => new Reader(consumers))
   for (let end = 1; end <= 3; end++) {
     consumers.moved(end)
-    t.same(wakesOf(few), Array(7).fill(end))
+    t.strictSame(wakesOf(few), Array(7).fill(end))
     t.equal(consumers.restMs(end), 0)
     for (const each of few) each.again()
   }
@@ -91,22 +91,22 @@ test('many waiting consumers are woken at once if appends are rare, and at inter
   const consumers = new PacedWaiters(clock)
   const crowd = Array.from({ length: 20 }, () => new Reader(consumers))
   consumers.moved(10)
-  t.same(wakesOf(crowd), Array(20).fill(1), 'after a pause all consumers are woken at once')
+  t.strictSame(wakesOf(crowd), Array(20).fill(1), 'after a pause all consumers are woken at once')
   t.equal(consumers.restMs(9), 0, 'a consumer with an older offset does not wait')
   t.ok(consumers.restMs(10) > 0, 'a consumer that has read this round waits for the next one')
   for (const each of crowd.slice(0, 15)) each.again()
   for (const each of crowd.slice(15)) consumers.addResting(each)
   for (let end = 11; end < 15; end++) consumers.moved(end)
-  t.same(wakesOf(crowd), Array(20).fill(1), 'no consumer is woken between rounds')
+  t.strictSame(wakesOf(crowd), Array(20).fill(1), 'no consumer is woken between rounds')
   t.equal(timers(), 1)
   advance(consumers.restMs(15))
-  t.same(wakesOf(crowd), Array(20).fill(2), 'the next round wakes all of them')
+  t.strictSame(wakesOf(crowd), Array(20).fill(2), 'the next round wakes all of them')
   t.ok(consumers.restMs(14) > 0)
   t.equal(consumers.restMs(13), 0)
   advance(100)
   for (const each of crowd.slice(0, 3)) each.again()
   consumers.moved(20)
-  t.same(wakesOf(crowd.slice(0, 3)), [3, 3, 3], 'few consumers are woken at once, without rounds')
+  t.strictSame(wakesOf(crowd.slice(0, 3)), [3, 3, 3], 'few consumers are woken at once, without rounds')
   t.equal(consumers.restMs(20), 0)
   t.equal(timers(), 0)
 })
@@ -125,7 +125,11 @@ test('a consumer whose wake-up was deferred is woken later, even without another
   consumers.moved(2)
   for (const each of crowd) each.again()
   consumers.wake()
-  t.same(wakesOf(crowd), Array(50).fill(3), 'a change of the leader or of the log start wakes all consumers at once')
+  t.strictSame(
+    wakesOf(crowd),
+    Array(50).fill(3),
+    'a change of the leader or of the log start wakes all consumers at once'
+  )
 })
 
 test('all fetches woken in the same event-loop turn are examined in one callback at the end of the turn', async t => {
@@ -134,7 +138,7 @@ test('all fetches woken in the same event-loop turn are examined in one callback
   const readers = [new Reader(new Waiters()), new Reader(new Waiters())]
   for (const each of readers) looks.add(each)
   t.equal(endTurn(), 1)
-  t.same(
+  t.strictSame(
     readers.map(each => each.looks),
     [1, 1]
   )
@@ -150,5 +154,5 @@ test('all fetches that wait for the same abort signal are woken by one listener'
   const [one, gone] = [new Reader(readers), new Reader(readers)]
   readers.delete(gone)
   abort.abort()
-  t.same([one.wakes, gone.wakes], [1, 0])
+  t.strictSame([one.wakes, gone.wakes], [1, 0])
 })

@@ -156,7 +156,7 @@ test('a session ends after connections.max.reauth.ms unless the same user logs i
   await lazy.send(saslHandshake, 1, { mechanism: 'PLAIN' })
   world.clock.advance(1)
   await t.rejects(userOf(lazy), 'a login that was only begun does not prolong the session')
-  t.same(await Promise.all([userOf(renewing), userOf(renewing)]), ['alice', 'alice'])
+  t.strictSame(await Promise.all([userOf(renewing), userOf(renewing)]), ['alice', 'alice'])
   t.match(world.broker.services.security.logins.get('SECURE'), { reauthenticated: 1, expired: 1 })
 
   t.equal(await world.set(4, '1', PLAIN_JAAS, `${PLAIN_MODULE} user_bob="his"`), ErrorCode.INVALID_REQUEST)
@@ -186,7 +186,7 @@ test('AlterUserScramCredentials adds and deletes users, and refuses each invalid
       { name: 'md5', mechanism: 3 }
     ].map(each => ({ ...valid, ...each }))
   })
-  t.same(Object.fromEntries(results.map(each => [each.user, each.errorCode])), {
+  t.strictSame(Object.fromEntries(results.map(each => [each.user, each.errorCode])), {
     alice: ErrorCode.NONE,
     absent: ErrorCode.RESOURCE_NOT_FOUND,
     twice: ErrorCode.DUPLICATE_RESOURCE,
@@ -230,7 +230,7 @@ test("a delegation token authenticates a client as the token's owner until the t
   for (const each of [job, await world.client()])
     t.equal((await create(each)).errorCode, ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
   t.equal((await create(carol, 'alice')).errorCode, ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED)
-  t.same(await Promise.all([alice, bob, carol, job].map(shownTo)), [2, 2, 0, 0])
+  t.strictSame(await Promise.all([alice, bob, carol, job].map(shownTo)), [2, 2, 0, 0])
 
   await alice.send(expireDelegationToken, 2, { hmac: revoked.hmac, expiryTimePeriodMs: -1 })
   await t.rejects(logIn(revoked), REFUSED)

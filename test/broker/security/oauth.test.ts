@@ -104,7 +104,7 @@ test("a client's connections share one token, and log in with a new token before
   const clients = await Promise.all([1, 2].map(() => world.connect('SECURE', network)))
   t.equal(provider.state.tokenRequests, 1)
   world.clock.advance(590_000)
-  t.same(await Promise.all(clients.map(userOf)), ['service', 'service'])
+  t.strictSame(await Promise.all(clients.map(userOf)), ['service', 'service'])
   t.equal(provider.state.tokenRequests, 2)
   const wrong = { ...CLIENT, ...provider.settings, 'sasl.oauthbearer.client.credentials.client.secret': 'wrong' }
   await t.rejects(connectWith(world, wrong), { code: 'ERR_AUTHENTICATION', message: /HTTP status 401/ })

@@ -66,7 +66,7 @@ test('SCRAM keys equal the keys that Kafka computes', async t => {
       Buffer.from(row.salt, 'hex'),
       row.iterations
     )
-    t.same([storedKey.toString('hex'), serverKey.toString('hex')], [row.storedKey, row.serverKey])
+    t.strictSame([storedKey.toString('hex'), serverKey.toString('hex')], [row.storedKey, row.serverKey])
   }
 })
 
@@ -123,9 +123,9 @@ test('the JAAS parser handles quotes, escapes, comments and line endings', async
     ['user_a.b-c@d', 'bare'],
     ['four', 'http://e']
   ])
-  t.same(parseJaasModules(entry, 'jaas'), [{ className: 'a.B', options }])
+  t.strictSame(parseJaasModules(entry, 'jaas'), [{ className: 'a.B', options }])
   const sections = parseJaasFile(`\ufeffKafkaServer {\n${entry} c.D optional;\n};\nClient{};`, 'file')
-  t.same(
+  t.strictSame(
     [...sections].map(([name, modules]) => [name, modules.length]),
     [
       ['KafkaServer', 2],

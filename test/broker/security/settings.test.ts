@@ -96,7 +96,7 @@ test('config.providers take values from a file, a directory and the environment'
     `Directory:${directory}:store`,
     'EnvVar:STORE'
   )
-  t.same([config.get('ssl.key.password'), warnings], ['one,two,three', []])
+  t.strictSame([config.get('ssl.key.password'), warnings], ['one,two,three', []])
   t.throws(() => load('EnvVar:ABSENT'), /ssl.key.password: .* has no value/)
 })
 

@@ -43,11 +43,14 @@ test("members of a share group divide the partitions, and the group's size limit
   await group.untilAssigned('a', '0,1')
   await group.beat('a')
   t.equal(group.intervalMs, 900)
-  t.same([await group.join('b'), await group.join('c'), await group.join('d')], ['', '', 'GROUP_MAX_SIZE_REACHED'])
+  t.strictSame(
+    [await group.join('b'), await group.join('c'), await group.join('d')],
+    ['', '', 'GROUP_MAX_SIZE_REACHED']
+  )
   pass(700)
   for (const memberId of 'abc') await group.beat(memberId)
   const { members, history } = await group.describe()
-  t.same(members.map(each => each.assignment.topicPartitions[0]?.partitions.join()).sort(), ['0', '0,1', '1'])
+  t.strictSame(members.map(each => each.assignment.topicPartitions[0]?.partitions.join()).sort(), ['0', '0,1', '1'])
   t.match(history.map(each => each.reason).join(), /member a .*joined.*partitions were initialized.*member c .*joined/)
   await group.leave('c')
   pass(1500)

@@ -53,12 +53,12 @@ test('when a member joins or leaves, only the partitions that this member gains 
   const first = assign({ x: 'a', y: 'a' }, { a: 6 })
   const second = assign({ x: 'a', y: 'a', z: 'a' }, { a: 6 }, first)
   const third = assign({ y: 'a', z: 'a' }, { a: 6 }, second)
-  t.same(
+  t.strictSame(
     [first, second, third].map(each => listsOf(each).join(' ')),
     ['a0,a2,a4 a1,a3,a5', 'a0,a2 a1,a3 a4,a5', 'a0,a1,a3 a2,a4,a5']
   )
 })
 
 test('a member is assigned only initialized partitions of the topics that it subscribes to', async t => {
-  t.same(listsOf(assign({ x: 'ab', y: 'b', z: 'c' }, { a: 2, b: 1 })), [['a0', 'a1', 'b0'], ['b0'], []])
+  t.strictSame(listsOf(assign({ x: 'ab', y: 'b', z: 'c' }, { a: 2, b: 1 })), [['a0', 'a1', 'b0'], ['b0'], []])
 })

@@ -36,11 +36,11 @@ test('records that are rejected or reach the delivery limit are copied to a new 
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '')
   t.match(await eventually(view, each => each.startOffset === 2), { rejected: 1, exhausted: 1, deadLettered: 2 })
   const letters = await lettersOf(world)
-  t.same(
+  t.strictSame(
     letters.map(({ key, value }) => `${key} ${value}`),
     ['k rejected', 'null exhausted']
   )
-  t.same(
+  t.strictSame(
     letters[1]?.headers.map(({ key, value }) => `${key}=${value}`),
     [
       'topic=jobs',
@@ -88,7 +88,7 @@ test('a record stays pending while its dead letter cannot be written, and later 
   )
   await world.set(ResourceType.TOPIC, 'dlq.jobs', 'cleanup.policy', 'delete')
   t.equal((await eventually(view, each => each.startOffset === 100)).deadLetterFault, '')
-  t.same(
+  t.strictSame(
     (await lettersOf(world)).map(each => each.value),
     [null]
   )
@@ -113,7 +113,7 @@ test('an oversized dead letter blocks no others, and waits until it fits or dead
   await eventually(view, each => each.startOffset === 1)
   await set(NAME, null)
   await eventually(view, each => each.startOffset === 4)
-  t.same(
+  t.strictSame(
     (await lettersOf(world)).map(each => each.value?.length),
     [5000, 5, 2000]
   )

@@ -53,7 +53,7 @@ test('after an offset reset or a group deletion, the leader discards its in-memo
   await persister.delete(key)
   t.equal(await c.acknowledge(0, 4, ACCEPT), 'NOT_LEADER_OR_FOLLOWER')
   t.equal(await c.take(), 'UNKNOWN_TOPIC_OR_PARTITION')
-  t.same([...shares.partitions.all()], [])
+  t.strictSame([...shares.partitions.all()], [])
 })
 
 test('while the share coordinator is down, acknowledgements fail retriably and new sessions get no error', async t => {
@@ -122,9 +122,9 @@ test('empty batches and offsets removed by compaction count as finished without 
     time
   )
   const selection = new BatchSelector({ warn() {} }).select([Buffer.concat(batches)], acquisition, null, false)
-  t.same(selection.records, [batches[0], batches[2]])
+  t.strictSame(selection.records, [batches[0], batches[2]])
   t.equal(textOf(acquisition.ranges), '5-7#1 20-20#1')
-  t.same(
+  t.strictSame(
     window.ranges.map(each => each.first),
     [5, 20, 21]
   )
@@ -185,7 +185,7 @@ test('an idle share partition is evicted from memory, and its retry pause still 
   await a.take()
   await a.acknowledge(0, 0, RELEASE)
   for (let minute = 0; minute < 11; minute++) world.clock.advance(60_000)
-  t.same([...shares.partitions.all()], [])
+  t.strictSame([...shares.partitions.all()], [])
   t.equal(await a.take(), '')
   world.clock.advance(240_000)
   t.equal(await a.take(LONG), '0-0#2')

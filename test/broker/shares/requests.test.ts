@@ -29,10 +29,10 @@ test('records can be acquired, acknowledged and renewed, and are redelivered whe
   await add(1)
   const first = await a.fetch({ maxRecords: 1 }, 1)
   t.equal(first.acquisitionLockTimeoutMs, 20_000)
-  t.same(first.responses[0]?.partitions[0]?.records, stored, 'only the acquired batch is sent')
+  t.strictSame(first.responses[0]?.partitions[0]?.records, stored, 'only the acquired batch is sent')
   t.equal(await a.take(a.acknowledging(0, 0, RELEASE)), '0-0#2 4-4#1')
   t.equal(await a.acknowledge(0, 1, ACCEPT), 'NONE')
-  t.same((await b.fetch()).responses, [])
+  t.strictSame((await b.fetch()).responses, [])
   t.match((await b.fetch(b.acknowledging(2, 2, ACCEPT))).responses[0]?.partitions, [
     { errorCode: 0, acknowledgeErrorCode: ErrorCode.INVALID_RECORD_STATE }
   ])
@@ -94,14 +94,14 @@ test('waiting members get records in arrival order, and partitions are served ro
   for (const name of ['a', 'b', 'c']) await untilWaiting(waiting.push((await worker(name)).take({ ...LONG, ...ONE })))
   await add(1)
   await add(10)
-  t.same(await Promise.all(waiting), ['0-0#1', '1-1#1', '2-2#1'])
+  t.strictSame(await Promise.all(waiting), ['0-0#1', '1-1#1', '2-2#1'])
   const both = await worker('both')
   both.partitions = [0, 1]
   await add(10, 1)
   const next = async (more = {}) => (await both.fetch({ ...ONE, ...more })).responses[0]?.partitions[0]?.partitionIndex
   await shares.partitions.describe(key.groupId, world.broker.services.partitions.get(key.topicId, 1)!)
   await eventually(next, index => index === 1)
-  t.same([await next(), await next(), await next()], [0, 1, 0])
+  t.strictSame([await next(), await next(), await next()], [0, 1, 0])
   t.equal(await next({ forgottenTopicsData: [{ topicId: key.topicId, partitions: [1] }] }), 0)
 })
 
@@ -123,7 +123,7 @@ test("a pending ShareFetch ends on enough data, a timeout, the member's next req
     await after(LONG, () => admin.send(deleteTopics, 5, { topicNames: ['jobs'], timeoutMs: 10_000 })),
     'UNKNOWN_TOPIC_ID'
   )
-  t.same([...shares.partitions.all()], [])
+  t.strictSame([...shares.partitions.all()], [])
 })
 
 test('byte limits and the consumer quota apply before records are locked', async t => {

@@ -40,7 +40,7 @@ test('a member can acknowledge a range only if it holds the lock of every offset
   t.equal(model.acknowledge(0, 2 ** 62, ACCEPT), 'INVALID_REQUEST')
   t.equal(model.acknowledge(0, 4, [ACCEPT, RELEASE, REJECT, GAP, ACCEPT]), 'NONE', 'the errors have changed nothing')
   t.equal(model.acknowledge(0, 0, ACCEPT), 'INVALID_RECORD_STATE', 'during the write')
-  t.same(
+  t.strictSame(
     model.write().stateBatches.map(each => each.deliveryState),
     [0, 4, 4, 2]
   )
@@ -100,7 +100,7 @@ test('failing records are redelivered in ever smaller batches, finally one by on
     model.settle(ranges, RELEASE)
     return textOf(ranges)
   })
-  t.same(deliveries.slice(3), ['0-39#4', '0-19#5', '0-9#6', '0-0#7', '1-1#7'])
+  t.strictSame(deliveries.slice(3), ['0-39#4', '0-19#5', '0-9#6', '0-0#7', '1-1#7'])
   t.equal(model.window.totals.exhausted, 2)
   t.equal(model.take(40, { isFirst: false }), '', 'not together with records of another partition')
 })
@@ -136,7 +136,7 @@ test('all finished records that follow a delayed record are stored as a single s
   const model = new Model(5000, { obeysNotBefore: true })
   model.notBefore.set(0, HOUR)
   for (let round = 0; round < 500; round++) model.settle(model.acquire(1), round % 2 === 0 ? ACCEPT : REJECT)
-  t.same(
+  t.strictSame(
     model.storedBatches.map(each => [each.firstOffset, each.lastOffset]),
     [[1, 4999]]
   )

@@ -42,8 +42,8 @@ test('formatted directories start without problems or warnings, and get only fil
   const { home, config, warnings, start } = await formatted(t)
   t.match((await checkData(config, new NodeFiles())).summary, 'can start as node 1 of cluster cluster')
   await (await start()).stop()
-  t.same(warnings, [])
-  t.same(readdirSync(`${home}/b`).sort(), ['.kafka_cleanshutdown', '.lock', 'meta.properties', 'moldau-reserve'])
+  t.strictSame(warnings, [])
+  t.strictSame(readdirSync(`${home}/b`).sort(), ['.kafka_cleanshutdown', '.lock', 'meta.properties', 'moldau-reserve'])
 })
 
 for (const isUsed of [false, true]) {
@@ -78,7 +78,7 @@ for (const isUsed of [false, true]) {
       'topic cold: remote.storage.enable=true',
       'partition ancient-0: its oldest records have format 1'
     ])
-    t.same(contentOf(home), before)
+    t.strictSame(contentOf(home), before)
   })
 }
 

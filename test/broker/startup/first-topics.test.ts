@@ -18,16 +18,16 @@ test('the list in moldau.topics is parsed into names, partitions, replicas and s
       replicas,
       ...settings
     ])
-  t.same(parse('orders:3, payments:6:compact'), [
+  t.strictSame(parse('orders:3, payments:6:compact'), [
     ['orders', 3, -1],
     ['payments', 6, -1, ['cleanup.policy', 'compact']]
   ])
-  t.same(parse('a:1:3,b:1:1:compact\n# none\nc::retention.ms=60000 # a minute'), [
+  t.strictSame(parse('a:1:3,b:1:1:compact\n# none\nc::retention.ms=60000 # a minute'), [
     ['a', 1, 3],
     ['b', 1, 1, ['cleanup.policy', 'compact']],
     ['c', -1, -1, ['retention.ms', '60000']]
   ])
-  t.same(parse(' '), [])
+  t.strictSame(parse(' '), [])
   for (const wrong of ['a b:1', 'a:0', 'a:x', 'a:1:2:3', ':3', 'a,a']) {
     t.throws(() => parse(wrong), { code: 'ERR_CONFIG', message: /^x: / }, wrong)
   }
@@ -45,7 +45,7 @@ test('the topics in moldau.topics exist when the broker is ready, and a second s
     const broker = await startBroker({ dataDirectory, settings: given })
     const remote = await Remote.connect({ addresses: parseAddresses(broker.bootstrap, 'test') })
     const topics = await topicsOf(remote, null)
-    t.same(
+    t.strictSame(
       topics.map(each => [each.name, each.partitions.length]),
       [
         ['orders', 3],
@@ -74,9 +74,9 @@ test('differences between moldau.topics and an existing topic are reported by na
   const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
   image.topicsByName.set('orders', { name: 'orders', topicId, partitions: [{ replicas: [1] }] } as never)
   const [same] = parseFirstTopics('orders:1:1', '')
-  t.same(differencesOf(image, same as never), [])
+  t.strictSame(differencesOf(image, same as never), [])
   const [wanted] = parseFirstTopics('orders:3:2:compact', '')
-  t.same(differencesOf(image, wanted as never), [
+  t.strictSame(differencesOf(image, wanted as never), [
     'it has 1 partitions, not 3',
     'it has 1 replicas, not 2',
     'cleanup.policy is the default, not compact'

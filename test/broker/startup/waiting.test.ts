@@ -79,7 +79,7 @@ test('a broker that is waiting to start logs the reason after three seconds, the
   let why: string | null = 'waiting for somebody'
   tellWhileWaiting({ clock, logger, waitingFor: () => why })
   clock.advance(2900)
-  t.same(lines, [], 'no message in the first three seconds')
+  t.strictSame(lines, [], 'no message in the first three seconds')
   clock.advance(100)
   t.match(lines, [{ level: 'warn', msg: 'start-waits', why: 'waiting for somebody', seconds: 3 }])
   clock.advance(29_900)

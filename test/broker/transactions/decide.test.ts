@@ -67,7 +67,7 @@ test('in transaction version 0, EndTxn keeps the epoch, and a retry gets the sam
   ]
   for (const [state, ...expected] of rows) {
     const at = inState(state)
-    t.same(
+    t.strictSame(
       [end(at, 5, false, 0), end(at, 5, true, 0), end(at, 4, true, 0), end(at, 5, true, 0, 8)].map(told),
       [...expected, 90, 49],
       state
@@ -87,19 +87,19 @@ test('in transaction version 2, EndTxn bumps the epoch, and a request with the p
   ]
   for (const [state, ...expected] of rows) {
     const at = inState(state)
-    t.same(
+    t.strictSame(
       [end(at, 4, false, 2), end(at, 5, false, 2), end(at, 4, true, 2), end(at, 5, true, 2)].map(told),
       expected,
       state
     )
-    t.same([end(at, 3, true, 2), end(at, 6, false, 2), end(at, 5, true, 2, 8)].map(told), [90, 90, 49], state)
+    t.strictSame([end(at, 3, true, 2), end(at, 6, false, 2), end(at, 5, true, 2, 8)].map(told), [90, 90, 49], state)
   }
 })
 
 test('InitProducerId first aborts an ongoing transaction, and a retry does not bump the epoch again', async t => {
   t.match(nextOf(init(undefined, 3)), { producerId: 99, producerEpoch: 0 })
   const bumped = nextOf(init(inState('CompleteAbort'), 5))
-  t.same([init(bumped, 5), init(bumped, 6), init(bumped, 4), init(bumped, 6, 8)].map(told), [
+  t.strictSame([init(bumped, 5), init(bumped, 6), init(bumped, 4), init(bumped, 6, 8)].map(told), [
     'Empty 6',
     'Empty 7',
     90,
@@ -118,7 +118,7 @@ test('a producer whose epoch is exhausted gets a new producer id, even if it ret
   t.match([rotated, nextOf(init(rotated, LAST_EPOCH))], [fresh, fresh])
   const prepared = nextOf(end(inState('Ongoing', last), LAST_EPOCH, true, 2))
   t.match(prepared, { producerId: 7, producerEpoch: 32_767 }, 'the markers have the old id')
-  t.same(nextProducerOf(prepared), fresh)
+  t.strictSame(nextProducerOf(prepared), fresh)
   t.equal(told(decideAdd(prepared, { ...fresh, topics: [], clientVersion: 2 }, FACTS)), 'wait')
   t.match(nextOf(end(completed(prepared, 0), LAST_EPOCH, true, 2)), fresh)
   t.equal(told(decideFence(inState('Ongoing', last), { ...FACTS, freshProducerId: null })), 'needs-producer-id')
@@ -132,7 +132,11 @@ test('re-adding a partition to a transaction writes no record; only the first ad
     nextOf(decideAdd(current, { ...current, topics: [{ name: 'orders', partitions }] }, FACTS))
   const ongoing = inState('Ongoing')
   t.equal(add(ongoing, [0]), ongoing)
-  t.same(add(ongoing, [0, 2]), { ...ongoing, updatedMs: 5000, partitions: new Map([['orders', new Set([0, 2])]]) })
+  t.strictSame(add(ongoing, [0, 2]), {
+    ...ongoing,
+    updatedMs: 5000,
+    partitions: new Map([['orders', new Set([0, 2])]])
+  })
   t.equal(ORDERS.get('orders')?.size, 1, 'the previous state is unchanged, so it can be restored')
   t.match(add(inState('CompleteCommit'), [1]), { state: 'Ongoing', startMs: 5000 })
 })
@@ -140,9 +144,9 @@ test('re-adding a partition to a transaction writes no record; only the first ad
 test('transaction.version 0 writes state records in version 0, and unreadable records are skipped', async t => {
   const record = { id: 'a', value: inState('PrepareCommit', { nextProducerId: 9, clientVersion: 2 }) }
   const [old, current] = [encodeRecord(record, 0), encodeRecord(record, 2)]
-  t.same([old.value?.readInt16BE(0), current.value?.readInt16BE(0)], [0, 1])
-  t.same(decodeRecord(current.key, current.value), record)
-  t.same(decodeRecord(old.key, old.value)?.value, inState('PrepareCommit'))
+  t.strictSame([old.value?.readInt16BE(0), current.value?.readInt16BE(0)], [0, 1])
+  t.strictSame(decodeRecord(current.key, current.value), record)
+  t.strictSame(decodeRecord(old.key, old.value)?.value, inState('PrepareCommit'))
   for (const value of [old.value!.subarray(0, 9), Buffer.from([0, 9, 0])]) t.equal(decodeRecord(old.key, value), null)
 })
 
@@ -154,9 +158,9 @@ test('uncommitted transaction state is hidden from readers; a rollback restores 
   const { bytes } = memory
   state.apply({ id: 'a', value: inState('CompleteAbort') }, 2)
   state.apply({ id: 'b', value: inState('Empty') }, 3)
-  t.same([state.committedValue('a')?.state, state.committedValue('b'), state.open.size], ['Ongoing', null, 0])
+  t.strictSame([state.committedValue('a')?.state, state.committedValue('b'), state.open.size], ['Ongoing', null, 0])
   state.rollback(1)
-  t.same([[...state.open.keys()], state.all.size, memory.bytes], [['a'], 1, bytes])
+  t.strictSame([[...state.open.keys()], state.all.size, memory.bytes], [['a'], 1, bytes])
   state.clear()
   t.equal(memory.bytes, 0)
 })

@@ -25,23 +25,23 @@ for (const version of [0, 2] as const) {
       await producer.write('b', 'two'),
       await producer.commitOffset('g', 'a', 5)
     ]
-    t.same(written, ['NONE', 'NONE', 'NONE'])
+    t.strictSame(written, ['NONE', 'NONE', 'NONE'])
     await world.produce('a', [{ value: 'plain' }])
-    t.same([await committedIn(producer, 'a'), await committedIn(producer, 'b')], [[], []])
+    t.strictSame([await committedIn(producer, 'a'), await committedIn(producer, 'b')], [[], []])
     const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, timestamp: -1 }] }]
     const latest = await producer.client.send(listOffsets, 7, { replicaId: -1, isolationLevel: 1, topics })
-    t.same([latest.topics[0]?.partitions[0]?.offset, await world.offset('a', -1)], [0, 2])
-    t.same(
+    t.strictSame([latest.topics[0]?.partitions[0]?.offset, await world.offset('a', -1)], [0, 2])
+    t.strictSame(
       [await producer.offsetOf('g', 'a', true), await producer.offsetOf('g', 'a', false)],
       ['UNSTABLE_OFFSET_COMMIT', -1]
     )
     const waiting = committedIn({ client: await world.connect() }, 'b', 60_000)
     t.equal(await producer.end(true), 'NONE')
     t.equal(await producer.write('a', 'aborted'), 'NONE', 'the next transaction can begin at once')
-    t.same(await waiting, ['two'], 'the marker wakes a waiting consumer')
+    t.strictSame(await waiting, ['two'], 'the marker wakes a waiting consumer')
     t.equal(await producer.commitOffset('g', 'a', 9), 'NONE')
     await producer.finish(false)
-    t.same(await committedIn(producer, 'a'), ['one', 'plain'])
+    t.strictSame(await committedIn(producer, 'a'), ['one', 'plain'])
     t.equal(await producer.offsetOf('g', 'a', true), 5)
     t.equal(producer.producerEpoch, version === 2 ? 2 : 0)
   })
@@ -53,10 +53,13 @@ for (const version of [0, 2] as const) {
     const successor = await producerOn(world, 'billing', version)
     t.equal(await successor.write('a', 'new'), 'NONE')
     const writes = [await old.produce('a', 'x'), await old.produce('b', 'x'), await old.commitOffset('g', 'a', 1)]
-    t.same([...writes, await old.add('a', [0], 1), await old.end(true, 1)], Array(5).fill('INVALID_PRODUCER_EPOCH'))
-    t.same([await old.add('a'), await old.end(true), await old.end(false)], Array(3).fill('PRODUCER_FENCED'))
+    t.strictSame(
+      [...writes, await old.add('a', [0], 1), await old.end(true, 1)],
+      Array(5).fill('INVALID_PRODUCER_EPOCH')
+    )
+    t.strictSame([await old.add('a'), await old.end(true), await old.end(false)], Array(3).fill('PRODUCER_FENCED'))
     await successor.finish(true)
-    t.same(await committedIn(successor, 'a'), ['new'])
+    t.strictSame(await committedIn(successor, 'a'), ['new'])
   })
 }
 
@@ -73,12 +76,12 @@ test('a write is refused unless its partition is in the ongoing transaction', as
     'no batch overtakes a refused one'
   )
   const inFlight = [0, 1, 2].map(sequence => producer.produce('a', `r${sequence}`, { sequence }))
-  t.same(await Promise.all(inFlight), ['NONE', 'NONE', 'NONE'])
+  t.strictSame(await Promise.all(inFlight), ['NONE', 'NONE', 'NONE'])
   const outside = await world.produce('a', [{ value: 'x' }], { ...producer.identity, baseSequence: 3 })
   t.equal(outside.errorCode, ErrorCode.INVALID_TXN_STATE)
   await producer.finish(true)
   t.equal(await producer.produce('a', 'late'), 'INVALID_TXN_STATE')
-  t.same(await committedIn(producer, 'a'), ['r0', 'r1', 'r2'])
+  t.strictSame(await committedIn(producer, 'a'), ['r0', 'r1', 'r2'])
 })
 
 test('a transactional offset commit is fenced by member id, generation and group instance id', async t => {
@@ -110,7 +113,10 @@ test('a later offset commit or a deletion of the group overrides a pending trans
   await second.commitOffset('both', 'a', 3)
   await second.finish(true)
   await first.finish(true)
-  t.same(await Promise.all(['plain', 'deleted', 'both'].map(group => first.offsetOf(group, 'a', true))), [2, -1, 3])
+  t.strictSame(
+    await Promise.all(['plain', 'deleted', 'both'].map(group => first.offsetOf(group, 'a', true))),
+    [2, -1, 3]
+  )
 })
 
 test('a transaction can be committed even after one of its topics was deleted', async t => {
@@ -119,7 +125,7 @@ test('a transaction can be committed even after one of its topics was deleted', 
   for (const topic of ['a', 'b']) await producer.write(topic, 'x')
   await producer.client.send(deleteTopics, 5, { topicNames: ['b'], timeoutMs: 30_000 })
   await producer.finish(true)
-  t.same(await committedIn(producer, 'a'), ['x'])
+  t.strictSame(await committedIn(producer, 'a'), ['x'])
 })
 
 test('no transaction marker is appended before the coordinator has synced its commit or abort decision', async t => {
@@ -154,11 +160,14 @@ test('after a restart, an open transaction continues, and the records of an abor
   broker = await startBroker({ dataDirectory })
   producer.client = await open()
   await producer.reach('Ongoing')
-  t.same([await committedIn(producer, 'a'), await producer.offsetOf('g', 'a', true)], [[], 'UNSTABLE_OFFSET_COMMIT'])
+  t.strictSame(
+    [await committedIn(producer, 'a'), await producer.offsetOf('g', 'a', true)],
+    [[], 'UNSTABLE_OFFSET_COMMIT']
+  )
   t.equal(await producer.write('a', 'after'), 'NONE')
   await producer.finish(true)
-  t.same([await committedIn(producer, 'a'), await producer.offsetOf('g', 'a', true)], [['before', 'after'], 4])
-  t.same(
+  t.strictSame([await committedIn(producer, 'a'), await producer.offsetOf('g', 'a', true)], [['before', 'after'], 4])
+  t.strictSame(
     (await broker.records('a')).map(each => each.text),
     ['before', 'after']
   )
@@ -172,12 +181,16 @@ test('ListTransactions filters by state, producer id, duration and pattern', asy
   world.clock.advance(500)
   const list = async (request: object) =>
     (await idle.client.send(listTransactions, 2, request)).transactionStates.map(each => each.transactionalId)
-  t.same(await list({}), ['shop-1', 'shop-22'])
-  t.same(await list({ stateFilters: ['Ongoing'], durationFilter: 499 }), ['shop-22'])
-  t.same(await list({ stateFilters: ['Ongoing'], durationFilter: 500 }), [])
-  t.same(await list({ stateFilters: ['Lost'] }), [])
-  t.same(await list({ producerIdFilters: [idle.producerId] }), ['shop-1'])
-  t.same(await list({ transactionalIdPattern: '(?i)SHOP-\\d' }), ['shop-1'], 'the pattern must match the whole id')
+  t.strictSame(await list({}), ['shop-1', 'shop-22'])
+  t.strictSame(await list({ stateFilters: ['Ongoing'], durationFilter: 499 }), ['shop-22'])
+  t.strictSame(await list({ stateFilters: ['Ongoing'], durationFilter: 500 }), [])
+  t.strictSame(await list({ stateFilters: ['Lost'] }), [])
+  t.strictSame(await list({ producerIdFilters: [idle.producerId] }), ['shop-1'])
+  t.strictSame(
+    await list({ transactionalIdPattern: '(?i)SHOP-\\d' }),
+    ['shop-1'],
+    'the pattern must match the whole id'
+  )
   world.broker.services.transactions.resignPartition(0)
   const { errorCode } = await idle.client.send(listTransactions, 2, {})
   t.equal(errorCode, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, 'a broker that cannot list all its ids returns an error')

@@ -13,7 +13,7 @@ test('the replication factor and minimum ISR of __transaction_state are lowered 
   )
   await producerOn(world, 'billing', 2)
   const { topics } = await world.metadata(['__transaction_state'])
-  t.same(
+  t.strictSame(
     topics[0]?.partitions.map(each => each.replicaNodes),
     [[1], [1], [1]]
   )
@@ -45,7 +45,7 @@ test('a transaction is aborted after its timeout, and an unused transactional id
   await pass(200)
   await producer.reach('CompleteAbort')
   t.equal(await producer.end(true), 'PRODUCER_FENCED')
-  t.same(await committedIn(producer, 'a'), ['plain'])
+  t.strictSame(await committedIn(producer, 'a'), ['plain'])
   t.match(
     world.lines.filter(({ msg }) => msg === 'transaction-timed-out'),
     [{ transactionalId: 'billing' }]
@@ -58,9 +58,9 @@ test('a transaction is aborted after its timeout, and an unused transactional id
 test('in transaction version 2, Produce adds partitions to the transaction even if verification is off', async t => {
   const world = await worldWithTopics(t, 'transaction.partition.verification.enable=false')
   const [old, current] = [await producerOn(world, 'old', 0), await producerOn(world, 'current', 2)]
-  t.same([await old.produce('a', 'x'), await old.state()], ['NONE', 'Empty'])
+  t.strictSame([await old.produce('a', 'x'), await old.state()], ['NONE', 'Empty'])
   t.equal(await current.produce('b', 'x', { sequence: 1 }), 'OUT_OF_ORDER_SEQUENCE_NUMBER')
-  t.same([await current.produce('b', 'x', { sequence: 0 }), await current.state()], ['NONE', 'Ongoing'])
+  t.strictSame([await current.produce('b', 'x', { sequence: 0 }), await current.state()], ['NONE', 'Ongoing'])
 })
 
 test('a write that waits too long for the previous transaction gets a retriable error', async t => {
@@ -86,11 +86,11 @@ test('at the memory limit, existing transactional ids work, and new ids are refu
   const longest = await producerOn(world, 'x'.repeat(32_767), 2)
   const begin = (id: string) => new RawProducer(longest.client, id, 2).init()
   const lines = () => world.lines.filter(({ msg }) => msg === 'transaction-refused')
-  t.same([await begin('shop-0'), await begin('shop-0')], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
+  t.strictSame([await begin('shop-0'), await begin('shop-0')], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
   t.match(lines(), [{ level: 'warn', transactionalId: 'shop-0', reason: /moldau.transactions.memory.bytes/ }])
   for (let n = 1; n < 30; n++) await begin(`shop-${n}`)
   t.equal(lines().length, 10)
-  t.same([await longest.init(), await longest.write('a', 'x')], ['NONE', 'NONE'])
+  t.strictSame([await longest.init(), await longest.write('a', 'x')], ['NONE', 'NONE'])
   await longest.finish(true)
   world.clock.advance(60_000)
   await begin('shop-0')
@@ -100,9 +100,9 @@ test('at the memory limit, existing transactional ids work, and new ids are refu
 test('a transaction that has reached the partition limit cannot grow, but can still be committed', async t => {
   const world = await worldWithTopics(t, 'moldau.transaction.max.partitions=1')
   const producer = await producerOn(world, 'billing', 2)
-  t.same([await producer.write('a', 'x'), await producer.write('b', 'x')], ['NONE', 'POLICY_VIOLATION'])
+  t.strictSame([await producer.write('a', 'x'), await producer.write('b', 'x')], ['NONE', 'POLICY_VIOLATION'])
   await producer.finish(true)
-  t.same(await committedIn(producer, 'a'), ['x'])
+  t.strictSame(await committedIn(producer, 'a'), ['x'])
 })
 
 test('a transaction can be committed while the disk is too full for records', async t => {
@@ -112,5 +112,5 @@ test('a transaction can be committed while the disk is too full for records', as
   Object.defineProperty(world.broker.services.catalog.ofMetadata.diskSpace, 'isLow', { value: true })
   t.equal(await producer.write('a', 'refused'), 'KAFKA_STORAGE_ERROR')
   await producer.finish(true)
-  t.same(await committedIn(producer, 'a'), ['x'])
+  t.strictSame(await committedIn(producer, 'a'), ['x'])
 })

@@ -18,8 +18,8 @@ test('--producer grants either the same operations as in kafka-acls, or only the
   const flags = { producer: true, topic: ['orders'], transactionalId: ['tx'] }
   const texts = (extent: 'all' | 'essential') =>
     rightsOf(flags, extent).map(each => `${each.operation} ${each.resourceName}`)
-  t.same(texts('all'), ['WRITE orders', 'DESCRIBE orders', 'CREATE orders', 'WRITE tx', 'DESCRIBE tx'])
-  t.same(texts('essential'), ['WRITE orders', 'WRITE tx'])
+  t.strictSame(texts('all'), ['WRITE orders', 'DESCRIBE orders', 'CREATE orders', 'WRITE tx', 'DESCRIBE tx'])
+  t.strictSame(texts('essential'), ['WRITE orders', 'WRITE tx'])
 })
 
 test('flags for an ACL that would never apply are refused', async t => {
@@ -28,7 +28,7 @@ test('flags for an ACL that would never apply are refused', async t => {
   t.throws(() => checkNoPattern({ ...ALLOW, resourceName: 'orders*' }), /--prefix/)
   t.throws(() => collectHosts('app.test'), /IP address/)
   t.throws(() => parsePrincipal(''), /empty/)
-  t.same(['a', 'user:a', 'CN=a:b', 'Group:a'].map(parsePrincipal), ['User:a', 'User:a', 'User:CN=a:b', 'Group:a'])
+  t.strictSame(['a', 'user:a', 'CN=a:b', 'Group:a'].map(parsePrincipal), ['User:a', 'User:a', 'User:CN=a:b', 'Group:a'])
 })
 
 test('moldau acl check names the deciding ACL, and lists what it could not take into account', async t => {
@@ -49,7 +49,7 @@ test('CREATE on the cluster allows the creation of any topic, and no other opera
 })
 
 test("an IPv6 host in an ACL is normalised to Java's notation, and other hosts are left unchanged", async t => {
-  t.same(['::1', 'FD00::0a0', '10.0.0.1', 'fd00::/8', '*'].map(javaHost), [
+  t.strictSame(['::1', 'FD00::0a0', '10.0.0.1', 'fd00::/8', '*'].map(javaHost), [
     '0:0:0:0:0:0:0:1',
     'fd00:0:0:0:0:0:0:a0',
     '10.0.0.1',

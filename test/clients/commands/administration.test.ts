@@ -38,7 +38,11 @@ test('moldau topic creates, describes, alters and deletes topics', async t => {
   const moldau = await brokerFor(t)
   t.match(await moldau('topic', 'list'), { code: 0, out: /^There are no topics yet/ })
   const made = await moldau('topic', 'create', 'orders', 'payments', '-p', '3', '--set', 'retention.ms=7d', '--compact')
-  t.same(made, { code: 0, out: 'created orders with 3 partitions\ncreated payments with 3 partitions\n', err: '' })
+  t.strictSame(made, {
+    code: 0,
+    out: 'created orders with 3 partitions\ncreated payments with 3 partitions\n',
+    err: ''
+  })
   t.match(await moldau('topic', 'create', 'orders'), { code: 1, out: '', err: /^moldau: topic orders: .*exists.*\n$/ })
   t.equal((await moldau('topic', 'create', 'orders', '--if-not-exists')).code, 0)
   t.match(
@@ -48,20 +52,20 @@ test('moldau topic creates, describes, alters and deletes topics', async t => {
   t.equal((await moldau('topic', 'alter', 'orders', '-p', '4', '--unset', 'retention.ms')).code, 0)
   const [orders] = JSON.parse((await moldau('topic', 'describe', 'orders', '-o', 'json')).out)
   t.equal(orders.partitions.length, 4)
-  t.same(orders.partitions[0], { partition: 0, leader: 1, replicas: [1], isr: [1], start: 0, end: 0 })
-  t.same(orders.settings, [{ name: 'cleanup.policy', value: 'compact' }])
+  t.strictSame(orders.partitions[0], { partition: 0, leader: 1, replicas: [1], isr: [1], start: 0, end: 0 })
+  t.strictSame(orders.settings, [{ name: 'cleanup.policy', value: 'compact' }])
   const unknown = await moldau('topic', 'delete', 'payments', 'order')
-  t.same(unknown, { code: 1, out: '', err: "moldau: there is no topic 'order'; did you mean 'orders'?\n" })
+  t.strictSame(unknown, { code: 1, out: '', err: "moldau: there is no topic 'order'; did you mean 'orders'?\n" })
   t.equal((await moldau('topic', 'delete', 'payments')).out, 'deleted payments\n')
   const [left, ...others] = JSON.parse((await moldau('topic', 'list', '-o', 'json')).out)
-  t.same([left, others], [{ topic: 'orders', partitions: 4, replicas: 1, outOfSync: 0 }, []])
+  t.strictSame([left, others], [{ topic: 'orders', partitions: 4, replicas: 1, outOfSync: 0 }, []])
 })
 
 test('moldau config reads, sets and deletes settings of topics, brokers and groups', async t => {
   const moldau = await brokerFor(t)
   await moldau('topic', 'create', 'orders')
   t.equal((await moldau('config', 'set', 'topic:orders', 'max.message.bytes=2MB')).code, 0)
-  t.same(JSON.parse((await moldau('config', 'get', 'topic:orders', '-o', 'json')).out), [
+  t.strictSame(JSON.parse((await moldau('config', 'get', 'topic:orders', '-o', 'json')).out), [
     { name: 'max.message.bytes', value: '2097152', source: 'this topic' }
   ])
   t.equal((await moldau('config', 'delete', 'topic:orders', 'max.message.bytes')).code, 0)
@@ -115,7 +119,7 @@ test('moldau features lists the features, and an upgrade to the current level ch
 
 test('a command with an unusable broker address prints a one-line error', async t => {
   const moldau = runnerFor('localhost:1')
-  t.same(await moldau('cluster'), {
+  t.strictSame(await moldau('cluster'), {
     code: 1,
     out: '',
     err: "moldau: no broker responds at localhost:1: no process listens there; name a broker with -b HOST:PORT, or run 'moldau start'\n"
@@ -162,5 +166,5 @@ test('the completion script for zsh offers the subcommands of the typed command'
   const { out } = await runnerFor('localhost:1')('completion', 'zsh')
   const script = `compdef() { : }; compadd() { print -l "$@" }\n${out}\nwords=(moldau transaction a); CURRENT=3; _moldau`
   const { stdout, stderr } = spawnSync('zsh', ['-fc', script], { encoding: 'utf8' })
-  t.same([stdout, stderr], ['list\nabort\n--help\n', ''])
+  t.strictSame([stdout, stderr], ['list\nabort\n--help\n', ''])
 })

@@ -62,7 +62,7 @@ test('moldau group seek moves all members of a running group to the new offsets,
     const target = 1 + ((i * 700) % (RECORDS - 500))
     arrivals = new Arrivals(target)
     const { code, err } = await run(broker, ['group', 'seek', 'billing', '--to', `${target}`])
-    t.same({ code, err }, { code: 0, err: '' })
+    t.strictSame({ code, err }, { code: 0, err: '' })
     await arrivals.all
     for (const { partition, offset } of await committedOffsets(remote, 'billing')) {
       const isFrom = offset >= target && offset <= (arrivals.next.get(partition) ?? 0)

@@ -73,7 +73,7 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
     t.match(await output(broker, 'redrive orders'), 'sent 1 record back')
     t.match(await output(broker, 'seek orders --to 2'), 'moved orders in 1 partition')
     await deleteEach(stage.remote, ['dlq.orders'])
-    t.same(await stage.take(1, 'reject'), ['2#1'])
+    t.strictSame(await stage.take(1, 'reject'), ['2#1'])
     const finding = await until('the fault', LIMIT_MS, async () => (await checkQueues(stage.remote))[0])
     t.match(finding.text, /the dead letters of group orders cannot be written: .*dlq.orders/)
     t.equal(await output(broker, 'delete orders'), 'deleted orders\n')

@@ -63,7 +63,7 @@ test('moldau group lists, describes and deletes groups', async t => {
   t.match(out, /^billing: Stable, 1 member, range\nTOPIC /)
   t.match(out, /orders +1 +7 +10 +3 +3h +moldau-/)
   const running = 'moldau: group billing has 1 member; stop it first, then delete the group\n'
-  t.same(await moldau('delete', 'billing'), { code: 1, out: '', err: running })
+  t.strictSame(await moldau('delete', 'billing'), { code: 1, out: '', err: running })
   await member.leave()
   t.match(JSON.parse((await moldau('describe', 'billing', '-o', 'json')).out), [
     { state: 'Empty', members: [], partitions: [{ committed: 7, end: 10, lag: 3, memberId: null }, { partition: 1 }] }
@@ -84,14 +84,14 @@ test('moldau group seek moves a stopped group to an offset or time, or by a reco
     'orders          0   10     4  6 again',
     'orders          1   10     4  6 again\n'
   ].join('\n')
-  t.same(await moldau('seek', 'billing', '--to', '4', '--dry-run'), {
+  t.strictSame(await moldau('seek', 'billing', '--to', '4', '--dry-run'), {
     code: 0,
     out: table,
     err: 'nothing was changed\n'
   })
-  t.same(await offsetsOf(remote), [10, 10])
+  t.strictSame(await offsetsOf(remote), [10, 10])
   const done = 'moved billing in 2 partitions; its next members will start there\n'
-  t.same(await moldau('seek', 'billing', '--to', '4'), { code: 0, out: table + done, err: '' })
+  t.strictSame(await moldau('seek', 'billing', '--to', '4'), { code: 0, out: table + done, err: '' })
   const moves: readonly [args: readonly string[], offsets: readonly number[]][] = [
     [
       ['--to', '-3', '--topic', 'orders:1'],
@@ -129,7 +129,7 @@ test('moldau group seek moves a stopped group to an offset or time, or by a reco
   ]
   for (const [args, offsets] of moves) {
     t.equal((await moldau('seek', 'billing', ...args)).code, 0)
-    t.same(await offsetsOf(remote), offsets, args.join(' '))
+    t.strictSame(await offsetsOf(remote), offsets, args.join(' '))
   }
 })
 
@@ -148,18 +148,19 @@ test('moldau group prints one line with the correct usage for invalid arguments'
     ],
     [['seek', 'billing', '--to', '18.12.2026'], 2, "--to: '18.12.2026' is not a date; write the year first: 2026-12-18"]
   ]
-  for (const [args, code, err] of refusals) t.same(await moldau(...args), { code, out: '', err: `moldau: ${err}\n` })
+  for (const [args, code, err] of refusals)
+    t.strictSame(await moldau(...args), { code, out: '', err: `moldau: ${err}\n` })
   t.match(await moldau('seek', 'billing'), { code: 2, err: /either --to PLACE or --by SHIFT/ })
   t.match(await moldau('seek', 'billing', '--to', '4', '--by', '-4'), { code: 2 })
 })
 
 test('moldau group seek parses distances such as -2h and topics such as orders:1, and refuses invalid ones', t => {
-  t.same(parseShift('-100'), { kind: 'records', count: -100 })
-  t.same(parseShift('+1h30m'), { kind: 'time', ms: 5_400_000 })
+  t.strictSame(parseShift('-100'), { kind: 'records', count: -100 })
+  t.strictSame(parseShift('+1h30m'), { kind: 'time', ms: 5_400_000 })
   t.throws(() => parseShift('back'), { code: 'ERR_USAGE', message: /enter a number of records \(-100/ })
-  t.same(parseTopicChoice('orders'), { topic: 'orders', partitions: null })
-  t.same(parseTopicChoice('orders:0,2'), { topic: 'orders', partitions: [0, 2] })
+  t.strictSame(parseTopicChoice('orders'), { topic: 'orders', partitions: null })
+  t.strictSame(parseTopicChoice('orders:0,2'), { topic: 'orders', partitions: [0, 2] })
   t.throws(() => parseTopicChoice('orders:x'), { code: 'ERR_USAGE' })
-  t.same([0, 59_400, 125_000, 3_600_000, 97 * HOUR_MS].map(ageText), ['0s', '59s', '2m5s', '1h', '4d1h'])
+  t.strictSame([0, 59_400, 125_000, 3_600_000, 97 * HOUR_MS].map(ageText), ['0s', '59s', '2m5s', '1h', '4d1h'])
   t.end()
 })

@@ -29,7 +29,7 @@ test('a record written as a JSON line can be read back with all its bytes', t =>
       const line = jsonLineOf('orders', 3, { offset, ...record })
       t.notMatch(line, /[\n\r]/)
       const read = parseJsonLine(Buffer.from(line))
-      t.same(read, { topic: 'orders', partition: 3, ...record })
+      t.strictSame(read, { topic: 'orders', partition: 3, ...record })
     })
   )
   t.end()
@@ -87,7 +87,7 @@ test('moldau produce reads records from lines, with keys and headers, or from a 
   const directory = t.testdir()
   writeFileSync(`${directory}/binary`, content)
   t.match(await run(broker, ['produce', 'file', '--file', `${directory}/binary`]), { code: 0 })
-  t.same((await run(broker, ['consume', 'file', '--exit'])).out, Buffer.concat([content, Buffer.from('\n')]))
+  t.strictSame((await run(broker, ['consume', 'file', '--exit'])).out, Buffer.concat([content, Buffer.from('\n')]))
 })
 
 test('moldau consume selects records by offset, time, partition, number and filter', async t => {
@@ -187,7 +187,7 @@ test('on Ctrl-C, moldau produce prints the number of acknowledged records, and d
   const live = start(broker, ['consume', 'orders', '--from', 'start'])
   const producer = start(broker, ['produce', 'orders'])
   producer.child.stdin.write('one\ntwo\nthr')
-  t.same(await live.lines(2), ['one', 'two'])
+  t.strictSame(await live.lines(2), ['one', 'two'])
   producer.child.kill('SIGINT')
   t.match(await producer.ended, { code: 130, err: '2 records acknowledged\n' })
   live.child.kill('SIGINT')
@@ -234,7 +234,7 @@ test('consumers of a group share the partitions, commit what they have printed, 
   ])
   const lines = [first, ...ended].flatMap(each => each.out.toString().split('\n').slice(0, -1).map(Number))
   const expected = input.flatMap((_, index) => [index, index])
-  t.same(
+  t.strictSame(
     lines.sort((a, b) => a - b),
     expected,
     'each record once'

@@ -58,7 +58,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
     `1|k0|7|${origin(1, 3)}`,
     `1|k2|9|${origin(1, 4)}`
   ]
-  t.same((await read(t, broker, 'copy')).sort(), copied.sort())
+  t.strictSame((await read(t, broker, 'copy')).sort(), copied.sort())
   const [made = []] = await settingsOf(remote, [ofTopic('copy')])
   t.match(
     made.filter(each => each.isSetHere),
@@ -84,7 +84,7 @@ test('replay of a topic into itself copies each record only once', async t => {
   })
   const values = (await read(t, broker, 'orders')).map(each => each.split('|')[2]?.trim())
   const once = Array.from({ length: 5000 }, (_, index) => `${index}`)
-  t.same(values, [...once, ...once])
+  t.strictSame(values, [...once, ...once])
 })
 
 test('an interrupted replay prints the commands to resume it', async t => {
@@ -110,7 +110,7 @@ test('an interrupted replay prints the commands to resume it', async t => {
   }
   const found = (await read(t, broker, 'copy')).map(each => Number(each.split('|')[2])).sort((a, b) => a - b)
   const expected = Array.from({ length: 900 }, (_, index) => index).filter(each => each >= 3 && each % 7 !== 0)
-  t.same(found, expected, 'each record once')
+  t.strictSame(found, expected, 'each record once')
 })
 
 test('replay stops at a record that the target topic refuses, and prints the command to resume there', async t => {
@@ -131,8 +131,8 @@ test('replay stops at a record that the target topic refuses, and prints the com
 })
 
 test('the rate limit of replay is parsed as records or bytes per second', t => {
-  t.same(parseRate('1000/s'), { perSecond: 1000, unit: 'records' })
-  t.same(parseRate('1.5mb/s'), { perSecond: 1_500_000, unit: 'bytes' })
+  t.strictSame(parseRate('1000/s'), { perSecond: 1000, unit: 'records' })
+  t.strictSame(parseRate('1.5mb/s'), { perSecond: 1_500_000, unit: 'bytes' })
   for (const text of ['', '0/s', '5/m', 'fast']) t.throws(() => parseRate(text), { code: 'ERR_USAGE' }, text)
   t.end()
 })

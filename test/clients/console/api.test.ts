@@ -44,10 +44,10 @@ test('each response of /api follows its schema', async t => {
   for (const [path, schema] of paths) {
     const { status, data } = await ask(address, path)
     t.equal(status, 200, path)
-    t.same([...Value.Errors(schema, data)].slice(0, 3), [], `${path} follows its schema`)
+    t.strictSame([...Value.Errors(schema, data)].slice(0, 3), [], `${path} follows its schema`)
   }
   const preview = await ask(address, 'replays', { topic: 'orders', into: 'again', from: 'start', dryRun: true })
-  t.same([...Value.Errors(contract.Replay, preview.data)], [])
+  t.strictSame([...Value.Errors(contract.Replay, preview.data)], [])
   const { data: description } = await ask(address, 'openapi.json')
   t.ok(Object.keys(description.paths as object).length >= 10)
   const value = await fetch(`${address}/api/topics/orders/partitions/0/records/0/value`)

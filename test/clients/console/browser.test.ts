@@ -189,7 +189,7 @@ test('a web page of another origin can neither read nor change anything through 
     await page.getByText(/pages of .* may not use this broker/).waitFor()
   }
   const { topics } = await remote.metadata(null)
-  t.same(
+  t.strictSame(
     topics.map(each => each.name),
     ['orders'],
     'nothing has changed'

@@ -32,5 +32,5 @@ test('the console keeps separate state per user and address, and evicts only sta
   await t.rejects(stateOf('dave'), /too many users/)
   replaying.isBusy = false
   callers.closeUnusedSince(Infinity)
-  t.same([replaying.isClosed, callers.states.length], [true, CALLERS_MAX - 1])
+  t.strictSame([replaying.isClosed, callers.states.length], [true, CALLERS_MAX - 1])
 })

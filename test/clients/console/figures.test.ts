@@ -41,7 +41,7 @@ test('the console computes rates as counter growth per second, even across a bro
   traffic.add([measures(99_000, 40)], 100_000)
   traffic.add([measures(101_000, 42)], 102_000)
   const { atMs, recordsIn, produceMedianMs } = traffic.series()
-  t.same(recordsIn, [250, 20, null, 1], 'a long pause is a gap')
+  t.strictSame(recordsIn, [250, 20, null, 1], 'a long pause is a gap')
   t.equal(atMs.length, 4)
   t.ok((produceMedianMs[0] ?? 1) < 0.25)
   t.end()
@@ -59,7 +59,7 @@ test('the trend of a group is the growth of its lag per second', t => {
   t.equal(lags.groups[0]?.lag, 1300)
   t.equal(lags.trendOf('billing'), 30)
   t.equal(lags.trendOf('other'), null)
-  t.same(lags.seriesOf('billing').lag, [1000, 1150, 1300])
+  t.strictSame(lags.seriesOf('billing').lag, [1000, 1150, 1300])
   t.end()
 })
 
@@ -70,7 +70,7 @@ test('the overview reports groups that are behind and do not catch up', t => {
   t.match(found(3_600_000, 2), ['group a is 1h behind, 5 records, and does not catch up'])
   t.match(found(3_600_000, null, 0), [/has no running member/])
   t.match(found(3_600_000, -2), [/and is catching up/])
-  t.same(found(30_000, 2), [], 'it is only a little behind')
+  t.strictSame(found(30_000, 2), [], 'it is only a little behind')
   t.end()
 })
 
@@ -111,9 +111,12 @@ test('a rebalance is shown with its cause, its duration and the members that rej
 })
 
 test('the record list truncates large values at a character boundary', t => {
-  t.same(bytesView(Buffer.from('aé'.repeat(100)), 8), { size: 300, text: 'aéaéa' })
-  t.same(bytesView(Buffer.from([1, 255, 3, 4, 5]), 8), { size: 5, base64: Buffer.from([1, 255]).toString('base64') })
-  t.same(bytesView(Buffer.alloc(0), 8), { size: 0, text: '' })
+  t.strictSame(bytesView(Buffer.from('aé'.repeat(100)), 8), { size: 300, text: 'aéaéa' })
+  t.strictSame(bytesView(Buffer.from([1, 255, 3, 4, 5]), 8), {
+    size: 5,
+    base64: Buffer.from([1, 255]).toString('base64')
+  })
+  t.strictSame(bytesView(Buffer.alloc(0), 8), { size: 0, text: '' })
   t.equal(bytesView(null, 8), null)
   t.end()
 })
@@ -154,10 +157,10 @@ test('a record filter can match fields of a JSON value, or text anywhere in the 
 })
 
 test('the search field is parsed as field conditions if possible, and otherwise as free text', t => {
-  t.same(filtersOf(' '), [])
-  t.same(filtersOf('customer 7'), ['any=*customer 7*'])
-  t.same(filtersOf('key=customer-7 and value.total=12'), ['key=customer-7', 'value.total=12'])
-  t.same(filtersOf('salt and pepper'), ['any=*salt and pepper*'])
+  t.strictSame(filtersOf(' '), [])
+  t.strictSame(filtersOf('customer 7'), ['any=*customer 7*'])
+  t.strictSame(filtersOf('key=customer-7 and value.total=12'), ['key=customer-7', 'value.total=12'])
+  t.strictSame(filtersOf('salt and pepper'), ['any=*salt and pepper*'])
   t.end()
 })
 

@@ -116,7 +116,7 @@ async function everyRoute(t: Test, secured: Secured): Promise<void> {
       'the response is the same for names that do not exist'
     )
   }
-  t.same(await stateOf(secured), before, 'nothing has changed')
+  t.strictSame(await stateOf(secured), before, 'nothing has changed')
   t.match(await ask(other, 'GET /api/session'), { status: 200 }, 'the password has not changed')
   for (const path of ['/api/openapi.json', '/api/session', '/api/nothing', '/%61pi/topics'])
     t.match(await ask({}, `GET ${path}`), { status: 401 }, path)

@@ -68,7 +68,7 @@ test('a paginated search returns every match once, in timestamp order', async t 
         const sign = order === 'newest' ? -1 : 1
         const names = (list: readonly Stored[]): string[] => list.map(each => `${each.partition}@${each.offset}`)
         const expected = stored.flat().filter(each => each.isMatch)
-        t.same(names(found).sort(), names(expected).sort(), 'each match once')
+        t.strictSame(names(found).sort(), names(expected).sort(), 'each match once')
         const isOrdered = found.every((each, index) => {
           const before = found[index - 1]
           return before === undefined || sign * (each.timestamp - before.timestamp) >= 0

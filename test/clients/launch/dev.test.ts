@@ -45,11 +45,11 @@ test('moldau dev writes a valid settings file for each node, and all files have 
     for (const node of nodes) {
       const { nodeId, port, directory } = node
       const { config, warnings } = read(node, isByFile)
-      t.same(warnings, [])
+      t.strictSame(warnings, [])
       t.equal(config.get('broker.rack'), 'a\\b\nc=d')
       t.equal(config.nodeId, nodeId)
       t.equal(config.dataDirectory, directory)
-      t.same(
+      t.strictSame(
         config.voters.map(each => each.nodeId),
         nodes.map(each => each.nodeId)
       )
@@ -83,7 +83,7 @@ test('moldau dev keeps the broker count of an existing cluster, and reports a po
   for (const [set, message] of refused) {
     await t.rejects(layOut({ directory, brokers: 5, port: null, set }), { code: 'ERR_CONFIG', message }, String(set))
   }
-  t.same(readdirSync(directory), [], 'a refused command creates no files')
+  t.strictSame(readdirSync(directory), [], 'a refused command creates no files')
   t.notOk(await isFree(port))
   const free = await freePorts(20)
   t.equal(new Set(free).size, 20)
@@ -121,7 +121,7 @@ test('the commands that moldau dev reads from standard input are parsed', async 
     ['kill all', { verb: 'unknown', text: 'kill all' }],
     ['constructor 2', { verb: 'unknown', text: 'constructor 2' }]
   ]
-  for (const [line, command] of verbs) t.same(parseCommand(line), command, line)
+  for (const [line, command] of verbs) t.strictSame(parseCommand(line), command, line)
 })
 
 interface Dev {
@@ -305,7 +305,10 @@ test('moldau dev --secure runs three brokers; the administrator can log in to th
   // A broker opens its HTTP port after it has begun to serve Kafka clients.
   const isOpen = async (): Promise<boolean> => (await fetch(`${address}/livez`).catch(() => null)) !== null
   await until(isOpen, 60_000, 'the console')
-  t.same([await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })], [401, 200])
+  t.strictSame(
+    [await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })],
+    [401, 200]
+  )
   t.notMatch(dev.out(), password)
   dev.child.stdin?.write('kill 2\n')
   await dev.printed(/node 2 was killed/)

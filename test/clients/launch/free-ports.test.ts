@@ -17,7 +17,7 @@ test('two processes that draw the same random numbers still get different free p
   t.equal(new Set(lines.flatMap(line => JSON.parse(String(line)))).size, 240)
   for (const child of children) {
     child.stdin.end()
-    t.same(await once(child, 'exit'), [0, null])
+    t.strictSame(await once(child, 'exit'), [0, null])
   }
 })
 

@@ -103,17 +103,17 @@ test('a new network partition replaces the previous partition, but individually 
       [1, 2, 3, 4].filter(to => from < to && !links.isCut(from, to)).map(to => `${from}${to}`)
     )
   links.part([[1, 2], [3]])
-  t.same(open(), ['12'], 'a node outside all groups is isolated')
+  t.strictSame(open(), ['12'], 'a node outside all groups is isolated')
   links.cut(4, 3)
   links.part([
     [1, 3],
     [2, 3, 4]
   ])
-  t.same(open(), ['13', '23', '24', '34'], 'a node in two groups reaches both')
+  t.strictSame(open(), ['13', '23', '24', '34'], 'a node in two groups reaches both')
   t.ok(links.isCut(4, 3))
   t.notOk(links.isCut(1, 1))
   links.heal()
-  t.same(open(), ['12', '13', '14', '23', '24', '34'])
+  t.strictSame(open(), ['12', '13', '14', '23', '24', '34'])
   t.notOk(links.isCut(4, 3))
 
   const world = await twoLives(t)
@@ -122,7 +122,7 @@ test('a new network partition replaces the previous partition, but individually 
   world.links.part([[1], [2]])
   stream.write('a')
   await aWhile()
-  t.same(world.received, ['(accepted)'])
+  t.strictSame(world.received, ['(accepted)'])
   world.links.part([[1, 2]])
   await world.until(world.received, 'a')
 })
@@ -157,11 +157,11 @@ test('startBroker names an invalid setting in its error, and leaves no files', a
     const message = `brokers ${brokers}: must be a number from 1 to 9`
     await t.rejects(startCluster({ brokers }), { code: 'ERR_CONFIG', message })
   }
-  t.same(readdirSync(directory), [])
+  t.strictSame(readdirSync(directory), [])
   const broker = await startBroker()
   t.equal(readdirSync(directory).length, 1)
   await broker.stop()
-  t.same(readdirSync(directory), [])
+  t.strictSame(readdirSync(directory), [])
 })
 
 test('while a link is cut, the other side notices neither new connections nor closed connections', async t => {
@@ -174,7 +174,7 @@ test('while a link is cut, the other side notices neither new connections nor cl
   first.destroy()
   await world.until(world.seen, '(closed)')
   await aWhile()
-  t.same(world.received, ['(accepted)'])
+  t.strictSame(world.received, ['(accepted)'])
   world.links.heal()
   await world.until(world.received, 'hello')
   await world.until(world.received, '(ended)')
@@ -190,7 +190,7 @@ test('a paused broker does not receive or send, and handles all requests when it
   await world.until(world.seen, '(connected)')
   late.write('b')
   await aWhile()
-  t.same(world.received, ['(accepted)'])
+  t.strictSame(world.received, ['(accepted)'])
   world.far.resume()
   await world.until(world.received, 'a')
   await world.until(world.received, 'b')
@@ -202,7 +202,7 @@ test('a killed broker resets its connections and refuses new ones', async t => {
   await world.until(world.received, '(accepted)')
   world.far.end()
   await world.until(world.seen, '(closed)')
-  t.same(world.received, ['(accepted)'], 'a killed broker gets no events')
+  t.strictSame(world.received, ['(accepted)'], 'a killed broker gets no events')
   const refused = new Promise(resolve => world.probe().on('error', error => resolve((error as { code?: string }).code)))
   t.equal(await refused, 'ECONNREFUSED')
 })
@@ -233,10 +233,10 @@ test('after a broker is killed, its timers and file operations have no effect', 
   clock.endOfTurn(() => ran.push('b'))
   const late = clock.after(5, () => ran.push('c'))
   fire()
-  t.same(ran, [], 'a paused run executes no callbacks')
+  t.strictSame(ran, [], 'a paused run executes no callbacks')
   late.cancel()
   life.resume()
-  t.same(ran, ['a', 'b'], 'the callbacks run in order after the pause, without cancelled ones')
+  t.strictSame(ran, ['a', 'b'], 'the callbacks run in order after the pause, without cancelled ones')
 
   const disk = new Disk(life, new NodeFiles(), openLevelStore)
   const directory = t.testdir()
@@ -254,7 +254,7 @@ test('after a broker is killed, its timers and file operations have no effect', 
   disk.files.rename(`${directory}/log`, `${directory}/other`)
   void disk.files.unlink(`${directory}/log`)
   await disk.released()
-  t.same(ran, ['a', 'b'], 'no timer fires after the end of the run')
+  t.strictSame(ran, ['a', 'b'], 'no timer fires after the end of the run')
   t.notOk(isHeard, 'the sync does not resolve after the end of the run')
   void sync
   t.equal(readFileSync(`${directory}/log`, 'utf8'), 'kept', 'file operations after the end of the run have no effect')
@@ -291,7 +291,7 @@ test('a killed broker can be restarted with the same data directory and port', a
   t.equal(node!.state, 'down')
   await cluster.restart(1)
   const { topics } = await ask(connection => connection.send(metadata, 12, { topics: null }))
-  t.same(
+  t.strictSame(
     topics.map(each => each.name),
     ['orders']
   )

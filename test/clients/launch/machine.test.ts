@@ -44,7 +44,7 @@ test('32 brokers on a machine get distinct ports and one rack; adding brokers ch
   ]
   const configs = configsOf(32, ...set)
   t.equal(new Set(configs.flatMap(each => each.listeners.map(({ port }) => port))).size, 65)
-  t.same(
+  t.strictSame(
     [...new Set(configs.map(each => `${each.get('broker.rack')} ${each.get('moldau.machine')} ${each.voters.length}`))],
     ['east node-2 3']
   )
@@ -52,7 +52,7 @@ test('32 brokers on a machine get distinct ports and one rack; adding brokers ch
     { host: 'two', port: 9095 },
     { host: 'public', port: 19_097 }
   ])
-  t.same(configsOf(3, ...set)[2]?.listeners, configs[2]?.listeners)
+  t.strictSame(configsOf(3, ...set)[2]?.listeners, configs[2]?.listeners)
 })
 
 test('settings that cannot work with several brokers on one machine are refused', async t => {
@@ -111,8 +111,8 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
   })
   await machine.ready()
   const { brokers, topics } = await (await machine.connect()).send(metadata, 7, { topics: [{ name: 'new' }] })
-  t.same(topics[0]?.partitions.map(each => each.leaderId).sort(), [1, 1, 1001, 1001])
-  t.same(
+  t.strictSame(topics[0]?.partitions.map(each => each.leaderId).sort(), [1, 1, 1001, 1001])
+  t.strictSame(
     brokers.map(each => each.host),
     ['127.0.0.1', '127.0.0.1'],
     'the address to which the client has connected'
@@ -134,7 +134,7 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
     await until('a new process', 30_000, () => pidsOf(machine, node)[1])
     await until('readiness', 30_000, async () => (await get('/readyz')) === '{"status":"ready"}' || undefined)
   }
-  t.same([...(await readAll(await machine.connect(), 'old', 0)).values()], ['kept:0'])
+  t.strictSame([...(await readAll(await machine.connect(), 'old', 0)).values()], ['kept:0'])
 
   const second = await spawnMachine(t, directory, { 'moldau.brokers': 2 }).ended
   t.match(second, { code: 1, stderr: /^moldau: broker 1: .*another/m })
@@ -146,7 +146,7 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
     .trim()
     .split('\n')
     .map(line => JSON.parse(line))
-  t.same(
+  t.strictSame(
     events.filter(each => each.msg === 'broker-stopped').map(each => each.node),
     [1001, 1]
   )

@@ -42,14 +42,14 @@ test('a worker fetches only jobs that it can start, and never long-polls a leade
 
 test('an idle worker long-polls all leaders if its concurrency allows, and otherwise polls them in turn', async t => {
   const leaders = [{ ...IDLE, fetchDueMs: 2 }, IDLE]
-  t.same(
+  t.strictSame(
     planFetches(leaders, 4, 5).map(each => [each.maxRecords, each.maxWaitMs]),
     [
       [2, LONG_POLL_MS],
       [2, LONG_POLL_MS]
     ]
   )
-  t.same(planFetches(leaders, 1, 5), [{ leader: IDLE, maxRecords: 1, maxWaitMs: 0 }])
+  t.strictSame(planFetches(leaders, 1, 5), [{ leader: IDLE, maxRecords: 1, maxWaitMs: 0 }])
 })
 
 test('markers and compacted offsets count as gaps; the records of a damaged batch count as unreadable', async t => {
@@ -66,7 +66,7 @@ test('markers and compacted offsets count as gaps; the records of a damaged batc
     { firstOffset: 5, lastOffset: 9, deliveryCount: 2 }
   ]
   const parts = acquiredIn(Buffer.concat([batch(0, [0, 1, 4, 5]), batch(6, [0], true), damaged]), ranges)
-  t.same(
+  t.strictSame(
     parts.map(each => `${each.kind} ${each.firstOffset}-${each.lastOffset}`),
     ['record 1-1', 'gap 2-3', 'record 5-5', 'gap 6-6', 'unreadable 7-8', 'gap 9-9']
   )
@@ -77,20 +77,20 @@ test('a lost lock does not fail the other acknowledgements in the same request',
   const held = new HeldLocks()
   const [kept, lost] = [hold(held, 5), hold(held, 2)]
   for (const lock of held.all) lock.settle('accept')
-  t.same(dueOffsets(held, 0), [2, 5])
+  t.strictSame(dueOffsets(held, 0), [2, 5])
   held.refused([lost, kept], false, WRONG_STATE, 0)
-  t.same(dueOffsets(held, 0), [2])
+  t.strictSame(dueOffsets(held, 0), [2])
   held.refused([lost], false, WRONG_STATE, 0)
-  t.same(dueOffsets(held, 0), [5])
+  t.strictSame(dueOffsets(held, 0), [5])
   held.confirm([kept])
-  t.same([await kept.ended, (await lost.ended)?.code], [null, 'ERR_LOCK_LOST'])
+  t.strictSame([await kept.ended, (await lost.ended)?.code], [null, 'ERR_LOCK_LOST'])
 })
 
 test('an acknowledgement that the broker could not store is retried, unless the leader has changed', async t => {
   const held = new HeldLocks()
   hold(held, 0).settle('accept')
   held.refused(held.all, false, { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null }, 0)
-  t.same([dueOffsets(held, 0), dueOffsets(held, RETRY_MS)], [undefined, [0]])
+  t.strictSame([dueOffsets(held, 0), dueOffsets(held, RETRY_MS)], [undefined, [0]])
   held.refused(held.all, false, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage: null }, 0)
   t.equal(held.size, 0)
 })
@@ -101,7 +101,7 @@ test('if a renewal is refused, the worker keeps the lock until it expires or the
   t.match(held.due(10_000), { isRenewal: true })
   held.refused([first], true, WRONG_STATE, 10_000)
   held.expire(29_999)
-  t.same([first.isOpen, held.due(29_999)], [true, null])
+  t.strictSame([first.isOpen, held.due(29_999)], [true, null])
   const second = hold(held, 0)
   t.notOk(first.isOpen)
   held.expire(30_000)
@@ -110,7 +110,7 @@ test('if a renewal is refused, the worker keeps the lock until it expires or the
 
 test('a worker reports a continuing failure once per outage', async t => {
   const failures = new LastingFailures()
-  t.same(
+  t.strictSame(
     [0, 1000, 3000, 4000, 60_000, 63_000].filter(nowMs => failures.add('down', nowMs)),
     [3000, 63_000]
   )

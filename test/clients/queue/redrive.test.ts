@@ -59,7 +59,7 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     t.has(await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
     t.has(await redrive(stage.remote, 'orders', {}), { sent: 0 })
     const contents = (await broker.records('orders')).map(({ key, value, headers }) => ({ key, value, headers }))
-    t.same(contents.slice(2), contents.slice(0, 2))
+    t.strictSame(contents.slice(2), contents.slice(0, 2))
   }))
 
 test('after a failed write, the next redrive continues with the failed step', t =>
@@ -73,7 +73,7 @@ test('after a failed write, the next redrive continues with the failed step', t 
     broker.faults.fail('Produce', 'INVALID_RECORD')
     await t.rejects(redrive(stage.remote, 'orders', {}), /INVALID_RECORD/)
     t.has(await redrive(stage.remote, 'orders', {}), { sent: 3 })
-    t.same(
+    t.strictSame(
       (await broker.records('orders')).map(each => each.text),
       [...values, ...values]
     )
@@ -94,11 +94,11 @@ test("a redrive uses the dead letter's copy of a deleted record, and skips dupli
       { offset: '0', topic: 'other', copy: 'foreign' }
     ])
     t.has(await redrive(stage.remote, 'orders', {}), { sent: 3, fromCopies: 2, unavailable: 2, remaining: 0 })
-    t.same(
+    t.strictSame(
       (await broker.records('orders')).slice(2).map(each => each.text),
       ['2', 'deleted', 'of an earlier topic with this name']
     )
-    t.same(await broker.records('other'), [])
+    t.strictSame(await broker.records('other'), [])
   }))
 
 test('two dead letters for the same offset are both redriven if they contain different records', t =>
@@ -108,7 +108,7 @@ test('two dead letters for the same offset are both redriven if they contain dif
       ['old', 'new', 'new'].map(copy => ({ offset: '0', copy }))
     )
     await redrive(stage.remote, 'orders', {})
-    t.same(
+    t.strictSame(
       (await broker.records('orders')).map(each => each.text),
       ['new', 'old', 'new']
     )

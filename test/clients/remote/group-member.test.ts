@@ -16,5 +16,5 @@ test('leaving a group waits for an offset commit that is still in flight', async
   await started
   const next = await GroupMember.open(remote, 'billing', ['orders'])
   t.teardown(() => next.leave())
-  t.same(await next.committed([at]), [{ ...at, offset: 5 }])
+  t.strictSame(await next.committed([at]), [{ ...at, offset: 5 }])
 })

@@ -8,15 +8,15 @@ import { parseAge, parsePlace } from '../../../clients/remote/places.ts'
 const NOW = Date.parse('2026-12-18T12:00Z')
 
 test('offsets, times and counts in command-line arguments are parsed as log positions', t => {
-  t.same(parsePlace('start'), { kind: 'start' })
-  t.same(parsePlace('END'), { kind: 'end' })
-  t.same(parsePlace('4'), { kind: 'offset', offset: 4 })
-  t.same(parsePlace('-10'), { kind: 'last', count: 10 })
-  t.same(parsePlace('2h', NOW), { kind: 'time', timestamp: NOW - 7_200_000 })
-  t.same(parsePlace('1h30m', NOW), { kind: 'time', timestamp: NOW - 5_400_000 })
-  t.same(parsePlace('2026-12-18T09:00Z'), { kind: 'time', timestamp: Date.parse('2026-12-18T09:00Z') })
-  t.same(parsePlace('2026-12-18 09:00+02:00'), { kind: 'time', timestamp: Date.parse('2026-12-18T07:00Z') })
-  t.same(parsePlace('2026-12-18'), { kind: 'time', timestamp: new Date(2026, 11, 18).getTime() }, 'local time')
+  t.strictSame(parsePlace('start'), { kind: 'start' })
+  t.strictSame(parsePlace('END'), { kind: 'end' })
+  t.strictSame(parsePlace('4'), { kind: 'offset', offset: 4 })
+  t.strictSame(parsePlace('-10'), { kind: 'last', count: 10 })
+  t.strictSame(parsePlace('2h', NOW), { kind: 'time', timestamp: NOW - 7_200_000 })
+  t.strictSame(parsePlace('1h30m', NOW), { kind: 'time', timestamp: NOW - 5_400_000 })
+  t.strictSame(parsePlace('2026-12-18T09:00Z'), { kind: 'time', timestamp: Date.parse('2026-12-18T09:00Z') })
+  t.strictSame(parsePlace('2026-12-18 09:00+02:00'), { kind: 'time', timestamp: Date.parse('2026-12-18T07:00Z') })
+  t.strictSame(parsePlace('2026-12-18'), { kind: 'time', timestamp: new Date(2026, 11, 18).getTime() }, 'local time')
   t.equal(parseAge('2x'), null)
   t.end()
 })
@@ -40,7 +40,7 @@ test('the error for a log position that cannot be parsed shows a valid example',
 })
 
 test('broker addresses in arguments are parsed, and invalid ones are refused', t => {
-  t.same(parseAddresses('a, b:1,[::1]:2,PLAINTEXT://c:3', 'x'), [
+  t.strictSame(parseAddresses('a, b:1,[::1]:2,PLAINTEXT://c:3', 'x'), [
     { host: 'a', port: 9092 },
     { host: 'b', port: 1 },
     { host: '::1', port: 2 },

@@ -68,7 +68,7 @@ test('records of every kind are read back unchanged with each codec', async t =>
     await writer.flush()
     t.equal(writer.acknowledged, sent.length)
     const read = (await readAll(remote, topic)).get(0) ?? []
-    t.same(
+    t.strictSame(
       read.map(({ offset: _, ...record }) => record),
       sent,
       compression
@@ -84,7 +84,7 @@ test("the writer splits batches above the topic's size limit, and fails for a re
     await writer.write({ topic: 'small', key: null, value: Buffer.from(`${i}`.padEnd(300)) })
   await writer.flush()
   const read = (await readAll(remote, 'small')).get(0) ?? []
-  t.same(
+  t.strictSame(
     read.map(each => Number(each.value)),
     Array.from({ length: 100 }, (_, index) => index),
     'in order'

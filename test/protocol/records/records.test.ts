@@ -147,12 +147,12 @@ test('record batches of the Java client are decoded, and encoded to the same byt
       t.match(headerOf(bytes, at, expected), { ...fields, control }, `${name}: header`)
       if (control && expected.records[0] && !('key' in expected.records[0])) return
       const decoded = [...decodeRecords(bytes, at)].map(plain)
-      t.same(decoded, records.map(golden), `${name}: records`)
+      t.strictSame(decoded, records.map(golden), `${name}: records`)
       const built = buildBatch(draftOf(expected))
       const original = bytes.subarray(at, at + batch.sizeInBytes(bytes, at))
       if (expected.compression === 'none') t.equal(toHex(built), toHex(original), `${name}: the same bytes`)
       batch.checkBatch(built, 0)
-      t.same([...decodeRecords(built, 0)].map(plain), decoded, `${name}: rebuilt`)
+      t.strictSame([...decodeRecords(built, 0)].map(plain), decoded, `${name}: rebuilt`)
     })
   }
 })
@@ -267,7 +267,7 @@ test('record timestamps of every size are encoded and decoded', async t => {
     -(2 ** 52)
   ]
   const bytes = buildBatch({ records: [0, ...times].map(timestamp => ({ timestamp, key: null, value: null })) })
-  t.same(
+  t.strictSame(
     [...decodeRecords(bytes, 0)].map(record => record.timestamp),
     [0, ...times]
   )
@@ -363,5 +363,8 @@ test('truncated, damaged and extended batches cause no error other than a Moldau
     'the last frame is truncated'
   )
   const framed = compress('snappy', samples.short)
-  t.same(decompress('snappy', Buffer.concat([framed, framed]), 1000), Buffer.concat([samples.short, samples.short]))
+  t.strictSame(
+    decompress('snappy', Buffer.concat([framed, framed]), 1000),
+    Buffer.concat([samples.short, samples.short])
+  )
 })

@@ -44,7 +44,7 @@ test('the fast and the complete batch parser agree on batches written by the Jav
       t.equal(quickly(batch), null, 'large time differences are left to the complete parser')
       continue
     }
-    t.same(quickly(batch), expectedOf(batch), name)
+    t.strictSame(quickly(batch), expectedOf(batch), name)
     count++
   }
   t.ok(count > 20)
@@ -63,7 +63,7 @@ test('if any one bit of a batch is flipped, the fast parser returns null or agre
       { timestamp: 90_000, key: Buffer.alloc(0), value: Buffer.from('v') }
     ]
   })
-  t.same(quickly(sound), expectedOf(sound))
+  t.strictSame(quickly(sound), expectedOf(sound))
   const wrong: string[] = []
   let sameCount = 0
   for (let at = BATCH_HEADER_BYTES; at < sound.length; at++) {
@@ -77,7 +77,7 @@ test('if any one bit of a batch is flipped, the fast parser returns null or agre
       if (JSON.stringify(found) !== JSON.stringify(expectedOf(changed))) wrong.push(`byte ${at}, bit ${bit}`)
     }
   }
-  t.same(wrong, [])
+  t.strictSame(wrong, [])
   t.ok(sameCount > 1000)
 })
 

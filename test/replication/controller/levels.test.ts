@@ -80,7 +80,7 @@ test('from metadata version 33 on, any controller except the active controller c
   raise(on, 33)
   t.equal(unregister(7), ErrorCode.CONTROLLER_ID_NOT_REGISTERED)
   t.equal(unregister(101), ErrorCode.NONE)
-  t.same([...on.image.controllers.keys()], [100])
+  t.strictSame([...on.image.controllers.keys()], [100])
 })
 
 test('a request that would add more than 10,000 partitions does not add any partition', async t => {
@@ -92,7 +92,7 @@ test('a request that would add more than 10,000 partitions does not add any part
   const { POLICY_VIOLATION, NONE, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
   const topic = { name: 'b', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
   run(on, decideCreateTopics(on.image, { topics: [topic], validateOnly: false }, on.rules))
-  t.same(
+  t.strictSame(
     create([
       ['a', 5000],
       ['b', 5003],
@@ -100,7 +100,7 @@ test('a request that would add more than 10,000 partitions does not add any part
     ]),
     [POLICY_VIOLATION, POLICY_VIOLATION, POLICY_VIOLATION]
   )
-  t.same(
+  t.strictSame(
     create([
       ['a', 5001],
       ['b', 5001],
@@ -113,7 +113,7 @@ test('a request that would add more than 10,000 partitions does not add any part
 test('a broker whose directories are all cordoned gets no new replicas (KIP-1066)', async t => {
   const on = withTopic([1, 2], [1])
   heartbeat(on, 2, { cordoned: [directoryOf(2)] })
-  t.same(on.image.brokers.get(2)?.cordonedLogDirs, [directoryOf(2)])
+  t.strictSame(on.image.brokers.get(2)?.cordonedLogDirs, [directoryOf(2)])
   const move = () => {
     const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, replicas: [2] }] }]
     const decision = decideAlterPartitionReassignments(
@@ -126,7 +126,7 @@ test('a broker whose directories are all cordoned gets no new replicas (KIP-1066
   t.equal(move(), ErrorCode.INVALID_REPLICA_ASSIGNMENT)
   const topic = { name: 'b', numPartitions: 4, replicationFactor: 1, assignments: [], configs: [] }
   run(on, decideCreateTopics(on.image, { topics: [topic], validateOnly: false }, on.rules))
-  t.same(
+  t.strictSame(
     on.image.topicsByName.get('b')?.partitions.map(({ replicas }) => replicas),
     [[1], [1], [1], [1]]
   )

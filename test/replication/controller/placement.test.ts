@@ -72,9 +72,9 @@ test('many small topics are spread evenly over three machines with 32 brokers ea
 test('a heavily loaded broker leads no partitions of small new topics, but leads part of a large topic', async t => {
   const partitions = [0, 1, 1, 2, 2].map(id => ({ replicas: [id] }))
   const placement = new Placement(brokersOf([{ load: 50_000_000 }, {}, {}]), [{ partitions }], chance())
-  t.same([1, 1, 2].flatMap(count => placed(placement, count, 1).flat()).sort(), [1, 1, 2, 2])
-  t.same(placed(placement, 3, 1).flat().sort(), [0, 1, 2])
-  t.same(placed(placement, 1, 1, [{ replicas: [1] }, { replicas: [2] }]), [[0]], 'also when the topic grows')
+  t.strictSame([1, 1, 2].flatMap(count => placed(placement, count, 1).flat()).sort(), [1, 1, 2, 2])
+  t.strictSame(placed(placement, 3, 1).flat().sort(), [0, 1, 2])
+  t.strictSame(placed(placement, 1, 1, [{ replicas: [1] }, { replicas: [2] }]), [[0]], 'also when the topic grows')
 })
 
 test('when a broker fails, the new leaders of its partitions are spread over many brokers', async t => {
@@ -96,7 +96,7 @@ test("CreateTopics places replicas according to the brokers' machines and report
     return on.image.topicsByName.get(name)?.partitions.map(each => each.replicas)
   }
   t.ok(create('a', 12)?.every(replicas => replicas.includes(4)))
-  for (const name of ['b', 'c', 'd']) t.same(create(name, 1), [[2, 4]])
+  for (const name of ['b', 'c', 'd']) t.strictSame(create(name, 1), [[2, 4]])
 })
 
 test('CreateTopics does not put two replicas on one machine while the broker of a voter is unregistered', async t => {

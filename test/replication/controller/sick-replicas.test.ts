@@ -83,7 +83,7 @@ test('new partitions get leaders on brokers with free space, if there are any', 
     return cluster.image.topicsByName.get(name)?.partitions ?? []
   }
   for (const { replicas, isr, leader } of create(withFull(on, 2), 'b')) {
-    t.same([replicas.toSorted(), isr.toSorted(), leader === 2], [[1, 2, 3], [1, 3], false])
+    t.strictSame([replicas.toSorted(), isr.toSorted(), leader === 2], [[1, 2, 3], [1, 3], false])
   }
   t.equal(create(withFull(on, 1, 2, 3), 'c').length, 6)
 })

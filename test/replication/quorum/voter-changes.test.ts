@@ -40,12 +40,12 @@ test("a voter change waits for the commit of the previous change and of a record
   node.fetched(2, 5, 'd2')
   t.match(decide(node, REMOVE_3), { kind: 'wait', why: /in its epoch/ })
   node.fetched(2, 6, 'd2')
-  t.same(decide(node, REMOVE_3), { kind: 'append', voters: [voter(1), voter(2)] })
+  t.strictSame(decide(node, REMOVE_3), { kind: 'append', voters: [voter(1), voter(2)] })
   append(node, [1, 2])
   t.match(decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /previous change/ })
-  t.same(node.fetched(3, 7, 'd3'), [], 'the removed voter does not count from the append on')
-  t.same(node.fetched(2, 7, 'new'), [], 'the id of a voter does not count with another directory')
-  t.same(node.fetched(2, 7, 'd2'), [advance(7)])
+  t.strictSame(node.fetched(3, 7, 'd3'), [], 'the removed voter does not count from the append on')
+  t.strictSame(node.fetched(2, 7, 'new'), [], 'the id of a voter does not count with another directory')
+  t.strictSame(node.fetched(2, 7, 'd2'), [advance(7)])
 })
 
 test('a voter change waits until the new voter has caught up and a majority of the new voter set is live', async t => {
@@ -66,10 +66,10 @@ test('a leader that removes itself is not counted for the majority, and resigns 
   const node = elected()
   node.fetched(2, 6, 'd2')
   append(node, [2, 3])
-  t.same(node.fetched(2, 7, 'd2'), [])
-  t.same(node.fetched(3, 7, 'd3'), [advance(7)])
-  t.same(kinds(node.tick()), ['resigned', 'unattached', 'send-end', 'send-end'])
-  t.same(kinds(node.tick()), ['search'], 'the node is an observer now')
+  t.strictSame(node.fetched(2, 7, 'd2'), [])
+  t.strictSame(node.fetched(3, 7, 'd3'), [advance(7)])
+  t.strictSame(kinds(node.tick()), ['resigned', 'unattached', 'send-end', 'send-end'])
+  t.strictSame(kinds(node.tick()), ['search'], 'the node is an observer now')
 })
 
 test("a voter whose removal is uncommitted may be a candidate, but only the remaining voters' votes count", async t => {
@@ -106,7 +106,7 @@ test('an upgrade gives a silent voter a placeholder only on request, and only wh
   const node = elected(STATIC)
   node.fetched(2, 6, 'd2')
   t.match(decide(node, { ...UPGRADE, allowsPlaceholders: false }), { kind: 'wait', why: /moldau quorum remove 3/ })
-  t.same(decide(node, UPGRADE), { kind: 'append', voters: WITH_PLACEHOLDER })
+  t.strictSame(decide(node, UPGRADE), { kind: 'append', voters: WITH_PLACEHOLDER })
   node.nowMs++
   t.match(decide(node, UPGRADE), { kind: 'wait', why: /do not respond: 2, 3$/ })
 })
@@ -115,18 +115,18 @@ test('an upgrade uses no placeholder for a voter that fetches or whose directory
   const node = elected(STATIC)
   const complete = { kind: 'append', voters: [listed(1), listed(2), listed(3)] }
   node.fetched(2, 6, 'd2')
-  t.same(decide(node, { ...UPGRADE, registered: new Map([[3, 'd3']]) }), complete)
+  t.strictSame(decide(node, { ...UPGRADE, registered: new Map([[3, 'd3']]) }), complete)
   node.fetched(3, 6, ZERO_UUID)
   t.match(decide(node, UPGRADE), { kind: 'wait', why: /voter 3 has not reported its directory id$/ })
   node.fetched(3, 6, 'd3')
-  t.same(decide(node, UPGRADE), complete)
+  t.strictSame(decide(node, UPGRADE), complete)
 })
 
 test('no node commits or votes under a placeholder', async t => {
   const voterSet = dynamicVoters(WITH_PLACEHOLDER, 5)
   const leader = elected(voterSet)
-  for (const directoryId of ['d3', 'new', ZERO_UUID]) t.same(leader.fetched(3, 6, directoryId), [])
-  t.same(leader.fetched(2, 6, 'd2'), [advance(6)])
+  for (const directoryId of ['d3', 'new', ZERO_UUID]) t.strictSame(leader.fetched(3, 6, directoryId), [])
+  t.strictSame(leader.fetched(2, 6, 'd2'), [advance(6)])
   const returned = new Node(3, { nodeId: 3, directoryId: 'd3', voterSet: STATIC })
   const request = { token: 0, candidateId: 2, epoch: 1, lastOffset: 0, lastOffsetEpoch: 0, isPreVote: false }
   const directories = { voterDirectoryId: PLACEHOLDER_DIRECTORY, candidateDirectoryId: 'd2' }
@@ -137,10 +137,10 @@ test('an update replaces a placeholder, but neither a real directory id nor a re
   const node = elected(dynamicVoters(WITH_PLACEHOLDER, 5))
   const update = (id: number) => decide(node, { kind: 'update', voter: listed(id, 'new') })
   node.fetched(2, 6, 'd2')
-  t.same(update(3), { kind: 'append', voters: [listed(1), listed(2), listed(3, 'new')] })
+  t.strictSame(update(3), { kind: 'append', voters: [listed(1), listed(2), listed(3, 'new')] })
   t.match(update(2), { errorCode: ErrorCode.VOTER_NOT_FOUND })
   const removal = decide(node, { kind: 'remove', voter: voter(3, PLACEHOLDER_DIRECTORY) })
-  t.same(removal, { kind: 'append', voters: [listed(1), listed(2)] })
+  t.strictSame(removal, { kind: 'append', voters: [listed(1), listed(2)] })
   append(node, [1, 2])
   node.fetched(2, 7, 'd2')
   t.match(update(3), { errorCode: ErrorCode.VOTER_NOT_FOUND })

@@ -40,17 +40,17 @@ test('after a clean shutdown, logs open with their offsets and high watermarks w
   t.equal(read(life, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":42}')
 
   catalog = await life.begin()
-  t.same(catalog.cleanShutdown, { brokerEpoch: 42 })
+  t.strictSame(catalog.cleanShutdown, { brokerEpoch: 42 })
   t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')), 'removed, to recognize a later crash')
   const again = await catalog.getOrCreate(orders(0), topicId(1), config)
   t.match(again.state, { logStartOffset: 2, logEndOffset: 5, wasWalked: false })
   t.equal(catalog.highWatermarkOf(orders(0)), 5)
   t.equal(catalog.highWatermarkOf(orders(7)), 0)
-  t.same([...catalog.all()], [again], 'unrequested logs are not opened')
+  t.strictSame([...catalog.all()], [again], 'unrequested logs are not opened')
   await catalog.close({ brokerEpoch: -1 })
   t.equal(read(life, '.kafka_cleanshutdown'), '{"version":0,"brokerEpoch":42}', 'this run never registered')
   t.match(read(life, 'recovery-point-offset-checkpoint'), /orders 1 2\n/, 'offsets of an unopened log are kept')
-  t.same(life.offline, [])
+  t.strictSame(life.offline, [])
 })
 
 test('after a kill, all synced records exist, and no checkpointed offset is beyond the log end', async t => {
@@ -76,11 +76,11 @@ test('after a kill, all synced records exist, and no checkpointed offset is beyo
   t.match(back.state, { logEndOffset: 5, wasWalked: true })
   await until(() => back.syncedEndOffset === 5)
   const syncs = life.files.log.slice(seen).filter(each => /sync/.test(each.operation))
-  t.same(syncs.map(each => each.path.slice(life.directory.length + 1)).sort(), [
+  t.strictSame(syncs.map(each => each.path.slice(life.directory.length + 1)).sort(), [
     'orders-0',
     join('orders-0', '00000000000000000000.log')
   ])
-  t.same(life.eventNames(), ['unclean-start'], 'one event for all logs')
+  t.strictSame(life.eventNames(), ['unclean-start'], 'one event for all logs')
   await catalog.close({ brokerEpoch: 1 })
   t.ok(existsSync(join(life.directory, '.kafka_cleanshutdown')), 'every log was recovered')
 })
@@ -123,7 +123,7 @@ test('a log that ends before its checkpointed synced offset is refused, and no f
   t.equal((await catalog.getOrCreate(orders(1), topicId(1), config)).logEndOffset, 2, 'the other log works')
   t.equal(catalog.refusals().size, 1)
   t.equal(life.eventNames().filter(each => each === 'log-corrupt').length, 1, 'reported once')
-  t.same(life.offline, [], 'and the directory stays online')
+  t.strictSame(life.offline, [], 'and the directory stays online')
   await catalog.close({ brokerEpoch: 1 })
   t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')))
   catalog = await life.begin()
@@ -281,7 +281,7 @@ test('if a sync fails while a log is opened, the log is marked as suspect before
   life.files.fault = (operation, path) => (operation === 'fdatasync' && path.endsWith('.log') ? 'EIO' : null)
   await t.rejects(catalog.getOrCreate(metadata, topicId(1), config), { code: 'ERR_STORAGE' })
   await until(() => isMarked.length > 0)
-  t.same(isMarked, [true])
+  t.strictSame(isMarked, [true])
 })
 
 test('if opening a log fails because of a bug, the log is not replaced by an empty one', async t => {
@@ -302,7 +302,7 @@ test('if opening a log fails because of a bug, the log is not replaced by an emp
   }
   life.files.fault = null
   t.ok(existsSync(directory), 'the directory is unchanged')
-  t.same(life.offline, [], 'and other logs are available')
+  t.strictSame(life.offline, [], 'and other logs are available')
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
   t.equal((await catalog.getOrCreate(orders(0), topicId(1), config)).logEndOffset, 3, 'opened by the next run')

@@ -34,7 +34,7 @@ test('checkpoint files are parsed and formatted as by Kafka', async t => {
   for (const { file, text, holds } of golden) {
     if (file.endsWith('-offset-checkpoint')) {
       offsetFiles++
-      t.same(parseOffsets(text, file), holds, file)
+      t.strictSame(parseOffsets(text, file), holds, file)
       t.equal(formatOffsets(holds), text, file)
     } else if (file === 'meta.properties') {
       const meta = parseMetaProperties(text, file)
@@ -57,9 +57,9 @@ test('checkpoint files are parsed and formatted as by Kafka', async t => {
 })
 
 test('an incomplete offset checkpoint counts as empty, and a damaged one is refused', async t => {
-  t.same(parseOffsets('', 'f'), [])
-  t.same(parseOffsets('0\n', 'f'), [])
-  t.same(parseOffsets('0\r\n1\r\na 1 2\r\n', 'f'), [{ topic: 'a', partition: 1, offset: 2 }])
+  t.strictSame(parseOffsets('', 'f'), [])
+  t.strictSame(parseOffsets('0\n', 'f'), [])
+  t.strictSame(parseOffsets('0\r\n1\r\na 1 2\r\n', 'f'), [{ topic: 'a', partition: 1, offset: 2 }])
   const damaged: [string, RegExp][] = [
     ['1\n0\n', /^f, line 1: version 0/],
     ['0\n2\na 0 1\n', /^f, line 2: 1 entries/],
@@ -77,15 +77,15 @@ test('an incomplete offset checkpoint counts as empty, and a damaged one is refu
 test('offset checkpoints that were written to a disk can be read back', async t => {
   const files = new NodeFiles()
   const file = `${t.testdir()}/recovery-point-offset-checkpoint`
-  t.same(await readOffsets(files, file), [], 'no file, no offsets')
+  t.strictSame(await readOffsets(files, file), [], 'no file, no offsets')
   const entries = [
     { topic: 'orders', partition: 0, offset: 7 },
     { topic: 'a.b_c-d', partition: 11, offset: 2 ** 53 - 1 }
   ]
   await writeOffsets(files, file, entries)
-  t.same(await readOffsets(files, file), entries)
+  t.strictSame(await readOffsets(files, file), entries)
   await writeOffsets(files, file, [])
-  t.same(await readOffsets(files, file), [])
+  t.strictSame(await readOffsets(files, file), [])
 })
 
 test('meta.properties is parsed as in Java; unknown keys are kept, and an invalid file is refused', async t => {
@@ -144,5 +144,5 @@ test('names of partition directories are parsed and formatted as by Kafka', asyn
     ['orders-99999999999', null],
     ['remote-log-index-cache', null]
   ]
-  for (const [name, expected] of parsed) t.same(parseDirectoryName(name), expected, name)
+  for (const [name, expected] of parsed) t.strictSame(parseDirectoryName(name), expected, name)
 })

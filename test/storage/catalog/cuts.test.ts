@@ -71,7 +71,7 @@ test('a truncation also lowers the log start offset and the high watermark in th
   await life.kill(catalog)
   catalog = await life.begin()
   const { logStartOffset, logEndOffset } = await catalog.getOrCreate(orders(0), topicId(1), config)
-  t.same(
+  t.strictSame(
     { logStartOffset, logEndOffset },
     { logStartOffset: 2, logEndOffset: 4 },
     'records acknowledged since then exist'

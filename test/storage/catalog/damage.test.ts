@@ -73,7 +73,7 @@ test('a log with a damaged topic id is not replaced by an empty log', async t =>
     // If no synced end offset is stored, the records may belong to an earlier topic, so a new log replaces them.
     if (hasSyncedEnds) await t.rejects(catalog.getOrCreate(orders(0), topicId(1), config), corrupt)
     else t.equal((await catalog.getOrCreate(orders(0), topicId(1), config)).logEndOffset, 0)
-    t.same(life.offline, [])
+    t.strictSame(life.offline, [])
     await catalog.close({ brokerEpoch: 1 })
   }
 })
@@ -128,7 +128,7 @@ test('all records can still be read after a bit in an offset index has flipped',
       const base = Number(records[0]?.readBigInt64BE(0) ?? -1)
       if (base !== offset - (offset % 2)) wrong.push(`bit ${bit}: offset ${offset} returns ${base}`)
     }
-    t.same(wrong, [])
+    t.strictSame(wrong, [])
     await catalog.close({ brokerEpoch: 1 })
   }
 })

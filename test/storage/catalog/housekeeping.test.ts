@@ -23,7 +23,7 @@ test('an idle partition needs no timer, and an idle broker writes nothing to the
     life.clock.advance(60_000)
     await settle(life)
   }
-  t.same(life.files.log, [], 'no operation in 15 minutes')
+  t.strictSame(life.files.log, [], 'no operation in 15 minutes')
   t.equal(life.clock.timerCount, timers)
   await catalog.close({ brokerEpoch: 1 })
 })
@@ -37,13 +37,13 @@ test('the file of a partition that has become idle is closed, and that of a busy
   const [machine, ...logs] = await Machine.withLogs(2)
   const isOpen = () => logs.map(log => log.state.segments.active.file.fd >= 0)
   await passMinute(machine)
-  t.same(isOpen(), [true, true])
+  t.strictSame(isOpen(), [true, true])
   await machine.append(logs.slice(1), 'third')
   await passMinute(machine)
-  t.same(isOpen(), [false, true])
+  t.strictSame(isOpen(), [false, true])
   t.notOk(logs[0]?.state.segments.active.offsetIndex.isLoaded)
   await machine.append(logs, 'again')
-  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'again'])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second', 'again'])
 })
 
 test('a periodic checkpoint takes all logs with many new bytes, and the others in turn', async t => {
@@ -51,10 +51,10 @@ test('a periodic checkpoint takes all logs with many new bytes, and the others i
   await machine.append(logs.slice(-1), 'x'.repeat(300_000))
   await passMinute(machine)
   const skipped = logs.filter(log => log.state.recoveryPoint === 0)
-  t.same([skipped.length, logs.at(-1)?.state.recoveryPoint], [43, 3])
+  t.strictSame([skipped.length, logs.at(-1)?.state.recoveryPoint], [43, 3])
   await machine.append(logs, 'more')
   await passMinute(machine)
-  t.same(new Set(skipped.map(log => log.state.recoveryPoint)), new Set([3]))
+  t.strictSame(new Set(skipped.map(log => log.state.recoveryPoint)), new Set([3]))
 })
 
 test('soon after a segment roll, the checkpoint file contains the new recovery point', async t => {
@@ -154,8 +154,8 @@ test('client appends are refused while the free space is below the disk reserve'
   free = 1_100
   await catalog.diskSpace.check()
   t.equal(await append(log), 3)
-  t.same(life.eventNames(), ['disk-filling', 'disk-low', 'disk-recovered'])
-  t.same(await catalog.volume(), { totalBytes: 10_000, usableBytes: 1_100 })
+  t.strictSame(life.eventNames(), ['disk-filling', 'disk-low', 'disk-recovered'])
+  t.strictSame(await catalog.volume(), { totalBytes: 10_000, usableBytes: 1_100 })
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -186,7 +186,7 @@ test('heavy writes between two free-space checks are refused before they use up 
   t.ok(free >= 48_900_000, `${free} bytes left`)
   await settle(life)
   t.ok(asked > 3)
-  t.same(life.eventNames(), ['disk-filling', 'disk-low'])
+  t.strictSame(life.eventNames(), ['disk-filling', 'disk-low'])
   await log.flush()
   await catalog.close({ brokerEpoch: 1 })
 })

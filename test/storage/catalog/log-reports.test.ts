@@ -14,9 +14,9 @@ test('if many partitions of a topic are deleted or renamed, one event is logged'
   life.clock.advance(60_000)
   await until(() => !readdirSync(life.directory).some(name => name.endsWith('-delete')))
   await settle(life)
-  t.same(linesOf('log-deleted'), [], 'further partitions may follow')
+  t.strictSame(linesOf('log-deleted'), [], 'further partitions may follow')
   life.clock.advance(1000)
-  t.same(linesOf('log-deleted'), [
+  t.strictSame(linesOf('log-deleted'), [
     { topic: 'wide', partitions: 12 },
     { topic: 'orders', partitions: 1 }
   ])

@@ -29,21 +29,21 @@ async function suite(t: Test, open: OpenKeyStore, directory: string): Promise<vo
   let cache = await openCache(open, directory)
   t.equal(cache.get('x'), undefined)
   cache.put('x', value)
-  t.same(cache.get('x'), value, 'available before it is written')
+  t.strictSame(cache.get('x'), value, 'available before it is written')
   await cache.flush()
-  t.same(cache.get('x'), value)
+  t.strictSame(cache.get('x'), value)
   const changing = { count: 1 }
   cache.put('y', changing)
   changing.count = 2
-  t.same(cache.get('y'), { count: 1 }, 'later changes do not affect the stored value')
+  t.strictSame(cache.get('y'), { count: 1 }, 'later changes do not affect the stored value')
   cache.put('y', { count: 3 })
   cache.put('z', 'gone')
   cache.delete('z')
   t.equal(cache.get('z'), undefined)
   await cache.close()
   cache = await openCache(open, directory)
-  t.same(cache.get('x'), value)
-  t.same(cache.get('y'), { count: 3 })
+  t.strictSame(cache.get('x'), value)
+  t.strictSame(cache.get('y'), { count: 3 })
   t.equal(cache.get('z'), undefined)
   cache.delete('x')
   await cache.flush()
@@ -70,7 +70,7 @@ test('the in-memory store of the snapshot cache loses its last batches in a cras
   await t.rejects(stores.open(join('/nowhere', 'state'), '/nowhere/.lock'), { code: 'ERR_LOCKED' })
   stores.crash(count => count - 1)
   const older = await openCache(stores.open, '/nowhere')
-  t.same(older.get('groups'), { offset: 2 })
+  t.strictSame(older.get('groups'), { offset: 2 })
   stores.crash()
   t.equal((await openCache(stores.open, '/nowhere')).get('groups'), undefined)
 })
@@ -85,7 +85,7 @@ test('the snapshot cache is empty and usable after its files were deleted', asyn
   cache = await openCache(openLevelStore, directory)
   t.equal(cache.get('x'), undefined)
   cache.put('x', value)
-  t.same(cache.get('x'), value)
+  t.strictSame(cache.get('x'), value)
   await cache.close()
 })
 
@@ -108,7 +108,7 @@ test('a snapshot cache with a damaged file never returns a wrong value', async t
       t.ok(got === undefined || JSON.stringify(got) === JSON.stringify(value), `${file}, ${damage.name}`)
       await put()
       cache = await openCache(openLevelStore, directory)
-      t.same(cache.get('x'), value, 'and it keeps working')
+      t.strictSame(cache.get('x'), value, 'and it keeps working')
       await cache.close()
     }
   }
@@ -146,8 +146,8 @@ test('the snapshot cache ignores a value whose stored bytes are corrupted', asyn
     if (cache.get('x') !== undefined) t.fail(`a truncation at ${at} was not detected`)
   }
   stored.set('x', bytes)
-  t.same(cache.get('x'), value)
-  t.same(failures, [])
+  t.strictSame(cache.get('x'), value)
+  t.strictSame(failures, [])
 })
 
 test('if the store behind the snapshot cache fails, the cache is disabled and nothing else is affected', async t => {
@@ -166,7 +166,7 @@ test('if the store behind the snapshot cache fails, the cache is disabled and no
   await cache.flush()
   t.equal(cache.get('x'), undefined)
   await cache.close()
-  t.same(
+  t.strictSame(
     failures.map(each => each.message),
     ['write', 'read']
   )

@@ -24,9 +24,9 @@ test('marking a log as suspect, and removing the mark, both survive a power fail
   const found = await Suspects.load(marked, PLACES, DIRECTORY_ID)
   t.match(found.all, [SUSPECT])
   await found.clear('orders-0')
-  t.same((await Suspects.load(marked, PLACES, DIRECTORY_ID)).all, [])
+  t.strictSame((await Suspects.load(marked, PLACES, DIRECTORY_ID)).all, [])
   const cleared = marked.crash(dice, 'drop')
-  t.same((await Suspects.load(cleared, PLACES, DIRECTORY_ID)).all, [], 'it does not reappear')
+  t.strictSame((await Suspects.load(cleared, PLACES, DIRECTORY_ID)).all, [], 'it does not reappear')
 })
 
 test('if the list of suspect logs cannot be written to one location, it is still written to the others', async t => {
@@ -47,7 +47,7 @@ test('on a full disk, one empty file marks all logs as suspect; with free space,
   const full = files.crash(dice, 'drop')
   full.totalBytes = full.usedBytes
   const found = await Suspects.load(full, PLACES, DIRECTORY_ID)
-  t.same(
+  t.strictSame(
     found.all.map(each => `${each.topic}-${each.partition}`),
     ['orders-0', 'orders-1']
   )
@@ -60,14 +60,14 @@ test('on a full disk, one empty file marks all logs as suspect; with free space,
   await later.clear('orders-0')
   const last = roomy.crash(dice, 'drop')
   const one = await Suspects.load(last, PLACES, DIRECTORY_ID)
-  t.same(
+  t.strictSame(
     one.all.map(each => each.partition),
     [1]
   )
   await one.clear('orders-1')
   const none = last.crash(dice, 'drop')
-  t.same((await Suspects.load(none, PLACES, DIRECTORY_ID)).all, [])
-  t.same(
+  t.strictSame((await Suspects.load(none, PLACES, DIRECTORY_ID)).all, [])
+  t.strictSame(
     (await none.readdir('/data')).filter(name => name.includes('suspect') && !name.endsWith('.tmp')),
     []
   )

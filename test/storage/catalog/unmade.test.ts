@@ -34,7 +34,7 @@ test('a new log has no files until its first batch, and writes that batch once t
   const begun = catalog.begin(orders(3), topicId(1), config) as Log
   t.equal(catalog.begin(orders(3), topicId(1), config), null, 'it exists')
   t.equal(await catalog.getOrCreate(orders(3), topicId(1), config), begun)
-  t.same(
+  t.strictSame(
     readdirSync(life.directory).filter(each => each.startsWith('orders')),
     []
   )
@@ -76,7 +76,7 @@ test('a shutdown waits until the first batches of many new logs are on the disk'
     for (let batch = 0; batch < 5; batch++) queue(log, 400)
   }
   await catalog.close({ brokerEpoch: 1 })
-  t.same(life.offline, [])
+  t.strictSame(life.offline, [])
   catalog = await life.begin()
   t.not(catalog.cleanShutdown, null)
   for (let index = 0; index < 40; index++) {
@@ -106,7 +106,7 @@ test('reads, truncations, checkpoints and rolls work while the directory of a lo
   t.equal(await cut.truncateTo(0), 0)
   t.equal(cut.state.isUnmade, true)
   t.equal(await cut.truncateFullyAndStartAt(70), 70)
-  t.same(
+  t.strictSame(
     readdirSync(join(life.directory, 'orders-1')).filter(each => each.endsWith('.log')),
     ['00000000000000000070.log']
   )
@@ -116,7 +116,7 @@ test('reads, truncations, checkpoints and rolls work while the directory of a lo
   queue(tail)
   t.equal(await checkpoint(tail.state), 3)
   await catalog.close({ brokerEpoch: 1 })
-  t.same(life.offline, [])
+  t.strictSame(life.offline, [])
 })
 
 test('removing a log while its directory is being created does not affect a new log of the same name', async t => {
@@ -146,7 +146,7 @@ test('removing a log while its directory is being created does not affect a new 
   t.equal(old.isOffline, true)
   life.clock.advance(config.fileDeleteDelayMs)
   await settle(life)
-  t.same(
+  t.strictSame(
     readdirSync(life.directory).filter(each => each.startsWith('orders')),
     ['orders-0']
   )

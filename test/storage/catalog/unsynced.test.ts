@@ -44,7 +44,7 @@ test('recovered data counts as durable only after a sync, or if a checkpoint fil
   const told: number[] = []
   late.found.onSynced(end => told.push(end))
   await late.found.state.writer.syncRecovered()
-  t.same(told, [41])
+  t.strictSame(told, [41])
   t.equal(late.found.syncedEndOffset, 41)
   t.equal(await late.endAfterPowerLoss(), 41)
 })
@@ -79,5 +79,5 @@ test('if all recovered data is below the log start offset, the log starts empty 
   await found.state.writer.syncRecovered()
   await found.flush()
   t.notOk(found.isOffline)
-  t.same(failures, [])
+  t.strictSame(failures, [])
 })

@@ -38,10 +38,10 @@ test('after compaction the log has the records that a simple model expects, with
     const before = log.state.segments.count
     const { endOffset } = await clean(log)
     t.equal(endOffset, active)
-    t.same((await contents(log)).records, model(written, active, false), `${codec}: tombstones stay at first`)
+    t.strictSame((await contents(log)).records, model(written, active, false), `${codec}: tombstones stay at first`)
     await clean(log, { nowMs: START + 1000 })
     t.ok(log.state.segments.count < before, `${codec}: small segments were merged`)
-    t.same(
+    t.strictSame(
       (await contents(log)).records,
       model(written, active, true),
       `${codec}: tombstones are removed after their horizon`
@@ -49,7 +49,7 @@ test('after compaction the log has the records that a simple model expects, with
     clock.advance(60000)
     await new Promise(resolve => setImmediate(resolve))
     const names = await files.readdir(DIRECTORY)
-    t.same(
+    t.strictSame(
       names.filter(name => /cleaned|swap|deleted/.test(name)),
       [],
       'no temporary file is left'
@@ -59,10 +59,10 @@ test('after compaction the log has the records that a simple model expects, with
       recoveryPoint: log.state.recoveryPoint,
       syncedEnd: log.state.durableEndOffset
     })
-    t.same((await contents(reopened)).records, model(written, active, true), `${codec}: after a restart`)
+    t.strictSame((await contents(reopened)).records, model(written, active, true), `${codec}: after a restart`)
     t.equal(reopened.logEndOffset, log.logEndOffset)
     for (const id of [0, 1]) {
-      t.same(
+      t.strictSame(
         reopened.state.producers.get(id)?.batches.at(-1),
         log.state.producers.get(id)?.batches.at(-1),
         'sequences continue'
@@ -80,11 +80,11 @@ test('random sequences of appends and compactions retain the newest record of ea
       t.ok(result.endOffset >= recorded)
       recorded = result.endOffset
       const left = await contents(log)
-      t.same(misplaced(files, log), [])
+      t.strictSame(misplaced(files, log), [])
       const newest = new Map(written.map(record => [record.key, record]))
       const found = new Map(left.records.map(record => [record.key, record]))
       for (const [key, record] of newest) {
-        if (record.value !== null) t.same(found.get(key), record, `seed ${seed}: the newest ${key}`)
+        if (record.value !== null) t.strictSame(found.get(key), record, `seed ${seed}: the newest ${key}`)
       }
       const originals = new Map(written.map(record => [record.offset, record]))
       t.ok(
@@ -119,7 +119,7 @@ test('after compaction, reads return the retained records, and no stale batches 
   t.ok(log.state.tail.read(0, { maxBytes: 100, upto: 100, minOneMessage: true }), 'everything is cached')
   await clean(log)
   const active = log.state.segments.active.baseOffset
-  t.same((await contents(log)).records, model(written, active, false))
+  t.strictSame((await contents(log)).records, model(written, active, false))
   t.equal(log.state.tail.read(0, { maxBytes: 100, upto: 100, minOneMessage: true }), null)
   t.ok(
     log.state.tail.read(active, { maxBytes: 100, upto: log.logEndOffset, minOneMessage: true }),
@@ -140,7 +140,7 @@ test('if the key map fills up, the next compaction continues where the previous 
     rounds++
   }
   t.ok(rounds > 2)
-  t.same((await contents(log)).records, model(written, active, false))
+  t.strictSame((await contents(log)).records, model(written, active, false))
 })
 
 test('compaction leaves no gap of offsets between two segments', async t => {
@@ -199,7 +199,7 @@ async function crashAt(
   for (const name of await next.readdir(DIRECTORY)) sizes.states.add(name.split('.')[2] ?? '')
   const reopened = await openLog(next, clock, { recoveryPoint, syncedEnd: durableEndOffset })
   t.equal(reopened.logEndOffset, logEndOffset, `${kind} ${at}: the end`)
-  t.same(misplaced(next, reopened), [], `${kind} ${at}: segments do not overlap`)
+  t.strictSame(misplaced(next, reopened), [], `${kind} ${at}: segments do not overlap`)
   const left = (await contents(reopened)).records
   const isAllowed = new Set([written, model(written, active, false)].flat().map(record => record.offset))
   t.ok(left.every(record => isAllowed.has(record.offset)))
@@ -209,18 +209,18 @@ async function crashAt(
   )
   const byOffset = new Set(left.map(record => record.offset))
   const mustHave = model(written, active, false)
-  t.same(
+  t.strictSame(
     mustHave.filter(record => !byOffset.has(record.offset)),
     [],
     `${kind} ${at}: nothing is lost`
   )
-  t.same(
+  t.strictSame(
     (await next.readdir(DIRECTORY)).filter(name => /cleaned|swap|deleted/.test(name)),
     [],
     'no temporary file is left'
   )
   await clean(reopened)
-  t.same((await contents(reopened)).records, mustHave, `${kind} ${at}: compaction succeeds afterwards`)
+  t.strictSame((await contents(reopened)).records, mustHave, `${kind} ${at}: compaction succeeds afterwards`)
   return false
 }
 
@@ -247,7 +247,7 @@ test('compaction stops and removes its temporary files if retention deletes the 
   await new Promise(resolve => setImmediate(resolve))
   const first = log.state.segments.first.baseOffset
   const names = (await files.readdir(DIRECTORY)).filter(name => /\.log$|index$/.test(name))
-  t.same(
+  t.strictSame(
     names.filter(name => Number.parseInt(name, 10) < first),
     [],
     'their files are not created again'
@@ -270,12 +270,12 @@ test('compaction does not damage the log if retention runs, the log is closed, o
   const start = first.log.logStartOffset
   t.ok((await contents(first.log)).records.every(record => record.offset >= start))
   t.equal(first.log.isOffline, false)
-  t.same(misplaced(first.files, first.log), [])
+  t.strictSame(misplaced(first.files, first.log), [])
   first.clock.advance(60000)
   await new Promise(resolve => setImmediate(resolve))
   const bases = [...first.log.state.segments].map(segment => segment.baseOffset)
   const names = (await first.files.readdir(DIRECTORY)).filter(name => /\.log|swap|cleaned/.test(name))
-  t.same(
+  t.strictSame(
     names.map(name => Number.parseInt(name, 10)).sort((a, b) => a - b),
     bases,
     'no file of a deleted segment remains'
@@ -290,12 +290,15 @@ test('compaction does not damage the log if retention runs, the log is closed, o
   third.files.inject({ operation: 'write', path: 'cleaned', code: 'ENOSPC', times: 1 })
   await t.rejects(clean(third.log), { code: 'ERR_NO_SPACE' })
   t.equal(third.log.isOffline, false, 'the log stays online')
-  t.same(
+  t.strictSame(
     (await third.files.readdir(DIRECTORY)).filter(name => /cleaned|swap/.test(name)),
     []
   )
   await clean(third.log)
-  t.same((await contents(third.log)).records, model(third.written, third.log.state.segments.active.baseOffset, false))
+  t.strictSame(
+    (await contents(third.log)).records,
+    model(third.written, third.log.state.segments.active.baseOffset, false)
+  )
 
   const fourth = await filled(8, 60)
   fourth.files.inject({ operation: 'rename', path: '.swap', code: 'EIO', times: 1 })
@@ -342,17 +345,17 @@ async function cutAt(t: Test, at: number): Promise<boolean> {
   await settle(log)
   await files.syncDirectory(DIRECTORY)
   t.equal(log.isOffline, false, `${at}: online`)
-  t.same(misplaced(files, log), [], `${at}: segments do not overlap`)
+  t.strictSame(misplaced(files, log), [], `${at}: segments do not overlap`)
   const { records } = await contents(log)
-  t.same(
+  t.strictSame(
     records.filter(record => record.offset >= end),
     later,
     `${at}: truncated records do not reappear`
   )
   const offsets = new Set(records.map(record => record.offset))
   const lost = model(kept, end, true).filter(record => !offsets.has(record.offset))
-  t.same(lost, [], `${at}: nothing is lost`)
+  t.strictSame(lost, [], `${at}: nothing is lost`)
   const reopened = await openLog(files.crash(dice(at), 'drop'), clock, { recoveryPoint: log.state.recoveryPoint })
-  t.same((await contents(reopened)).records, records, `${at}: nor at the next start`)
+  t.strictSame((await contents(reopened)).records, records, `${at}: nor at the next start`)
   return true
 }

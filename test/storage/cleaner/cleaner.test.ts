@@ -51,7 +51,7 @@ test('a log that cannot be compacted is reported, and the other logs are still c
   files.writev(fd, [Buffer.from('w')], at)
   const { cleaner, recorded, events } = cleanerOver(clock, { 'accounts-0': log, 'others-3': healthy })
   await cleaner.cleanAll()
-  t.same(events.sort(), [
+  t.strictSame(events.sort(), [
     ['log-clean-failed', 'accounts-0'],
     ['log-cleaned', 'others-3']
   ])
@@ -60,16 +60,16 @@ test('a log that cannot be compacted is reported, and the other logs are still c
   const [bad, good] = [...cleaner.status()]
   t.match(bad, { name: 'accounts-0', state: 'failed', lastError: { code: 'ERR_CORRUPT_BATCH' }, lastCleanedMs: null })
   t.match(good, { name: 'others-3', state: 'idle', lastError: null, lastCleanedMs: START })
-  t.same(
+  t.strictSame(
     (await files.readdir(DIRECTORY)).filter(name => /cleaned|swap/.test(name)),
     []
   )
   events.length = 0
   await cleaner.cleanAll()
-  t.same(events, [], 'not retried at once')
+  t.strictSame(events, [], 'not retried at once')
   clock.advance(15000)
   await cleaner.cleanAll()
-  t.same(events, [['log-clean-failed', 'accounts-0']], 'and then retried')
+  t.strictSame(events, [['log-clean-failed', 'accounts-0']], 'and then retried')
   clock.advance(15000)
   await cleaner.cleanAll()
   t.equal(events.length, 1, 'after a longer delay')
@@ -88,16 +88,16 @@ test('the cleaner runs periodically, and starts with the log that has the highes
   clock.advance(15000)
   while (events.length === 0) await new Promise(resolve => setImmediate(resolve))
   await cleaner.stop()
-  t.same(events[0], ['log-cleaned', 'b-0'], 'the highest dirty ratio first')
+  t.strictSame(events[0], ['log-cleaned', 'b-0'], 'the highest dirty ratio first')
   const again = cleanerOver(clock, { 'accounts-0': log, 'b-0': smaller })
   again.recorded.set('b-0', smaller.state.segments.active.baseOffset)
   await again.cleaner.cleanAll()
-  t.same(again.events, [['log-cleaned', 'accounts-0']])
+  t.strictSame(again.events, [['log-cleaned', 'accounts-0']])
   const off = cleanerOver(clock, { 'accounts-0': log }, { isEnabled: false })
   await off.cleaner.cleanAll()
-  t.same(off.events, [])
+  t.strictSame(off.events, [])
   log.config = { ...compacted, compacts: false }
-  t.same(
+  t.strictSame(
     [...again.cleaner.status()].map(status => status.name),
     ['b-0']
   )
@@ -136,7 +136,7 @@ test("the cleaner's key map and read buffer stay within their limits", async t =
     const { cleaner, events } = cleanerOver(clock, { 'accounts-0': log }, changes)
     await cleaner.cleanAll()
     files.read = read
-    t.same((await contents(log)).records, model(written, log.state.segments.active.baseOffset, false))
+    t.strictSame((await contents(log)).records, model(written, log.state.segments.active.baseOffset, false))
     return { rounds: events.length, largest }
   }
   const { rounds: one } = await roundsWith({})

@@ -86,12 +86,12 @@ test('compaction retains the newest record of each key, with any codec', async t
     const map = mapOf({ a: 102, b: 500, c: 103 }, 600)
     const kept = compactBatch(from, 0, rules(map), false) as Buffer
     batch.checkBatch(kept, 0)
-    t.same(offsetsOf(kept), [102, 103], compression)
+    t.strictSame(offsetsOf(kept), [102, 103], compression)
     t.equal(batch.compressionOf(kept, 0), compression)
     t.equal(batch.baseOffset(kept, 0), 100, 'offsets do not change')
     t.equal(batch.lastOffset(kept, 0), 103)
     t.equal(batch.partitionLeaderEpoch(kept, 0), 3)
-    t.same(
+    t.strictSame(
       [...decodeRecords(kept, 0)].map(record => record.timestamp),
       [NOW + 2, NOW + 3]
     )
@@ -105,10 +105,10 @@ test("compaction retains the newest record of each key, and all records beyond t
     ['a', '2'],
     ['a', '3']
   ])
-  t.same(offsetsOf(compactBatch(from, 0, rules(mapOf({ a: 101 }, 101)), false)), [101, 102])
+  t.strictSame(offsetsOf(compactBatch(from, 0, rules(mapOf({ a: 101 }, 101)), false)), [101, 102])
   const untouched = compactBatch(from, 0, rules(mapOf({ z: 1 }, 99)), false) as Buffer
   t.ok(untouched.equals(from), 'the same bytes')
-  t.same(
+  t.strictSame(
     offsetsOf(
       compactBatch(
         batchOf([
@@ -134,7 +134,7 @@ test('the first compaction sets a delete horizon, and tombstones are removed aft
   batch.checkBatch(marked, 0)
   t.ok(batch.hasDeleteHorizon(marked, 0))
   t.equal(batch.baseTimestamp(marked, 0), NOW + 1000)
-  t.same(
+  t.strictSame(
     [...decodeRecords(marked, 0)].map(record => [record.offset, record.timestamp]),
     [
       [100, NOW],
@@ -144,15 +144,15 @@ test('the first compaction sets a delete horizon, and tombstones are removed aft
   const later = compactBatch(marked, 0, rules(map, NOW + 999), false) as Buffer
   t.ok(later.equals(marked), 'the horizon is set once, and tombstones stay until then')
   const gone = compactBatch(marked, 0, rules(map, NOW + 1000), false) as Buffer
-  t.same(offsetsOf(gone), [101])
+  t.strictSame(offsetsOf(gone), [101])
   t.ok(batch.hasDeleteHorizon(gone, 0), 'it is the base of the record timestamps')
-  t.same(
+  t.strictSame(
     [...decodeRecords(gone, 0)].map(record => record.timestamp),
     [NOW + 1]
   )
   const forever = compactBatch(from, 0, rules(map, NOW, Number.POSITIVE_INFINITY), false) as Buffer
   t.notOk(batch.hasDeleteHorizon(forever, 0), 'delete.retention.ms without a limit')
-  t.same(
+  t.strictSame(
     offsetsOf(compactBatch(from, 0, rules(mapOf({ a: 900, b: 101 }, 999)), false)),
     [101],
     'superseded tombstones are removed at once'
@@ -172,8 +172,11 @@ test('compaction removes a batch that has no records left, or keeps only its hea
   const header = compactBatch(from, 0, rules(map), true) as Buffer
   t.equal(header.length, batch.BATCH_HEADER_BYTES)
   batch.checkBatch(header, 0)
-  t.same([batch.baseOffset(header, 0), batch.lastOffset(header, 0)], [100, 101])
-  t.same([batch.producerId(header, 0), batch.producerEpoch(header, 0), batch.lastSequence(header, 0)], [4001, 2, 8])
+  t.strictSame([batch.baseOffset(header, 0), batch.lastOffset(header, 0)], [100, 101])
+  t.strictSame(
+    [batch.producerId(header, 0), batch.producerEpoch(header, 0), batch.lastSequence(header, 0)],
+    [4001, 2, 8]
+  )
   const again = compactBatch(header, 0, rules(map), true) as Buffer
   t.ok(again.equals(header))
   t.equal(compactBatch(header, 0, rules(map), false), null, 'it is removed when its producer has expired')
@@ -205,7 +208,7 @@ test('compaction retains the timestamp of a batch with LogAppendTime', async t =
     { timestampType: 'LogAppendTime', maxTimestamp: NOW + 77 }
   )
   const kept = compactBatch(from, 0, rules(mapOf({ a: 500 }, 999)), false) as Buffer
-  t.same(
+  t.strictSame(
     [...decodeRecords(kept, 0)].map(record => record.timestamp),
     [NOW + 77]
   )
@@ -282,9 +285,9 @@ test('compaction merges small segments, up to the size limits for segments and i
   const ends = [10, 20, 30, 40, 50]
   const bases = (changes = {}) =>
     groupSegments(segments, ends, sampleConfig({ segmentBytes: 1000, ...changes })).map(g => g.map(s => s.baseOffset))
-  t.same(bases(), [[0, 10], [20], [30, 40]])
-  t.same(bases({ segmentIndexBytes: 8 }), [[0], [10], [20], [30], [40]])
+  t.strictSame(bases(), [[0, 10], [20], [30, 40]])
+  t.strictSame(bases({ segmentIndexBytes: 8 }), [[0], [10], [20], [30], [40]])
   const far = groupSegments([segment(0, 1), segment(5, 1)], [5, 2 ** 31 + 1], sampleConfig())
-  t.same(far.length, 2, 'relative offsets have 31 bits')
-  t.same(groupSegments([], [], sampleConfig()), [])
+  t.strictSame(far.length, 2, 'relative offsets have 31 bits')
+  t.strictSame(groupSegments([], [], sampleConfig()), [])
 })

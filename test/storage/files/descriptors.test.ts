@@ -22,7 +22,7 @@ test('the file descriptor limit, whatever its value, is divided among logs, conn
   }
   const unlimited = shareDescriptors(Number.POSITIVE_INFINITY)
   t.equal(unlimited.logFiles, 100_000)
-  t.same(shareDescriptors(65_536), { logFiles: 2048, connections: 55_233 }, 'connections come first')
+  t.strictSame(shareDescriptors(65_536), { logFiles: 2048, connections: 55_233 }, 'connections come first')
   t.ok(shareDescriptors(100_000).logFiles > 10_000)
   t.ok(unlimited.connections > 1e8)
 })
@@ -54,7 +54,7 @@ test('if no file descriptor is free for a segment, an append is delayed, and ack
   clock.advance(10)
   t.equal(await flushed, 3)
   t.equal(log.syncedEndOffset, 3)
-  t.same(failures, [])
+  t.strictSame(failures, [])
   log.state.tail.clear()
   t.equal((await log.read(0, all)).endOffset, 3, 'both are written in order')
 })
@@ -75,7 +75,7 @@ test('the log stays online if a segment roll or a checkpoint finds no free file 
   clock.endTurn()
   t.equal(await checkpoint(log.state), 2)
   t.equal(log.state.segments.count, 2)
-  t.same(failures, [])
+  t.strictSame(failures, [])
 })
 
 async function filesOf(disk: MemoryFiles, count: number): Promise<OpenFile[]> {

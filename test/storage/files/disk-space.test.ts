@@ -38,10 +38,10 @@ test('an append that is refused during a free-space check triggers another check
   space.note(5 * MIB)
   t.ok(space.isLow, 'refused by estimate')
   await answer(34)
-  t.same(changes, [], 'this result is older than the append')
+  t.strictSame(changes, [], 'this result is older than the append')
   t.equal(answers.length, 1, 'so another check follows')
   await answer(31)
-  t.same(changes, [true], 'and reports the low disk')
+  t.strictSame(changes, [true], 'and reports the low disk')
   t.ok(space.isLow)
 })
 
@@ -53,7 +53,7 @@ test('an append that is refused right after a free-space check triggers another 
   t.ok(space.isLow, 'the append exceeds the remaining room')
   t.equal(answers.length, 1, 'checked at once, although little was appended and no second has passed')
   await answer(30.1)
-  t.same(changes, [true])
+  t.strictSame(changes, [true])
 })
 
 test('a warning about free space is logged once, well before the disk reserve is reached', async t => {
@@ -63,7 +63,7 @@ test('a warning about free space is logged once, well before the disk reserve is
     void space.check()
     await answer(freeMiB)
   }
-  t.same(warnings, [99, 95], 'reported again only after free space has recovered')
-  t.same(changes, [])
+  t.strictSame(warnings, [99, 95], 'reported again only after free space has recovered')
+  t.strictSame(changes, [])
   t.match(space.usage, { freeBytes: 95 * MIB, reserveBytes: 10 * MIB })
 })

@@ -53,7 +53,7 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     const found = files.readFileSync(path.join(root, 'many'))
     t.equal(found?.length, 3004)
     t.equal(found?.toString('latin1', 4), parts.map(part => part.toString('latin1')).join(''))
-    t.same(found?.subarray(0, 4), Buffer.alloc(4), 'a hole reads as zeros')
+    t.strictSame(found?.subarray(0, 4), Buffer.alloc(4), 'a hole reads as zeros')
   })
 
   await t.test('truncation shortens a file, or extends it with zeros', async t => {
@@ -62,7 +62,7 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     t.equal(files.sizeOf(file), 5)
     files.ftruncate(fd, 8)
     files.close(fd)
-    t.same(files.readFileSync(file), Buffer.concat([bytes('hello'), Buffer.alloc(3)]))
+    t.strictSame(files.readFileSync(file), Buffer.concat([bytes('hello'), Buffer.alloc(3)]))
   })
 
   await t.test('an open file stays readable when it is renamed or deleted, and can be replaced', async t => {
@@ -86,7 +86,7 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     await files.mkdir(deep)
     await files.writeFileAtomically(path.join(deep, 'f'), bytes('1'))
     await files.writeFileAtomically(path.join(deep, 'f'), bytes('22'))
-    t.same(await files.readdir(deep), ['f'])
+    t.strictSame(await files.readdir(deep), ['f'])
     t.match(await files.stat(path.join(deep, 'f')), { sizeInBytes: 2, isDirectory: false })
     t.match(await files.stat(deep), { isDirectory: true })
     await files.syncDirectory(deep)

@@ -41,15 +41,15 @@ test('a limited number of tasks run at a time, in order of arrival, and a failed
   )
   const outcomes = Promise.allSettled(runs)
   await settled()
-  t.same(started, [0, 1])
+  t.strictSame(started, [0, 1])
   ends.shift()?.()
   await settled()
-  t.same(started, [0, 1, 2])
+  t.strictSame(started, [0, 1, 2])
   for (let turn = 0; turn < 3; turn++) {
     ends.shift()?.()
     await settled()
   }
-  t.same(
+  t.strictSame(
     (await outcomes).map(each => each.status),
     ['rejected', 'fulfilled', 'fulfilled', 'fulfilled']
   )

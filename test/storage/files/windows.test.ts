@@ -80,7 +80,7 @@ test('a file that another program holds for a moment is replaced and deleted aft
     t.strictSame(disk.readFileSync('/d/a/f'), before)
     release()
     await done(working)
-    t.notSame(disk.readFileSync('/d/a/f'), before)
+    t.strictNotSame(disk.readFileSync('/d/a/f'), before)
   }
   t.strictSame(disk.filesUnder('/'), [])
 })

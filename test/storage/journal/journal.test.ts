@@ -12,12 +12,12 @@ const JOURNAL = '/data/unreplayed-journal/journal-a'
 test('one sync makes the small appends of fifty logs durable', async t => {
   const [machine, ...logs] = await Machine.withLogs(50)
   await machine.append(logs, 'third')
-  t.same(machine.synced, [JOURNAL])
-  t.same(new Set(logs.map(log => log.syncedEndOffset)), new Set([3]))
-  t.same(await machine.valuesAfter('drop', 49), ['first', 'second', 'third'])
+  t.strictSame(machine.synced, [JOURNAL])
+  t.strictSame(new Set(logs.map(log => log.syncedEndOffset)), new Set([3]))
+  t.strictSame(await machine.valuesAfter('drop', 49), ['first', 'second', 'third'])
   t.match(machine.events, [{ event: 'journal-restored', data: { logs: 50 } }, { event: 'unclean-start' }])
-  t.same(machine.journalFiles, [], 'the start deletes the journal')
-  t.same(await machine.valuesAfter('drop', 7), ['first', 'second', 'third'], 'after it has synced the segments')
+  t.strictSame(machine.journalFiles, [], 'the start deletes the journal')
+  t.strictSame(await machine.valuesAfter('drop', 7), ['first', 'second', 'third'], 'after it has synced the segments')
 })
 
 test('an append is published only after the sync of the journal', async t => {
@@ -25,14 +25,14 @@ test('an append is published only after the sync of the journal', async t => {
   const seen: string[][] = []
   log.onSynced(() => seen.push([...machine.synced]))
   await machine.append([log], 'third')
-  t.same(seen, [[JOURNAL]])
+  t.strictSame(seen, [[JOURNAL]])
 })
 
 test('a large append syncs its segment, and the next small one uses the journal again', async t => {
   const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
   await machine.append([log], 'x'.repeat(JOURNALED_BYTES_MAX))
   await machine.append([log], 'fourth')
-  t.same(machine.synced, [segmentOf(0), JOURNAL])
+  t.strictSame(machine.synced, [segmentOf(0), JOURNAL])
   t.equal((await machine.valuesAfter('drop')).at(-1), 'fourth')
 })
 
@@ -40,7 +40,7 @@ for (const options of [{ journalBytes: 0 }, { policy: 'page-cache' }] as const) 
   test(`no journal is created with ${JSON.stringify(options)}`, async t => {
     const [machine, ...logs] = await Machine.withLogs(2, options)
     await machine.append(logs, 'third')
-    t.same([machine.journalFiles, logs[1]?.syncedEndOffset], [[], 3])
+    t.strictSame([machine.journalFiles, logs[1]?.syncedEndOffset], [[], 3])
   })
 }
 
@@ -72,7 +72,7 @@ test('the header of a full file is durably erased before the file is used again'
     })
     seen.add(generations.join())
   }
-  t.same([...seen], ['1,erased', 'erased,2', '3,erased', 'erased,4', '5,erased'])
+  t.strictSame([...seen], ['1,erased', 'erased,2', '3,erased', 'erased,4', '5,erased'])
 })
 
 test('the journal takes at most a hundredth of the disk', async t => {
@@ -98,7 +98,7 @@ test("below the disk reserve, the broker's own appends do not use the journal", 
   machine.files.totalBytes = machine.files.usedBytes + 1000
   machine.catalog.diskSpace.note(2 ** 41)
   await machine.agenda.drain()
-  t.same([machine.synced, log.syncedEndOffset], [[segmentOf(0)], 3])
+  t.strictSame([machine.synced, log.syncedEndOffset], [[segmentOf(0)], 3])
 })
 
 test('a clean stop leaves no journal', async t => {
@@ -106,16 +106,16 @@ test('a clean stop leaves no journal', async t => {
   await machine.append(logs, 'third')
   put(logs[0]!, 'fourth')
   await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
-  t.same([machine.journalFiles, machine.files.openCount], [[], 0])
-  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third', 'fourth'])
-  t.same(machine.events, [])
+  t.strictSame([machine.journalFiles, machine.files.openCount], [[], 0])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second', 'third', 'fourth'])
+  t.strictSame(machine.events, [])
 })
 
 test('truncated records do not return after a power failure', async t => {
   const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
   await machine.append([log], 'third')
   await machine.agenda.settled(log.truncateTo(2))
-  t.same(await machine.valuesAfter('drop'), ['first', 'second'])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second'])
 })
 
 test('a replica that is removed and created again gets no records of the old one', async t => {
@@ -124,7 +124,7 @@ test('a replica that is removed and created again gets no records of the old one
   await machine.agenda.settled(machine.catalog.remove(old.topicPartition))
   const log = await machine.log(0)
   for (const value of ['first', 'second']) await machine.append([log], value)
-  t.same(await machine.valuesAfter('drop'), ['first', 'second'])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second'])
 })
 
 for (const operation of ['write', 'sync'] as const) {
@@ -135,10 +135,10 @@ for (const operation of ['write', 'sync'] as const) {
     machine.synced.length = 0
     await machine.append(logs, 'fourth')
     t.match(machine.offline, [{ message: /journal-a: EIO/ }])
-    for (const log of logs) t.same([log.isOffline, log.syncedEndOffset], [true, 3])
+    for (const log of logs) t.strictSame([log.isOffline, log.syncedEndOffset], [true, 3])
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
     t.notOk(machine.synced.includes(JOURNAL))
-    t.same((await machine.valuesAfter('drop', 1)).slice(0, 3), ['first', 'second', 'third'])
+    t.strictSame((await machine.valuesAfter('drop', 1)).slice(0, 3), ['first', 'second', 'third'])
   })
 }
 
@@ -147,7 +147,7 @@ test('a release that cannot be written takes its log offline before the log is t
   await machine.append([log], 'third')
   machine.files.inject({ operation: 'write', path: 'journal', code: 'ENOSPC', times: 1 })
   await t.rejects(machine.agenda.settled(log.truncateTo(1)), { code: 'ERR_LOG_OFFLINE' })
-  t.same([log.isOffline, log.logEndOffset, machine.offline.length], [true, 3, 1])
+  t.strictSame([log.isOffline, log.logEndOffset, machine.offline.length], [true, 3, 1])
 })
 
 test('a failed directory closes its journal, so that its disk can be unmounted', async t => {
@@ -156,7 +156,7 @@ test('a failed directory closes its journal, so that its disk can be unmounted',
   await machine.agenda.run(3)
   machine.catalog.abandon(new MoldauError('ERR_STORAGE', 'the disk has failed'))
   await machine.agenda.drain()
-  t.same([machine.files.openCount, machine.journalFiles.length], [0, 2])
+  t.strictSame([machine.files.openCount, machine.journalFiles.length], [0, 2])
 })
 
 test('records of the journal survive a failed sync of their segment, a restart, and then a power failure', async t => {
@@ -167,7 +167,7 @@ test('records of the journal survive a failed sync of their segment, a restart, 
   await machine.agenda.drain()
   machine.end('kill')
   await machine.start()
-  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
 })
 
 test('a sync that fails during the replay keeps the journal for the next start', async t => {
@@ -178,7 +178,7 @@ test('a sync that fails during the replay keeps the journal for the next start',
   await t.rejects(machine.start(), { code: 'ERR_STORAGE' })
   machine.end('kill')
   await machine.start()
-  t.same(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
 })
 
 test('without a descriptor for the journal, logs sync their segments', async t => {
@@ -187,7 +187,7 @@ test('without a descriptor for the journal, logs sync their segments', async t =
   const log = await machine.log(0)
   machine.files.inject({ operation: 'open', path: 'journal-b', code: 'EMFILE' })
   for (const value of ['first', 'second', 'third']) await machine.append([log], value)
-  t.same([log.syncedEndOffset, machine.offline], [3, []])
+  t.strictSame([log.syncedEndOffset, machine.offline], [3, []])
   machine.files.heal()
   for (const value of ['fourth', 'fifth']) await machine.append([log], value)
   t.equal(machine.synced.at(-1), JOURNAL)

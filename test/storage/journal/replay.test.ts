@@ -29,14 +29,14 @@ async function usedByOther(keep: number, values: readonly string[]): Promise<str
 }
 
 test('an outdated journal does not overwrite other batches', async t => {
-  t.same(await usedByOther(2, ['other']), ['first', 'second', 'other'])
-  t.same(await usedByOther(3, ['x']), ['first', 'second', 'third', 'x'])
-  t.same(await usedByOther(1, ['y'.repeat(300)]), ['first', 'y'.repeat(300)], 'its position is inside a batch')
+  t.strictSame(await usedByOther(2, ['other']), ['first', 'second', 'other'])
+  t.strictSame(await usedByOther(3, ['x']), ['first', 'second', 'third', 'x'])
+  t.strictSame(await usedByOther(1, ['y'.repeat(300)]), ['first', 'y'.repeat(300)], 'its position is inside a batch')
 })
 
 test('an outdated journal does not continue a log with other content', async t => {
-  t.same(await usedByOther(1, ['SECOND']), ['first', 'SECOND'])
-  t.same(await usedByOther(1, []), ['first'])
+  t.strictSame(await usedByOther(1, ['SECOND']), ['first', 'SECOND'])
+  t.strictSame(await usedByOther(1, []), ['first'])
 })
 
 test('a batch that has lost only its offset is restored', async t => {
@@ -44,7 +44,7 @@ test('a batch that has lost only its offset is restored', async t => {
   const position = log.state.segments.active.sizeInBytes
   await machine.append([log], 'third')
   overwrite(machine, segmentOf(0), Buffer.alloc(8), position)
-  t.same(await machine.valuesAfter('keep'), ['first', 'second', 'third'])
+  t.strictSame(await machine.valuesAfter('keep'), ['first', 'second', 'third'])
 })
 
 test('a damaged commit does not hide the release after it', async t => {
@@ -53,7 +53,7 @@ test('a damaged commit does not hide the release after it', async t => {
   await machine.append([other], 'damaged')
   await machine.agenda.settled(log.truncateTo(2))
   machine.files.flipBit(JOURNAL, 8 * (machine.files.readFileSync(JOURNAL) as Buffer).indexOf('damaged'))
-  t.same(await machine.valuesAfter('drop'), ['first', 'second'])
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second'])
 })
 
 test('no flipped bit of a journal puts wrong bytes into a log', async t => {
@@ -64,7 +64,7 @@ test('no flipped bit of a journal puts wrong bytes into a log', async t => {
     machine.files.flipBit(JOURNAL, 8 * byte + (byte % 8))
     outcomes.add((await machine.valuesAfter('drop')).join())
   }
-  t.same([...outcomes].sort(), ['first,second', 'first,second,third', 'first,second,third,fourth'])
+  t.strictSame([...outcomes].sort(), ['first,second', 'first,second,third', 'first,second,third,fourth'])
 })
 
 test('the older file is durably deleted first, because the newer one may release its entries', async t => {
@@ -82,7 +82,7 @@ test('the older file is durably deleted first, because the newer one may release
     const steps: string[] = []
     machine.files.onOperation = (operation, file) => steps.push(`${operation} ${file}`)
     await machine.agenda.settled(opening)
-    t.same(steps.slice(-4), [`delete ${older}`, 'sync /data', `delete ${newer}`, 'sync /data'])
+    t.strictSame(steps.slice(-4), [`delete ${older}`, 'sync /data', `delete ${newer}`, 'sync /data'])
   }
 })
 

@@ -57,7 +57,7 @@ test('if compaction has removed all later records, a fetch returns an empty batc
   roll(log.state, START)
   await settle(log)
   await cleanTwice(log)
-  t.same((await contents(log)).records, [], 'all keys are deleted')
+  t.strictSame((await contents(log)).records, [], 'all keys are deleted')
   const end = log.logEndOffset
   for (const from of [0, 5, end - 1]) {
     const { records, sizeInBytes, endOffset } = await read(log, from)
@@ -67,12 +67,12 @@ test('if compaction has removed all later records, a fetch returns an empty batc
     t.equal(batch.lastOffset(bytes, 0) + 1, end, 'a client that skips the batch reaches the end')
     t.equal(batch.recordCount(bytes, 0), 0)
   }
-  t.same((await read(log, end)).records, [])
+  t.strictSame((await read(log, end)).records, [])
   const value = Buffer.from('again')
   log.appendAsLeader(buildBatch({ records: [{ timestamp: START, key: keys[0]!, value }] }), {
     leaderEpoch: 0,
     origin: 'client',
     nowMs: START
   })
-  t.same(offsetsIn(await read(log, 0), 0), [end], 'the next record is returned from any earlier offset')
+  t.strictSame(offsetsIn(await read(log, 0), 0), [end], 'the next record is returned from any earlier offset')
 })

@@ -16,7 +16,7 @@ test(`a log loses no synced record in crashes with ${SEEDS} seeds`, async t => {
       broken.push(`seed ${seed}: ${(error as Error).message.split('\n')[0]}`)
     }
   }
-  t.same(broken.slice(0, 5), [])
+  t.strictSame(broken.slice(0, 5), [])
   t.comment(JSON.stringify(sum))
   for (const key of Object.keys(sum) as (keyof Story)[]) t.ok(sum[key] > SEEDS / 20, `enough ${key}`)
 })

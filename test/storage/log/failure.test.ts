@@ -34,7 +34,7 @@ test('a failed write takes the log offline permanently, and is reported once', a
     t.equal(failures.length, 1)
     t.equal(failures[0]?.error.code, code === 'EIO' ? 'ERR_STORAGE' : 'ERR_NO_SPACE')
     t.ok(log.isOffline)
-    t.same(ends, [])
+    t.strictSame(ends, [])
     t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
     t.throws(() => log.appendAsFollower(batchOf(), 1), { code: 'ERR_LOG_OFFLINE' })
     t.throws(() => log.read(0, all), { code: 'ERR_LOG_OFFLINE' })
@@ -77,7 +77,7 @@ test('a sync that fails after the log went offline is reported too', async t => 
   log.appendAsLeader(batchOf(), client)
   clock.endTurn()
   await new Promise(setImmediate)
-  t.same(
+  t.strictSame(
     failures.map(failure => failure.operation),
     ['write', 'sync']
   )
@@ -126,5 +126,5 @@ test('a closed log refuses all operations', async t => {
   t.equal(await log.close(), 1)
   t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused' })
   await t.rejects(log.flush(), { code: 'ERR_CLOSED' })
-  t.same(failures, [])
+  t.strictSame(failures, [])
 })

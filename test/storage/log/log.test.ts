@@ -45,17 +45,17 @@ test('an appended batch gets its offset at once, and is soon written and then sy
   t.match(log.appendAsLeader(batchOf({ count: 2 }), client), { kind: 'appended', baseOffset: 3, lastOffset: 4 })
   t.equal(log.logEndOffset, 5)
   t.equal(log.syncedEndOffset, 0)
-  t.same(operations, [])
+  t.strictSame(operations, [])
   clock.endTurn()
-  t.same(operations, ['write 000000.log'])
-  t.same(ends, [], 'written data is not published before the sync')
+  t.strictSame(operations, ['write 000000.log'])
+  t.strictSame(ends, [], 'written data is not published before the sync')
   await log.flush()
-  t.same(ends, [5])
+  t.strictSame(ends, [5])
   t.equal(log.syncedEndOffset, 5)
   t.equal(operations[1], 'sync 000000.log')
   const bytes = files.readFileSync(log.state.segments.active.file.path) as Buffer
   t.equal(partitionLeaderEpoch(bytes, 0), 3)
-  t.same(log.epochs.entries, [{ epoch: 3, startOffset: 0 }])
+  t.strictSame(log.epochs.entries, [{ epoch: 3, startOffset: 0 }])
 })
 
 test('with the page-cache policy, data is readable once written; flush.messages and flush.ms cause syncs', async t => {
@@ -69,7 +69,7 @@ test('with the page-cache policy, data is readable once written; flush.messages 
   log.onSynced(end => ends.push(end))
   log.appendAsLeader(batchOf(), client)
   clock.endTurn()
-  t.same(ends, [1])
+  t.strictSame(ends, [1])
   t.equal(log.state.durableEndOffset, 0)
   t.equal(clock.timerCount, 1)
   clock.advance(1000)
@@ -79,9 +79,9 @@ test('with the page-cache policy, data is readable once written; flush.messages 
   t.equal(clock.timerCount, 0, 'no timer if there is nothing to flush')
   log.appendAsLeader(batchOf({ count: 3 }), client)
   clock.endTurn()
-  t.same(ends, [1], 'an append that triggers a sync by flush.messages is published after the sync')
+  t.strictSame(ends, [1], 'an append that triggers a sync by flush.messages is published after the sync')
   await new Promise(setImmediate)
-  t.same(ends, [1, 4])
+  t.strictSame(ends, [1, 4])
   t.equal(clock.timerCount, 0)
 })
 
@@ -123,13 +123,13 @@ test('a read returns whole batches, both from memory and from the file', async t
     const size = batchOf({ count: 2 }).length
     const read = async (from: number, o: Partial<typeof all>) => await log.read(from, { ...all, ...o })
     t.equal(log.read(0, all) instanceof Promise, cacheBytes === 0)
-    t.same(spans(await read(5, { maxBytes: size })), [[4, 5]], 'an offset inside a batch')
-    t.same(spans(await read(5, { maxBytes: size * 2 + 1 })).length, 2)
-    t.same(spans(await read(5, { maxBytes: 1 })), [[4, 5]], 'the first batch, whatever its size')
-    t.same(spans(await read(5, { maxBytes: 1, minOneMessage: false })), [])
-    t.same(spans(await read(4, { upto: 6 })), [[4, 5]], 'no batch that reaches upto')
-    t.same(spans(await read(4, { upto: 5 })), [], 'no part of a batch either')
-    t.same(await read(40, {}), { records: [], sizeInBytes: 0, endOffset: 40 })
+    t.strictSame(spans(await read(5, { maxBytes: size })), [[4, 5]], 'an offset inside a batch')
+    t.strictSame(spans(await read(5, { maxBytes: size * 2 + 1 })).length, 2)
+    t.strictSame(spans(await read(5, { maxBytes: 1 })), [[4, 5]], 'the first batch, whatever its size')
+    t.strictSame(spans(await read(5, { maxBytes: 1, minOneMessage: false })), [])
+    t.strictSame(spans(await read(4, { upto: 6 })), [[4, 5]], 'no batch that reaches upto')
+    t.strictSame(spans(await read(4, { upto: 5 })), [], 'no part of a batch either')
+    t.strictSame(await read(40, {}), { records: [], sizeInBytes: 0, endOffset: 40 })
     t.equal((await read(6, { upto: 6 })).endOffset, 6)
     for (const outside of [-1, 41]) t.throws(() => log.read(outside, all), { code: 'ERR_OUT_OF_RANGE' })
     let from = 0
@@ -139,7 +139,7 @@ test('a read returns whole batches, both from memory and from the file', async t
       seen.push(...spans(result))
       from = result.endOffset
     }
-    t.same(
+    t.strictSame(
       seen,
       Array.from({ length: 20 }, (_, index) => [index * 2, index * 2 + 1])
     )
@@ -153,15 +153,15 @@ test('a read returns a whole batch even if the batch exceeds maxBytes or the siz
   log.appendAsLeader(batchOf({ valueBytes: 10 }), client)
   await log.flush()
   const first = await log.read(0, { ...all, maxBytes: 100 })
-  t.same(spans(first), [[0, 0]])
-  t.same(spans(await log.read(1, { ...all, maxBytes: 100 })), [[1, 1]])
-  t.same(spans(await log.read(0, all)).length, 2)
+  t.strictSame(spans(first), [[0, 0]])
+  t.strictSame(spans(await log.read(1, { ...all, maxBytes: 100 })), [[1, 1]])
+  t.strictSame(spans(await log.read(0, all)).length, 2)
 })
 
 test('a read returns records that were appended but not written to the file yet', async t => {
   const { log } = await openLog({ tailCache: new TailCache(0) })
   log.appendAsLeader(batchOf({ count: 2 }), client)
-  t.same(spans(await log.read(0, all)), [[0, 1]])
+  t.strictSame(spans(await log.read(0, all)), [[0, 1]])
 })
 
 test('a segment rolls by size, by record timestamps, and when an index is full', async t => {
@@ -181,7 +181,7 @@ test('a segment rolls by size, by record timestamps, and when an index is full',
   t.equal(byTime.log.state.segments.count, 2, 'older records do not cause a roll')
   const byIndex = await openLog({ config: { ...config, indexIntervalBytes: 0, segmentIndexBytes: 40 } })
   for (let index = 0; index < 8; index++) byIndex.log.appendAsLeader(batchOf({ timestamp: index }), client)
-  t.same(
+  t.strictSame(
     [...byIndex.log.state.segments].map(segment => segment.baseOffset),
     [0, 3, 6],
     'the time index holds three entries in 40 bytes, one of them reserved for the end'
@@ -202,7 +202,7 @@ test('a lookup by timestamp finds the offset across segments and inside batches'
     t.equal(await find(1000 + index * 10 - 1), index * 2)
   }
   t.equal(await find(1991), undefined)
-  t.same(await maxTimestampOffset(log.state, end), { timestamp: 1990, offset: 198, leaderEpoch: 3 })
+  t.strictSame(await maxTimestampOffset(log.state, end), { timestamp: 1990, offset: 198, leaderEpoch: 3 })
   t.equal(await maxTimestampOffset(log.state, 198), null, 'not beyond upto')
   t.equal(await offsetForTimestamp(log.state, 1990, 198), null)
   advanceLogStartOffset(log.state, 51)
@@ -246,7 +246,7 @@ test('a single append by the broker itself may contain several batches', async t
   const result = log.appendAsLeader(both, { ...client, origin: 'quorum' })
   t.match(result, { kind: 'appended', baseOffset: 0, lastOffset: 4 })
   t.match(log.appendAsLeader(Buffer.alloc(10), { ...client, origin: 'quorum' }), { kind: 'refused' })
-  t.same(spans(await log.read(0, all)), [
+  t.strictSame(spans(await log.read(0, all)), [
     [0, 1],
     [2, 4]
   ])
@@ -259,7 +259,7 @@ test('a follower appends batches unchanged, but refuses damaged batches and thos
   const { log } = await openLog()
   log.appendAsFollower(fetched, 3)
   t.equal(log.logEndOffset, 4)
-  t.same(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
+  t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
   t.throws(() => log.appendAsFollower(fetched, 4), { code: 'ERR_OUT_OF_RANGE' })
   const later = Buffer.from(fetched.subarray(fetched.length - batchOf({ count: 2 }).length))
   later[later.length - 1] = 1
@@ -271,7 +271,7 @@ test('a follower appends batches unchanged, but refuses damaged batches and thos
   const strange = buildBatch({ ...where, control: true, producerId: 1, producerEpoch: 0, records: [noMarker] })
   t.throws(() => log.appendAsFollower(strange, 4))
   t.equal(log.logEndOffset, 4)
-  t.same(log.epochs.entries, [{ epoch: 1, startOffset: 0 }], 'refused batches change nothing')
+  t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }], 'refused batches change nothing')
 })
 
 test('retention by time, size or log start offset deletes the oldest segments, up to the high watermark', async t => {
@@ -297,7 +297,7 @@ test('retention by time, size or log start offset deletes the oldest segments, u
   t.equal((await names()).length, 5, 'the files still exist under another name')
   byTime.clock.advance(1000)
   await new Promise(setImmediate)
-  t.same(await names(), ['00000000000000000008.log'])
+  t.strictSame(await names(), ['00000000000000000008.log'])
 
   const bySize = await fill({ retentionBytes: 400 })
   t.equal(deleteOldSegments(bySize.log.state, 8, 0), 1, 'at least retention.bytes remain')
@@ -325,16 +325,16 @@ test('truncation removes whole batches, restores producers and epochs, and is du
   }
   t.equal(await log.truncateTo(9), 8)
   t.equal(log.logEndOffset, 8)
-  t.same(lowered, [8])
-  t.same(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
+  t.strictSame(lowered, [8])
+  t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
   t.equal(log.state.producers.get(1)?.batches.at(-1)?.lastSequence, 7)
-  t.same(spans(await log.read(7, all)), [[6, 7]])
+  t.strictSame(spans(await log.read(7, all)), [[6, 7]])
   const disk = files.crash({ below: () => 0 }, 'drop')
   const after = await Log.open({ ...options, files: disk, openFiles: new OpenFiles(disk) })
   t.equal(after.logEndOffset, 8)
   t.equal(await after.truncateFullyAndStartAt(100), 100)
   t.equal(after.logStartOffset, 100)
-  t.same(after.epochs.entries, [], 'no record of that epoch remains')
+  t.strictSame(after.epochs.entries, [], 'no record of that epoch remains')
   t.match(after.appendAsLeader(batchOf(), client), { baseOffset: 100 })
 })
 
@@ -353,7 +353,7 @@ test('a read that runs concurrently with a truncation is retried', async t => {
   await log.truncateTo(2)
   log.appendAsLeader(batchOf({ count: 5 }), { ...client, leaderEpoch: 9 })
   pending.shift()?.()
-  t.same(spans(await reading), [
+  t.strictSame(spans(await reading), [
     [0, 0],
     [1, 1],
     [2, 6]

@@ -69,7 +69,7 @@ function reopen(from: LogFixture, files: MemoryFiles, changes: Partial<LogOption
 /** Sends the last five batches of the producer again, oldest first, and then a new one. */
 function knowsFive(t: Test, log: Log, answers: readonly string[], how: string): void {
   const end = log.logEndOffset
-  t.same(
+  t.strictSame(
     LAST_FIVE.map(sequence => send(log, { sequence })),
     answers,
     how
@@ -123,7 +123,7 @@ test("after a truncation, a new leader still deduplicates a producer's last five
   await checkpoint(around.log.state)
   const end = Number(last?.split('-')[1]) + 1
   t.equal(await around.log.truncateTo(end), end)
-  t.same(
+  t.strictSame(
     [2, 4, 6, 8, 10].map(sequence => send(around.log, { sequence })),
     ['6-7', '10-11', ...around.answers.slice(0, 3)]
   )
@@ -168,7 +168,7 @@ test("the file that lists producers' last batches is ignored if it is damaged or
     around.files.writev(fd, [content], 0)
     around.files.close(fd)
     const log = await reopen(around, around.files, { recoveryPoint, cleanShutdown: true })
-    t.same(
+    t.strictSame(
       LAST_FIVE.map(sequence => send(log, { sequence })),
       around.answers
     )

@@ -111,7 +111,7 @@ test('a checkpoint that outlives its removed log writes nothing into a new log w
   release()
   await checkpointed
   const names = await life.files.readdir(anew.state.directory)
-  t.same(
+  t.strictSame(
     names.filter(each => each.endsWith('.snapshot')),
     []
   )

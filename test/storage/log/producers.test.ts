@@ -108,7 +108,7 @@ test('inactive producers expire, unless they have an open transaction', async t 
   log.states.expire(999 + DAY)
   t.equal(log.states.size, 2)
   log.states.expire(5000 + DAY)
-  t.same(
+  t.strictSame(
     [...log.states.all()].map(state => state.producerId),
     [2]
   )
@@ -176,7 +176,7 @@ test('sequence numbers are still checked after a producer snapshot is loaded', a
 test('leader-epoch-checkpoint files are parsed and formatted as by Kafka', async t => {
   for (const { file, text, holds } of lines('files').filter(line => line.file === 'leader-epoch-checkpoint')) {
     const epochs = LeaderEpochs.parse(text as string)
-    t.same(epochs.entries, holds, file as string)
+    t.strictSame(epochs.entries, holds, file as string)
     t.equal(epochs.format(), text)
   }
   for (const text of ['', '1\n0\n', '0\n', '0\n2\n0 0\n', '0\n1\n0 x\n', '0\n1\n-1 0\n', '0\n0\n0 0\n', '0\nx\n']) {
@@ -186,18 +186,18 @@ test('leader-epoch-checkpoint files are parsed and formatted as by Kafka', async
 
 test('the end offset of a leader epoch is the start offset of the next epoch', async t => {
   const epochs = new LeaderEpochs()
-  t.same(epochs.endOffsetFor(0, 10), UNDEFINED_EPOCH_END)
+  t.strictSame(epochs.endOffsetFor(0, 10), UNDEFINED_EPOCH_END)
   t.ok(epochs.assign(2, 0))
   t.notOk(epochs.assign(2, 5), 'the same epoch continues')
   t.notOk(epochs.assign(-1, 7))
   t.ok(epochs.assign(4, 11))
-  t.same(epochs.latest, { epoch: 4, startOffset: 11 })
-  t.same(epochs.endOffsetFor(4, 20), { leaderEpoch: 4, endOffset: 20 })
-  t.same(epochs.endOffsetFor(3, 20), { leaderEpoch: 2, endOffset: 11 })
-  t.same(epochs.endOffsetFor(2, 20), { leaderEpoch: 2, endOffset: 11 })
-  t.same(epochs.endOffsetFor(1, 20), { leaderEpoch: 1, endOffset: 0 }, 'deleted: the log starts after it')
-  t.same(epochs.endOffsetFor(5, 20), UNDEFINED_EPOCH_END)
-  t.same(epochs.endOffsetFor(-1, 20), UNDEFINED_EPOCH_END)
+  t.strictSame(epochs.latest, { epoch: 4, startOffset: 11 })
+  t.strictSame(epochs.endOffsetFor(4, 20), { leaderEpoch: 4, endOffset: 20 })
+  t.strictSame(epochs.endOffsetFor(3, 20), { leaderEpoch: 2, endOffset: 11 })
+  t.strictSame(epochs.endOffsetFor(2, 20), { leaderEpoch: 2, endOffset: 11 })
+  t.strictSame(epochs.endOffsetFor(1, 20), { leaderEpoch: 1, endOffset: 0 }, 'deleted: the log starts after it')
+  t.strictSame(epochs.endOffsetFor(5, 20), UNDEFINED_EPOCH_END)
+  t.strictSame(epochs.endOffsetFor(-1, 20), UNDEFINED_EPOCH_END)
   t.equal(epochs.epochForOffset(10), 2)
   t.equal(epochs.epochForOffset(11), 4)
 })
@@ -206,16 +206,16 @@ test('truncating a log at its start or end also truncates its list of leader epo
   const epochs = LeaderEpochs.parse('0\n3\n1 0\n3 10\n5 20\n')
   t.ok(epochs.truncateFromEnd(20))
   t.notOk(epochs.truncateFromEnd(11))
-  t.same(epochs.latest, { epoch: 3, startOffset: 10 })
+  t.strictSame(epochs.latest, { epoch: 3, startOffset: 10 })
   t.ok(epochs.truncateFromStart(4))
-  t.same(epochs.entries, [
+  t.strictSame(epochs.entries, [
     { epoch: 1, startOffset: 4 },
     { epoch: 3, startOffset: 10 }
   ])
   t.ok(epochs.truncateFromStart(10), 'the entry at the new start stays')
-  t.same(epochs.entries, [{ epoch: 3, startOffset: 10 }])
+  t.strictSame(epochs.entries, [{ epoch: 3, startOffset: 10 }])
   t.notOk(epochs.truncateFromStart(10))
   t.equal(epochs.epochForOffset(9), undefined)
   t.ok(epochs.assign(2, 8), 'conflicting entries are removed')
-  t.same(epochs.entries, [{ epoch: 2, startOffset: 8 }])
+  t.strictSame(epochs.entries, [{ epoch: 2, startOffset: 8 }])
 })

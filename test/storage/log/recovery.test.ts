@@ -74,9 +74,9 @@ test('a log that was shut down cleanly opens without reading a segment or an ind
   t.equal(log.state.wasWalked, false)
   t.equal(log.logEndOffset, 40)
   const snapshot = '00000000000000000040.snapshot'
-  t.same([...read.keys()].sort(), [snapshot, `${snapshot}.older`, 'leader-epoch-checkpoint'])
+  t.strictSame([...read.keys()].sort(), [snapshot, `${snapshot}.older`, 'leader-epoch-checkpoint'])
   t.equal(around.files.openCount, 0)
-  t.same(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
+  t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
   t.equal(log.state.producers.get(2)?.batches.at(-1)?.lastOffset, 38)
   t.match(log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: 40 })
   t.equal((await log.read(0, { ...all, maxBytes: 1 })).endOffset, 1)
@@ -150,8 +150,8 @@ test('a log that ends below its synced offset is corrupt: it is not opened, and 
       code: 'ERR_LOG_CORRUPT',
       message: 't-0: valid batches end at offset 39, but everything below 40 was synced'
     })
-    t.same(await around.files.readdir('/data/t-0'), before)
-    t.same(changes, [])
+    t.strictSame(await around.files.readdir('/data/t-0'), before)
+    t.strictSame(changes, [])
     t.equal(around.files.openCount, 0, 'no file stays open')
   }
 })
@@ -258,7 +258,7 @@ test('recovery rebuilds missing or damaged indexes with the same content', async
     t.equal(log.state.wasWalked, true)
     t.equal(log.logEndOffset, 40)
     await log.close()
-    t.same([around.files.readFileSync(offsetIndex.path), around.files.readFileSync(timeIndex.path)], expected)
+    t.strictSame([around.files.readFileSync(offsetIndex.path), around.files.readFileSync(timeIndex.path)], expected)
   }
 })
 
@@ -271,7 +271,7 @@ test('recovery rebuilds the leader epochs from the batches if leader-epoch-check
     around.files.writev(fd, [Buffer.from(text)], 0)
     around.files.close(fd)
     const log = await reopen(around, around.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
-    t.same(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
+    t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
     t.equal(log.logEndOffset, 40)
     await log.close()
   }
@@ -308,10 +308,10 @@ test('recovery completes or deletes the files that a crash left unfinished', asy
   await put('leader-epoch-checkpoint.tmp', Buffer.from('half'))
   const log = await reopen(around, files, { recoveryPoint, syncedEnd: recoveryPoint, cleanShutdown: true })
   t.equal(log.logEndOffset, 40)
-  t.same([...log.state.segments].map(segment => segment.baseOffset).slice(0, 2), [first, third])
-  t.same(bytesOf(first), merged)
+  t.strictSame([...log.state.segments].map(segment => segment.baseOffset).slice(0, 2), [first, third])
+  t.strictSame(bytesOf(first), merged)
   const names = await files.readdir('/data/t-0')
-  t.same(
+  t.strictSame(
     names.filter(each => /swap|cleaned|deleted|tmp/.test(each)),
     []
   )
@@ -329,7 +329,7 @@ test('recovery reverts an unfinished split of a segment', async t => {
   await files.writeFileAtomically(name(base, 'log.cleaned'), before.subarray(100))
   const log = await reopen(around, files, { recoveryPoint, syncedEnd: recoveryPoint, cleanShutdown: true })
   t.equal(log.logEndOffset, 40)
-  t.same(files.readFileSync(name(base, 'log')), before)
+  t.strictSame(files.readFileSync(name(base, 'log')), before)
 })
 
 /** Appends a batch that is never synced. So it is only in the page cache, as after a kill. */

@@ -60,11 +60,11 @@ test("the time index equals Kafka's, byte for byte", async t => {
   index.write()
   t.equal(files.readFileSync('/t')?.toString('hex'), hex)
   const read = new TimeIndex(files, '/t', 1000)
-  t.same(
+  t.strictSame(
     entries.map((_, at) => read.entry(at)),
     entries
   )
-  t.same(read.last(), entries.at(-1))
+  t.strictSame(read.last(), entries.at(-1))
   t.equal(read.offsetBefore(1700000000049), 1003)
   t.equal(read.offsetBefore(1700000000050), 1199)
   t.equal(read.offsetBefore(0), 1000)
@@ -104,7 +104,7 @@ test('an index that is not in use takes no memory, and loses no entry', async t 
   index.append(500, 5001)
   index.write()
   index.unload()
-  t.same(index.entry(49), { offset: 500, position: 5001 })
+  t.strictSame(index.entry(49), { offset: 500, position: 5001 })
   t.equal(files.sizeOf('/i'), 400)
   t.notOk(index.canHold(2 ** 31))
   t.ok(index.canHold(2 ** 31 - 1))
@@ -153,7 +153,7 @@ test('lookups in the offset and time indexes agree with a linear search', t => {
 
 test('names of segment files are parsed and formatted as by Kafka', t => {
   t.equal(fileName(1000, 'timeindex'), '00000000000000001000.timeindex')
-  t.same(parseFileName('00000000000000001000.log.swap'), { baseOffset: 1000, kind: 'log', stage: 'swap' })
+  t.strictSame(parseFileName('00000000000000001000.log.swap'), { baseOffset: 1000, kind: 'log', stage: 'swap' })
   for (const name of [
     '1000.log',
     '00000000000000001000.log.bak',
@@ -211,7 +211,7 @@ test('the tail cache evicts the oldest batches of all logs first, and leaves no 
   t.equal(tails[0].read(2000, all), null)
   t.ok((tails[0].read(2990, all)?.records.length ?? 0) > 5)
   tails[0].truncateTo(2950)
-  t.same(tails[0].read(2950, all)?.records, [])
+  t.strictSame(tails[0].read(2950, all)?.records, [])
   tails[0].append(Buffer.allocUnsafeSlow(1000), 2950, 2960)
   t.equal(tails[0].read(2955, all)?.endOffset, 2961)
   const before = cache.sizeInBytes
@@ -235,7 +235,7 @@ test('the least recently used segment files are closed first, but never while th
   open.create(b)
   open.use(a)
   open.create(c)
-  t.same(idle, ['/b'])
+  t.strictSame(idle, ['/b'])
   open.pin(a)
   open.pin(c)
   open.create(d)

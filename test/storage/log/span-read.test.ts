@@ -86,7 +86,7 @@ test('a file range from a read stays readable after its segment file was closed 
   const { file } = log.state.segments.first
   openFiles.close(file)
   await files.unlink(file.path)
-  t.same(found?.span.read(0, 1000), before)
+  t.strictSame(found?.span.read(0, 1000), before)
   holds.letGo()
   t.equal(openFiles.count, count - 1)
 })
@@ -127,9 +127,9 @@ test('a read uses the thread pool if its bytes are not in the page cache, or aft
     await reading
     return !(reading instanceof Promise)
   }
-  t.same([await isSync(), await isSync()], [false, true], 'only the second read knows its position')
+  t.strictSame([await isSync(), await isSync()], [false, true], 'only the second read knows its position')
   await log.truncateTo(600)
-  t.same([await isSync(), await isSync()], [false, true])
+  t.strictSame([await isSync(), await isSync()], [false, true])
   files.sendfile.cachedBytes = () => 0
   await clock.advance(500)
   t.equal(await isSync(), false)

@@ -27,17 +27,17 @@ test('a sync round reports each failed sync at once, but ends only after its las
   round.start(some, '/data')
   t.equal(round.isRunning, true)
   t.throws(() => round.start(some, null), 'one at a time')
-  t.same(
+  t.strictSame(
     opened.map(({ pins }) => pins),
     [1, 1]
   )
   pending.shift()?.()
   await new Promise(setImmediate)
-  t.same(told, ['ERR_STORAGE'])
+  t.strictSame(told, ['ERR_STORAGE'])
   t.equal(round.isRunning, true, 'the files must not be closed yet')
   pending.shift()?.()
   await new Promise(setImmediate)
-  t.same(told, ['ERR_STORAGE', 'over, 0,0 pins'])
+  t.strictSame(told, ['ERR_STORAGE', 'over, 0,0 pins'])
 
   // If a file cannot be opened, this counts as a failed sync. The failure is reported after start() has returned.
   openFiles.close(opened[0] as (typeof opened)[0])
@@ -45,7 +45,7 @@ test('a sync round reports each failed sync at once, but ends only after its las
   round.start(some.slice(0, 1), null)
   t.equal(told.length, 2)
   await new Promise(setImmediate)
-  t.same(told.slice(2), ['ERR_STORAGE', 'over, 0,0 pins'])
+  t.strictSame(told.slice(2), ['ERR_STORAGE', 'over, 0,0 pins'])
   round.start([], null)
   t.equal(round.isRunning, true)
   await new Promise(setImmediate)

@@ -78,5 +78,5 @@ test('a flipped bit in a time index does not change the result of a lookup by ti
       files.flipBit(file, bit)
     }
   }
-  t.same(wrong.slice(0, 5), [])
+  t.strictSame(wrong.slice(0, 5), [])
 })

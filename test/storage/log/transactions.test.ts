@@ -160,23 +160,23 @@ test("compaction removes a marker only after its transaction's records, and afte
     await clean(log, { nowMs: START + afterMs })
     return (await contents(log)).records.map(({ offset }) => offset)
   }
-  t.same(await left(0), [1, 2, 3], 'the aborted record is removed at once')
+  t.strictSame(await left(0), [1, 2, 3], 'the aborted record is removed at once')
   t.equal(files.sizeOf(INDEX), 34)
-  t.same(await left(5000), [1, 2, 3], 'the marker gets its delete horizon')
+  t.strictSame(await left(5000), [1, 2, 3], 'the marker gets its delete horizon')
   t.equal(files.sizeOf(INDEX), null)
-  t.same(await left(5999), [1, 2, 3])
-  t.same(await left(6000), [2, 3])
+  t.strictSame(await left(5999), [1, 2, 3])
+  t.strictSame(await left(6000), [2, 3])
 })
 
 test('a transaction limits the last stable offset until its marker is below the high watermark', async t => {
   const { log } = await filled(1, 0)
   append(log, { producerId: -1, key: 'a' }, { producerId: 1, key: 'a' }, { producerId: 2, key: 'a' })
   append(log, { producerId: 1, commits: false }, { producerId: 2, commits: true })
-  t.same(
+  t.strictSame(
     [0, 1, 2, 3, 4, 5].map(each => lastStableOffset(log.state, each)),
     [0, 1, 1, 1, 2, 5]
   )
-  t.same(abortedBetween(log.state, 0, 5), [{ producerId: 1, firstOffset: 1, lastOffset: 3, lastStableOffset: 2 }])
+  t.strictSame(abortedBetween(log.state, 0, 5), [{ producerId: 1, firstOffset: 1, lastOffset: 3, lastStableOffset: 2 }])
 })
 
 test('retention keeps the segments of an open transaction', async t => {
@@ -204,7 +204,7 @@ test('reads fail if the index of aborted transactions is damaged, and the next s
     append(log, { producerId: 1, key: 'a' }, { producerId: 1, commits: false })
     await settle(log)
     await discard(log.state)
-    t.same(await readCommitted(await openLog(files, clock, { recoveryPoint: 5 })), [2])
+    t.strictSame(await readCommitted(await openLog(files, clock, { recoveryPoint: 5 })), [2])
   }
 })
 
@@ -226,7 +226,7 @@ test('the leader refuses markers with an old producer epoch or coordinator epoch
   t.equal(check(-1, 3, 0), 'INVALID_REQUEST')
   append(log, { producerId: 1, key: 'a' })
   t.equal(check(0, 3, 2), 'INVALID_PRODUCER_EPOCH', 'a repeated marker does not end the next transaction')
-  t.same([check(1, 3, 2), check(0, 3, 0)], ['NONE', 'NONE'])
+  t.strictSame([check(1, 3, 2), check(0, 3, 0)], ['NONE', 'NONE'])
 })
 
 test('a crash during recovery does not make a half-finished segment swap look complete', async t => {
@@ -239,7 +239,7 @@ test('a crash during recovery does not make a half-finished segment swap look co
   await t.rejects(settleLeftovers(files, DIRECTORY, await files.readdir(DIRECTORY)))
   files.unlink = unlink
   const names = await settleLeftovers(files, DIRECTORY, await files.readdir(DIRECTORY))
-  t.same(names.map(name => name.slice(21)).sort(), ['log', 'txnindex'])
+  t.strictSame(names.map(name => name.slice(21)).sort(), ['log', 'txnindex'])
 })
 
 test('recovery does not reopen a transaction whose marker was removed by compaction', async t => {
@@ -254,5 +254,5 @@ test('recovery does not reopen a transaction whose marker was removed by compact
   for (const afterMs of [0, 1, 5000]) await clean(log, { nowMs: START + afterMs })
   await log.state.snapshots.delete(log.logEndOffset)
   await files.syncDirectory(DIRECTORY)
-  t.same(await readCommitted((await crash(log, files, dice(1))).log), [4])
+  t.strictSame(await readCommitted((await crash(log, files, dice(1))).log), [4])
 })

@@ -115,14 +115,14 @@ test("timestamps outside of the topic's limits are refused", async t => {
   t.equal(answer(at([NOW, NOW + 3600000])), 'NONE')
   const future = at([NOW, NOW + 3600001, NOW, NOW + 3600002]) as Refusal
   t.equal(answer(future), 'INVALID_TIMESTAMP')
-  t.same(
+  t.strictSame(
     future.recordErrors.map(error => error.batchIndex),
     [1, 3]
   )
   t.equal(answer(at([0])), 'NONE', 'by default there is no limit on the past')
   const old = at([NOW - 10, NOW - 11, NOW], { messageTimestampBeforeMaxMs: 10 }) as Refusal
   t.equal(answer(old), 'INVALID_TIMESTAMP')
-  t.same(
+  t.strictSame(
     old.recordErrors.map(error => error.batchIndex),
     [1]
   )
@@ -135,7 +135,7 @@ test('with LogAppendTime, the broker sets the timestamps, and refuses client bat
   const valid = validateClientBatch(draft({ compression: 'lz4' }), config, NOW + 9) as ValidBatch
   batch.checkBatch(valid.batch, 0)
   t.equal(valid.logAppendTimeMs, NOW + 9)
-  t.same(
+  t.strictSame(
     [...decodeRecords(valid.batch, 0)].map(record => record.timestamp),
     [NOW + 9, NOW + 9]
   )
@@ -206,8 +206,8 @@ test('a batch is recompressed if its topic uses a different codec, and the recor
       const { batch: to } = validateClientBatch(Buffer.from(from), sampleConfig({ compressionType }), NOW) as ValidBatch
       batch.checkBatch(to, 0)
       t.equal(batch.compressionOf(to, 0), codec)
-      t.same([...decodeRecords(to, 0)], [...decodeRecords(from, 0)], `${sent} to ${codec}`)
-      t.same([batch.producerId(to, 0), batch.producerEpoch(to, 0), batch.baseSequence(to, 0)], [9, 1, 4])
+      t.strictSame([...decodeRecords(to, 0)], [...decodeRecords(from, 0)], `${sent} to ${codec}`)
+      t.strictSame([batch.producerId(to, 0), batch.producerEpoch(to, 0), batch.baseSequence(to, 0)], [9, 1, 4])
       t.equal(batch.lastOffsetDelta(to, 0), 1)
     }
   }
@@ -217,7 +217,7 @@ test('offsets of records for a compacted topic are made consecutive', async t =>
   const records = [3, 0].map(offsetDelta => ({ timestamp: NOW, key: Buffer.from('k'), value: null, offsetDelta }))
   const sent = buildBatch({ records, lastOffsetDelta: 1 })
   const { batch: kept } = validateClientBatch(sent, sampleConfig({ compacts: true }), NOW) as ValidBatch
-  t.same(
+  t.strictSame(
     [...decodeRecords(kept, 0)].map(record => record.offset),
     [0, 1]
   )

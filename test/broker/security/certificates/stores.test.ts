@@ -39,21 +39,21 @@ test('the key and the certificate chain are read from key stores made by openssl
     ['unencrypted.p12', 'secret', EC]
   ] as const
   for (const [name, password, expected] of cases)
-    t.same(await readKeyStore(store(testFile(name), password)), expected, name)
-  t.same(await readKeyStore(store(testFile('keytool.jks'), 'secret', 'schlüssel')), CHAINED)
+    t.strictSame(await readKeyStore(store(testFile(name), password)), expected, name)
+  t.strictSame(await readKeyStore(store(testFile('keytool.jks'), 'secret', 'schlüssel')), CHAINED)
   for (const cipher of ['MD5-DES', 'SHA1-3DES', 'SHA1-2DES', 'SHA1-RC2-128']) {
-    t.same(await readKeyStore(store(text(`PBE-${cipher}.key`) + LEAF)), EC, cipher)
+    t.strictSame(await readKeyStore(store(text(`PBE-${cipher}.key`) + LEAF)), EC, cipher)
   }
 })
 
 test('loading a trust store returns its trusted certificates, but not the chains of its private keys', async t => {
   for (const name of ['trust.p12', 'keytool-trust.p12', 'keytool-trust.jks', 'root.pem']) {
-    t.same(await readTrustStore(store(testFile(name))), [ROOT], name)
+    t.strictSame(await readTrustStore(store(testFile(name))), [ROOT], name)
   }
-  t.same(await readTrustStore(store(testFile('keytool-trust.jks'), null)), [ROOT], 'JKS without a password')
-  t.same(await readTrustStore(store(testFile('keytool.jks'))), [LEAF])
-  t.same(await readTrustStore(store(testFile('chain.p12'))), [LEAF])
-  t.same(await readTrustStore(store(testFile('keytool.p12'))), [LEAF, ROOT])
+  t.strictSame(await readTrustStore(store(testFile('keytool-trust.jks'), null)), [ROOT], 'JKS without a password')
+  t.strictSame(await readTrustStore(store(testFile('keytool.jks'))), [LEAF])
+  t.strictSame(await readTrustStore(store(testFile('chain.p12'))), [LEAF])
+  t.strictSame(await readTrustStore(store(testFile('keytool.p12'))), [LEAF, ROOT])
 })
 
 test('PEM files are read with any key format, block order, line ending, encoding and text between blocks', async () => {
@@ -84,7 +84,10 @@ test('if a key store has several keys, the non-CA key whose certificate expires 
   const old = await issue(authority, { subject: 'CN=a', hosts: [], days: -1 })
   const current = await issue(authority, { subject: 'CN=a', hosts: [] })
   const pem = [authority, old, current].map(each => each.key + each.certificate).join('')
-  t.same(await readKeyStore(store(pem)), { key: current.key, chain: [current.certificate, authority.certificate] })
+  t.strictSame(await readKeyStore(store(pem)), {
+    key: current.key,
+    chain: [current.certificate, authority.certificate]
+  })
 })
 
 test("an unusable store causes a one-line error with the store's name and the reason, but no secret", async t => {
@@ -118,7 +121,7 @@ test("an unusable store causes a one-line error with the store's name and the re
 
 test('the ASN.1 parser accepts indefinite lengths and split strings, but limits the nesting depth', async t => {
   const value = new Asn1(Buffer.from('3080248004016104020000000002010700000500', 'hex'))
-  t.same([value.child(0).octets.toString(), value.child(1).integer, value.encoded.length], ['a\0\0', 7, 18])
+  t.strictSame([value.child(0).octets.toString(), value.child(1).integer, value.encoded.length], ['a\0\0', 7, 18])
   t.throws(() => new Asn1(Buffer.from('3080'.repeat(100_000), 'hex')), { code: 'ERR_CONFIG' })
 })
 

@@ -23,13 +23,13 @@ test('FindCoordinator creates __share_group_state from the settings, with at mos
   )
   const client = await world.client()
   const request = { keyType: 2, coordinatorKeys: [coordinatorKeyOf({ ...KEY, groupId: 'a:b' }), 'g:topic:0'] }
-  t.same(errorsIn(await client.send(findCoordinator, 5, request)), ['INVALID_REQUEST', 'INVALID_REQUEST'])
+  t.strictSame(errorsIn(await client.send(findCoordinator, 5, request)), ['INVALID_REQUEST', 'INVALID_REQUEST'])
   t.has((await client.send(findCoordinator, 6, request)).coordinators, [
     { nodeId: 1 },
     { errorCode: ErrorCode.INVALID_REQUEST }
   ])
   const { metadata } = world.broker.services
-  t.same(
+  t.strictSame(
     metadata.image.topicsByName.get(SHARE_GROUP_STATE)?.partitions.map(each => each.replicas),
     [[1], [1]]
   )
@@ -91,7 +91,7 @@ test("a share group's members, lag and delivery delays survive a failover of the
   groups.splice(index, 1)
   await cluster.nodes[index]!.kill()
   t.has(await persister.write(key, writeOf({ stateEpoch, startOffset: 1 })), { errorCode: ErrorCode.NONE })
-  t.same((await persister.read(key, 1)).stateBatches, stateBatches)
+  t.strictSame((await persister.read(key, 1)).stateBatches, stateBatches)
   await untilOne(group => group.offsets(), 'jobs 1+0 0+0 0+0')
   await untilOne(group => group.delete(), 'NON_EMPTY_GROUP')
 })

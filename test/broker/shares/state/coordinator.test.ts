@@ -52,7 +52,7 @@ test('when state batches are combined, each offset keeps its most advanced state
 })
 
 test('a share partition maps to the same partition of __share_group_state as in Apache Kafka', async t => {
-  t.same(
+  t.strictSame(
     [0, 5].map(partition => partitionFor(coordinatorKeyOf({ ...KEY, groupId: 'share-1', partition }), 50)),
     [1, 46]
   )
@@ -80,7 +80,7 @@ test('stale requests do not undo a write of share state, and only a higher state
   t.has(await world.state(), written)
   await world.initialize(2, 1)
   for (const stateEpoch of [1, 3]) t.equal(await world.write({ ...written, stateEpoch }), 'FENCED_STATE_EPOCH')
-  t.same(await world.state(), { ...DONE, stateEpoch: 2, startOffset: 1, deliveryCompleteCount: 0 })
+  t.strictSame(await world.state(), { ...DONE, stateEpoch: 2, startOffset: 1, deliveryCompleteCount: 0 })
 })
 
 test('the share coordinator appends no record for an invalid operation', async t => {

@@ -36,15 +36,15 @@ test('an operation that is being retried delays only later operations on the sam
     persister.summary({ ...KEY, partition: 1 })
   ])
   await clock.advance(1_000)
-  t.same(await results, [DONE, DONE, DONE])
-  t.same(attempts, ['write 0', 'summary 1', 'write 0', 'write 0', 'delete 0'])
+  t.strictSame(await results, [DONE, DONE, DONE])
+  t.strictSame(attempts, ['write 0', 'summary 1', 'write 0', 'write 0', 'delete 0'])
 })
 
 test('the persister does not retry an operation that was fenced or whose topic was deleted', async t => {
   const { attempts, persister } = persisterWith(failure(ErrorCode.FENCED_LEADER_EPOCH))
   t.has(await persister.read(KEY, 0), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
   t.has(await persister.read({ ...KEY, partition: 2 }, 0), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
-  t.same(attempts, ['read 0'])
+  t.strictSame(attempts, ['read 0'])
 })
 
 test('without a share coordinator, operations fail after the timeout, and one line is logged', async t => {
@@ -52,7 +52,7 @@ test('without a share coordinator, operations fail after the timeout, and one li
   const results = Promise.all([persister.delete(KEY), persister.delete(KEY)])
   await clock.advance(RETRY_LIMIT_MS + 1_000)
   t.has(await results, [UNAVAILABLE, UNAVAILABLE])
-  t.same(lines, ['share-state-unavailable'])
+  t.strictSame(lines, ['share-state-unavailable'])
 })
 
 test('closing the persister completes its pending operations and cancels all timers', async t => {

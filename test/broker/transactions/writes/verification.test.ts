@@ -44,9 +44,9 @@ test('writes that wait for verification are refused when a marker ends their tra
         coordinatorEpoch: 0
       })
     })
-  t.same(after(5, 0), ['5 INVALID_TXN_STATE'])
-  t.same(after(6, 2), ['5 INVALID_PRODUCER_EPOCH'])
-  t.same(
+  t.strictSame(after(5, 0), ['5 INVALID_TXN_STATE'])
+  t.strictSame(after(6, 2), ['5 INVALID_PRODUCER_EPOCH'])
+  t.strictSame(
     [...after(5, 2), ...after(4, 0), ...after(5, 0, 2)],
     ['5 NONE', '5 NONE', '5 NONE'],
     'other markers refuse none'
@@ -54,15 +54,15 @@ test('writes that wait for verification are refused when a marker ends their tra
 })
 
 test('a write that awaits verification is refused if a newer producer epoch or leader epoch appears', async t => {
-  t.same(
+  t.strictSame(
     verdictsWith((_, __, write) => write(6)),
     ['5 INVALID_PRODUCER_EPOCH', '6 NONE']
   )
-  t.same(
+  t.strictSame(
     verdictsWith((_, __, write) => write(4)),
     ['4 INVALID_PRODUCER_EPOCH', '5 NONE']
   )
-  t.same(
+  t.strictSame(
     verdictsWith((_, partition) => Object.assign(partition, { leaderEpoch: 3 })),
     ['5 NOT_LEADER_OR_FOLLOWER']
   )
@@ -72,9 +72,9 @@ test('markers on an old connection are refused once the transaction coordinator 
   const connections = new MarkerConnections(brokerId => brokerId <= 3)
   const note = (clientId: string, connectionId: number) => connections.note({ clientId, connectionId })
   const requests = [note('broker-2-markers-1', 7), note('broker-2-markers-1', 9), note('broker-2-markers-1', 7)]
-  t.same(
+  t.strictSame(
     requests.map(isWanted => isWanted()),
     [false, true, false]
   )
-  t.same([note('broker-3-markers-1', 1)(), note('admin', 9)(), note('admin', 1)()], [true, true, true])
+  t.strictSame([note('broker-3-markers-1', 1)(), note('admin', 9)(), note('admin', 1)()], [true, true, true])
 })

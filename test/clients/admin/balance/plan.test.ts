@@ -66,7 +66,7 @@ function ledBy({ brokers, partitions }: Layout, amountOf: (each: PartitionFacts)
 
 test('a plan for growing from three to five brokers copies only the replicas that the new brokers need', async t => {
   const after = planned({ brokers: brokersOf(5), partitions: topicOf('a', [30, 3, 3], () => ({ bytes: 100 * MB })) })
-  t.same(ledBy(after), [6, 6, 6, 6, 6])
+  t.strictSame(ledBy(after), [6, 6, 6, 6, 6])
   t.equal(after.copies, 36)
 })
 
@@ -77,7 +77,7 @@ test('a plan spreads each topic despite many empty partitions, and can raise the
     [3, 112]
   ]) {
     const after = planned({ brokers: brokersOf(3), partitions }, { kind: 'balance', replicationFactor })
-    t.same(
+    t.strictSame(
       ledBy(after, each => each.bytes / MB),
       [2, 2, 2]
     )
@@ -93,11 +93,11 @@ test('a plan evens out load and size if the partition counts are already even', 
   ] as const) {
     const partitions = topicOf('a', [18, factor, 3], index => ({ [key]: index % 3 === 0 ? 100 * MB : 0 }))
     const after = planned({ brokers: brokersOf(3), partitions })
-    t.same(
+    t.strictSame(
       ledBy(after, each => each[key] / MB),
       [200, 200, 200]
     )
-    t.same(ledBy(after), [6, 6, 6])
+    t.strictSame(ledBy(after), [6, 6, 6])
   }
 })
 
@@ -108,7 +108,7 @@ test('a plan moves nothing for a small imbalance, but elects preferred leaders t
     ...(index === 0 && { leader: 1 })
   })
   const { moves } = planned({ brokers: brokersOf(4), partitions: topicOf('a', [400, 2, 4], noisy) })
-  t.same(
+  t.strictSame(
     moves.map(each => [each.partition, each.to]),
     [[0, [0, 1]]]
   )
@@ -173,7 +173,7 @@ test('a drain replaces exactly the replicas of the drained brokers', async () =>
 test('a replacement broker gets the replicas and the leaderships of the dead broker', async t => {
   const layout = { brokers: brokersOf(5, id => ({ isLive: id !== 0 })), partitions: topicOf('a', [3, 2, 3]) }
   const after = planned(layout, { kind: 'replace', old: 0, replacement: 4 })
-  t.same(
+  t.strictSame(
     after.partitions.map(each => `${each.replicas}`),
     ['4,1', '1,2', '2,4']
   )
@@ -195,7 +195,7 @@ test('a broker gets several replica moves at once only if they are small and sta
     const moves = topicOf('a', [80, 1, 1], () => more).map(each => moveOf(each, [1]))
     return nextMoves(moves, [], 8 * MB).length
   }
-  t.same([{}, { bytes: 10 * MB }, { bytes: 9000 * MB }, { bytesIn: MB }].map(together), [50, 2, 1, 4])
+  t.strictSame([{}, { bytes: 10 * MB }, { bytes: 9000 * MB }, { bytesIn: MB }].map(together), [50, 2, 1, 4])
 })
 
 test('the planner takes into account that brokers on the same file system share their free space', async t => {

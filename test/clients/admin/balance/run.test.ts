@@ -61,7 +61,7 @@ test('the load that a balance run measures equals the client traffic in the meas
     return { cancel() {} }
   }
   const loads = await measureLoads({ remote, clock: { ...systemClock, after, monotonicMs: () => 0 } }, 1000)
-  t.same([loads.get('a:0')?.load, loads.get('a:1')], [0, { bytesIn: 1070, load: 1070 + 16_384 }])
+  t.strictSame([loads.get('a:0')?.load, loads.get('a:1')], [0, { bytesIn: 1070, load: 1070 + 16_384 }])
 })
 
 test('cluster balance leaves no reassignment or setting behind after a dry run, an interrupt or a stop', async t => {
@@ -72,7 +72,7 @@ test('cluster balance leaves no reassignment or setting behind after a dry run, 
     t.equal((await reassignmentsOf(remote)).length, 2)
     await end()
     t.equal((await ended).outcome, 'stopped')
-    t.same([await reassignmentsOf(remote), await runStateOf(remote)], [[], NO_STATE])
+    t.strictSame([await reassignmentsOf(remote), await runStateOf(remote)], [[], NO_STATE])
   }
   t.equal(await stopRun(remote), null)
 })
@@ -84,8 +84,8 @@ test("a second balance run takes over the first run's moves, and keeps the opera
   t.equal((await ended).outcome, 'taken over')
   await alterSettings(remote, { type: 'broker', name: '' }, [], ['moldau.balance.rate'])
   t.match(await second.ended, { outcome: 'done', plan: { resumed: { length: 2 } } })
-  t.same((await partitions()).map(each => `${each.replicas}`).sort(), ['1', '2', '3'])
-  t.same(await runStateOf(remote), NO_STATE)
+  t.strictSame((await partitions()).map(each => `${each.replicas}`).sort(), ['1', '2', '3'])
+  t.strictSame(await runStateOf(remote), NO_STATE)
   t.match(await settingsOf(remote, [ofTopic('a')], [THROTTLED.name]), [[THROTTLED]])
 })
 
@@ -94,7 +94,7 @@ test('an earlier balance run neither overwrites nor removes the stored state of 
   await addPartitions(remote, ['a:0'])
   await addPartitions(remote, ['a:1'])
   t.equal(await endRun(remote, { runId: 'earlier' }), null)
-  t.same(await runStateOf(remote), { runId: 'later', partitions: ['a:0', 'a:1'], rate: 5 })
+  t.strictSame(await runStateOf(remote), { runId: 'later', partitions: ['a:0', 'a:1'], rate: 5 })
   await stopRun(remote)
 })
 
@@ -103,7 +103,7 @@ test('a move is skipped if the replicas of its partition changed after planning'
   const move = { topic: 'a', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 2], to: [2, 3] }
   const execution = new Execution({ remote, clock: systemClock }, [move], [])
   await execution.advance(0, [])
-  t.same([execution.hasSkipped, execution.isDone, await partitions()], [true, true, before])
+  t.strictSame([execution.hasSkipped, execution.isDone, await partitions()], [true, true, before])
 })
 
 test('stopping a drain restores the previous value of cordoned.log.dirs', async t => {
@@ -120,11 +120,11 @@ test('stopping a drain restores the previous value of cordoned.log.dirs', async 
 test('drained brokers get no replicas until the operator uncordons them', async t => {
   const { ended } = await blocked({ goal: { kind: 'drain', nodes: [2, 3] } })
   await alterSettings(remote, ALL_BROKERS, [], ['moldau.balance.rate'])
-  t.same((await ended).cordoned.toSorted(), [2, 3])
+  t.strictSame((await ended).cordoned.toSorted(), [2, 3])
   const late = { name: 'late', numPartitions: 3, replicationFactor: 1, assignments: [], configs: [] }
   await remote.any(createTopics, { topics: [late], timeoutMs: 10_000 })
   await start()
-  t.same(
+  t.strictSame(
     (await partitions()).flatMap(each => each.replicas),
     [1, 1, 1, 1, 1, 1]
   )
@@ -136,7 +136,7 @@ test('drained brokers get no replicas until the operator uncordons them', async 
 
 test('a balance run raises the replication factor, and elects the planned leaders', async t => {
   await start({ goal: { kind: 'balance', replicationFactor: 2 } })
-  for (const { leader, replicas, isr } of await partitions()) t.same([leader, isr.length], [replicas[0], 2])
+  for (const { leader, replicas, isr } of await partitions()) t.strictSame([leader, isr.length], [replicas[0], 2])
   t.equal(new Set((await partitions()).map(each => each.leader)).size, 3)
 })
 
@@ -152,7 +152,7 @@ test('if too few in-sync replicas block a move, the progress report names the st
   const execution = new Execution({ remote, clock: systemClock }, [move], [])
   await execution.advance(0, [])
   while (!(await topicsOf(remote, ['pair']))[0]?.partitions[0]?.isr.includes(2)) await pause(systemClock, 20)
-  t.same((await execution.progress()).missing, [3])
+  t.strictSame((await execution.progress()).missing, [3])
   t.equal(await stopRun(remote), 1)
 })
 
@@ -161,7 +161,7 @@ test('a dead node cannot be removed while it has the only replica of a partition
   await t.rejects(start(), /another tool is moving foreign:0/)
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: null }])
   await t.rejects(start({ goal: { kind: 'drain', nodes: [3] } }), /without a leader cannot be moved: single:0/)
-  t.same(await runStateOf(remote), NO_STATE)
+  t.strictSame(await runStateOf(remote), NO_STATE)
   await run(cluster, ['topic', 'delete', 'single'])
   const removed = await run(cluster, ['cluster', 'drain', '3', '--remove', '--measure', '0s'])
   t.match(`${removed.out}${removed.err}`, /node 3 is no longer a voter\nnode 3 is unregistered/)

@@ -97,9 +97,9 @@ test(
       'super.users': 'User:ops;User:CN=moldau-node;User:root'
     })
     t.match(read('one'), /^# Knoten 1 in Köln\r\n/)
-    t.same([read('one.backup'), read('one.backup-2')], ['older', before])
-    t.same([lstatSync('one').isSymbolicLink(), statSync('one').mode & 0o777], [true, 0o600])
-    t.same(login?.servers, ['kafka-1.test:9092', 'kafka-2.test:9092'])
+    t.strictSame([read('one.backup'), read('one.backup-2')], ['older', before])
+    t.strictSame([lstatSync('one').isSymbolicLink(), statSync('one').mode & 0o777], [true, 0o600])
+    t.strictSame(login?.servers, ['kafka-1.test:9092', 'kafka-2.test:9092'])
     t.match(certificate('node-2').subjectAltName, /^DNS:kafka-2.test, IP Address:10.0.0.2, DNS:localhost/)
     t.equal(certificate('node-2').ca, false)
   }
@@ -130,7 +130,7 @@ test('rerunning moldau secure keeps the CA and password, and can add nodes or ho
   t.not(certificate('node-1').serialNumber, earlier.serialNumber)
   t.match(certificate('node-1').subjectAltName, 'DNS:more.test, DNS:kafka-1.test')
   t.ok(certificate('node-1').verify(certificate('ca').publicKey))
-  t.same(lasting(), before)
+  t.strictSame(lasting(), before)
 })
 
 test('moldau secure does not regenerate secrets that were removed from its directory', async t => {
@@ -150,9 +150,9 @@ test('moldau secure writes nothing if any file is invalid; a run for certificate
   await t.rejects(secure(['one', 'wrong'], {}), /num.partitions/)
   await t.rejects(secure(['one', 'one'], {}), /both have node.id 1/)
   await t.rejects(secure(['one'], { brokerPort: 9093 }), /same port/)
-  t.same(readdirSync('.'), ['one', 'own', 'wrong'])
+  t.strictSame(readdirSync('.'), ['one', 'own', 'wrong'])
   await makeCertificates(['one'], {})
-  t.same(readdirSync('moldau-secrets'), ['.gitignore', 'ca.key', 'ca.pem', 'node-1.pem'])
+  t.strictSame(readdirSync('moldau-secrets'), ['.gitignore', 'ca.key', 'ca.pem', 'node-1.pem'])
   t.equal(read('one'), node(1))
 })
 
