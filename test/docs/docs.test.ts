@@ -9,15 +9,9 @@ import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
 import { eventsIn } from './log-events.ts'
 
 const COMPATIBILITY = 'docs/COMPATIBILITY.md'
-const OPERATING = 'docs/OPERATING.md'
+const LOG_EVENTS = 'docs/log-events.md'
 const METRICS = 'docs/metrics.md'
 const README_LINES = 150
-
-/** Returns the names in the first column of the table below a heading. */
-function namesBelow(text: string, heading: string): string[] {
-  const from = text.indexOf(`\n## ${heading}\n`)
-  return namesIn(text.slice(from + 1, text.indexOf('\n## ', from + 1) + 1 || undefined))
-}
 
 /** Returns the names in the first column of all tables. */
 function namesIn(section: string): string[] {
@@ -55,7 +49,7 @@ test('the documented rights equal the table that the broker enforces', t => {
 })
 
 test('the documentation explains every metric, and lists no metric that does not exist', t => {
-  const text = sources('broker/http')
+  const text = sources('broker/metrics', 'broker/http')
     .map(path => readFileSync(path, 'utf8'))
     .join('')
   const found = text.matchAll(/'((?:kafka|moldau|nodejs|process)_[a-z_]+)'/g)
@@ -71,7 +65,7 @@ test('the documentation explains every log event, and lists no event that does n
   )
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]
   t.ok(names.length > 50, `${names.length} events`)
-  t.strictSame(namesBelow(readFileSync(OPERATING, 'utf8'), 'Log events').sort(), names.sort())
+  t.strictSame(namesIn(readFileSync(LOG_EVENTS, 'utf8')).sort(), names.sort())
   t.end()
 })
 
