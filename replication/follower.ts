@@ -4,6 +4,7 @@
 // replicated.
 // (2) The log is truncated only where epochs prove a difference from the leader's log, and never just to the high
 // watermark (KIP-101, KIP-279, KIP-595). (3) The high watermark never exceeds the log end offset.
+import assert from 'node:assert/strict'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
 
@@ -127,6 +128,7 @@ export function askOf({ status, leaderEpoch, log }: Follower): FetchAsk | null {
 export function step(follower: Follower, input: Input): Effect[] {
   const effects: Effect[] = []
   if (follower.status === 'offline') return effects
+  const { highWatermark } = follower
   switch (input.kind) {
     case 'answered':
       answered(follower, input, effects)
@@ -160,7 +162,37 @@ export function step(follower: Follower, input: Input): Effect[] {
     default:
       input satisfies never
   }
+  checkInvariants(follower, highWatermark, input, effects)
   return effects
+}
+
+/** Checks what a step has changed, before its effects are performed. Each assertion holds for any input, so only a bug
+ *  in this file can violate it. A truncation below the high watermark is no bug: an unclean election requires it. */
+export function checkInvariants(
+  follower: Follower,
+  highWatermarkBefore: Offset,
+  input: Input,
+  effects: readonly Effect[]
+): void {
+  const { highWatermark, log, status } = follower
+  if (highWatermark !== highWatermarkBefore && input.kind !== 'cut') {
+    assert(highWatermark > highWatermarkBefore, 'only a truncation lowers the high watermark')
+    assert(highWatermark <= log.logEndOffset, 'the high watermark stays within the log')
+    assert(highWatermark <= follower.leaderHighWatermark, 'a follower commits only what its leader has committed')
+  }
+  for (const effect of effects) {
+    if (effect.kind === 'append') assert(status === 'appending', 'no fetch is sent during an append')
+    else if (effect.kind === 'advance-log-start') {
+      assert(effect.to <= highWatermark, 'the log start offset passes only committed records')
+    } else if (effect.kind === 'truncate') {
+      const differs = input.kind === 'located' || (input.kind === 'answered' && input.divergingEpoch !== null)
+      assert(differs, "a log is truncated only where it differs from the leader's")
+      assert(effect.to >= 0 && effect.to <= log.logEndOffset, 'a truncation ends within the log')
+    } else if (effect.kind === 'restart') {
+      const isEmpty = log.logStartOffset === log.logEndOffset
+      assert(isEmpty || effect.at > log.logEndOffset, 'a log is emptied only if the leader has deleted all its records')
+    }
+  }
 }
 
 function answered(follower: Follower, input: Input & { kind: 'answered' }, effects: Effect[]): void {

@@ -2,6 +2,7 @@
 // file only computes: it takes inputs and returns effects, which broker/partitions/partition.ts performs. Invariant:
 // the high watermark never decreases. All records below it are synced on every broker that the controller may count as
 // in sync. A partition with one replica uses the same code.
+import assert from 'node:assert/strict'
 import type { BrokerId, LeaderEpoch, Offset, TimestampMs } from '../protocol/types.ts'
 
 /** What the leader knows about another replica (server/.../replica/Replica.java, ReplicaState). */
@@ -158,6 +159,7 @@ export function lead(reign: Reign): Leader {
  *  end of the synced records. */
 export function step(leader: Leader, input: Input): Effect[] {
   const effects: Effect[] = []
+  const { highWatermark, partitionEpoch, proposal } = leader
   if ('nowMs' in input) leader.nowMs = Math.max(leader.nowMs, input.nowMs)
   switch (input.kind) {
     case 'appended':
@@ -206,7 +208,40 @@ export function step(leader: Leader, input: Input): Effect[] {
       input satisfies never
   }
   advance(leader, effects)
+  checkInvariants(leader, highWatermark, partitionEpoch, proposal)
   return effects
+}
+
+/** Checks what a step has changed. Each assertion holds for any input, so only a bug in this file can violate it. For
+ *  example, an in-sync follower may lack committed records because it has lost its disk, but the high watermark never
+ *  advances beyond that follower. The earlier values are separate arguments, so that a step allocates nothing for them. */
+export function checkInvariants(
+  leader: Leader,
+  highWatermarkBefore: Offset,
+  partitionEpochBefore: number,
+  proposalBefore: Proposal | null
+): void {
+  const { highWatermark, isr, nodeId, proposal } = leader
+  assert(highWatermark >= highWatermarkBefore, 'the high watermark never decreases')
+  assert(leader.partitionEpoch >= partitionEpochBefore, 'the partition epoch never decreases')
+  if (highWatermark > highWatermarkBefore) {
+    assert(highWatermark <= leader.syncedEndOffset, 'the leader has synced what it commits')
+    assert(!isUnderMinIsr(leader), 'nothing is committed below min.insync.replicas')
+    for (const id of leader.followers.keys()) {
+      assert(!isInMaximalIsr(leader, id) || hasAllCommitted(leader, id), 'in-sync followers have synced what is committed')
+    }
+  }
+  if (proposal === null || proposal === proposalBefore) return
+  assert(proposalBefore === null, 'at most one proposal is in flight')
+  assert(proposal.isr.includes(nodeId) || !isr.has(nodeId), 'a leader never proposes to remove itself')
+  for (const id of proposal.isr) {
+    assert(isr.has(id) || hasAllCommitted(leader, id), 'a follower joins the in-sync set with all committed records')
+  }
+}
+
+/** Whether the follower has synced all committed records. */
+function hasAllCommitted(leader: Leader, id: BrokerId): boolean {
+  return (leader.followers.get(id)?.logEndOffset ?? -1) >= leader.highWatermark
 }
 
 /** The min.insync.replicas of the topic, but at most the number of replicas (Partition.scala, effectiveMinIsr). */

@@ -1,6 +1,7 @@
 // Computes the leader, the in-sync set and the eligible leader replicas of a partition after a change (KIP-966;
 // metadata/.../PartitionChangeBuilder.java). Pure: takes a partition and the desired change, and returns the fields of
 // a PartitionChangeRecord, or null if nothing changes. Elections are clean unless the topic allows unclean ones.
+import assert from 'node:assert/strict'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../metadata/partition.ts'
 
@@ -99,7 +100,30 @@ export function changePartition(partition: Partition, wish: Wish, now: Circumsta
   if (wish.leaderRecoveryState !== undefined && wish.leaderRecoveryState !== partition.leaderRecoveryState) {
     change.leaderRecoveryState = wish.leaderRecoveryState
   }
+  checkInvariants(partition, wish, change, now)
   return Object.keys(change).length === 0 ? null : change
+}
+
+/** Checks a change before it becomes a record. Each assertion holds for any partition and any desired change, so only a
+ *  bug in this file can violate it. The partition itself is not checked, because another controller may have written it. */
+export function checkInvariants(partition: Partition, wish: Wish, change: PartitionChange, now: Circumstances): void {
+  const { leader = partition.leader, isr = partition.isr, replicas = partition.replicas } = change
+  for (const id of change.eligibleLeaderReplicas ?? partition.elr) {
+    assert(!isr.includes(id), 'no replica is both in sync and an eligible leader replica')
+    assert(!wish.uncleanReplicas?.includes(id), 'a replica that may have lost records is not eligible')
+  }
+  for (const id of partition.replicas) {
+    assert(replicas.includes(id) || change.leader !== undefined, 'the removal of a replica raises the leader epoch')
+  }
+  if (leader === partition.leader || leader === NO_LEADER) return
+  assert(now.mayLead(leader), 'a new leader is live')
+  assert(isr.includes(leader), 'a new leader is in the in-sync set')
+  if (partition.isr.includes(leader) || partition.elr.includes(leader) || wish.isr?.includes(leader)) return
+  const isAllowed = wish.election === 'unclean' || partition.lastKnownElr.includes(leader)
+  assert(isAllowed, 'an unclean election is allowed, or elects the last known leader')
+  const recoveryState = change.leaderRecoveryState ?? partition.leaderRecoveryState
+  const isMarked = recoveryState === RECOVERING || wish.leaderRecoveryState !== undefined
+  assert(isMarked && isr.length === 1, 'after an unclean election the leader is recovering, and alone in sync')
 }
 
 /** Whether a reassignment is in progress. */

@@ -13,6 +13,7 @@ import {
   onLeaderTold
 } from './follower.ts'
 import type { At, Effect, Input, LogEnd } from './inputs.ts'
+import { type Before, checkInvariants } from './invariants.ts'
 import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, onVotersRead, resign } from './leader.ts'
 import { type StepContext, stand, startUp } from './roles.ts'
 import type { Quorum, Role } from './state.ts'
@@ -21,10 +22,13 @@ export type { At, Effect, Input } from './inputs.ts'
 export { createQuorum, type Quorum, toldHighWatermark } from './state.ts'
 
 export function step(quorum: Quorum, input: Input, at: At): Effect[] {
-  const before = { epoch: quorum.epoch, leaderId: quorum.leaderId, role: quorum.role }
+  const { epoch, leaderId, role, votedId, highWatermark } = quorum
+  const before: Before = { epoch, leaderId, role, votedId, highWatermark }
   const context: StepContext = { quorum, at, effects: [] }
   take(context, input)
-  return [...announcements(quorum, before, input.kind === 'started'), ...context.effects]
+  const effects = [...announcements(quorum, before, input.kind === 'started'), ...context.effects]
+  checkInvariants(quorum, before)
+  return effects
 }
 
 /** When the next `ticked` is due; Infinity for never. */
@@ -153,8 +157,6 @@ function onFailed(context: StepContext): void {
   resign(context)
   context.quorum.role = { kind: 'absent' }
 }
-
-type Before = Pick<Quorum, 'epoch' | 'leaderId' | 'role'>
 
 /** Compares the state before and after the step, and returns the resulting effects in this order: `resigned`, `store`,
  *  and the effect that announces the new role. */

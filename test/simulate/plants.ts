@@ -46,6 +46,16 @@ export interface SearchOptions {
 const MOST_OTHERS = 20
 const FOLDERS = ['broker', 'clients', 'protocol', 'replication', 'storage', 'node_modules']
 
+/** The assertions of replication/ would end a broker before a checker sees the bug. They are turned off in the copy,
+ *  because a planted bug is a test of the checkers. */
+const WITHOUT_ASSERTIONS: Plant['changes'] = ['leader', 'follower', 'quorum/invariants', 'controller/election'].map(
+  name => ({
+    file: `replication/${name}.js`,
+    find: "import assert from 'node:assert/strict'",
+    replace: 'const assert = () => {}'
+  })
+)
+
 /** The folder with the compiled program, which also contains this file. */
 export const BUILD = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 
@@ -61,7 +71,7 @@ export function plant({ name, changes }: Plant, into: string, build = BUILD): vo
       filter: from => !/\.(map|d\.ts)$/.test(from)
     })
   }
-  for (const change of changes) {
+  for (const change of [...WITHOUT_ASSERTIONS, ...changes]) {
     const text = placeOf(name, change, into)
     writeFileSync(
       path.join(into, change.file),
