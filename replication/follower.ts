@@ -94,7 +94,7 @@ export type Effect =
   /** Wait before the next fetch. `failures` is the number of consecutive responses without progress. */
   | { readonly kind: 'back-off'; readonly failures: number }
 
-export interface Reign {
+export interface FollowerOptions {
   readonly leaderId: BrokerId
   readonly leaderEpoch: LeaderEpoch
   readonly log: LogState
@@ -102,13 +102,13 @@ export interface Reign {
   readonly highWatermark: Offset
 }
 
-export function follow(reign: Reign): Follower {
+export function follow(options: FollowerOptions): Follower {
   return {
-    leaderId: reign.leaderId,
-    leaderEpoch: reign.leaderEpoch,
+    leaderId: options.leaderId,
+    leaderEpoch: options.leaderEpoch,
     status: 'fetching',
-    log: reign.log,
-    highWatermark: within(reign.log, reign.highWatermark),
+    log: options.log,
+    highWatermark: within(options.log, options.highWatermark),
     leaderHighWatermark: -1,
     leaderLogStartOffset: -1,
     appendsAfterCut: false,
@@ -221,7 +221,7 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
     return
   }
   follower.failures = 0
-  keepUp(follower, effects)
+  adoptLeaderOffsets(follower, effects)
 }
 
 /** Whether the request `ask` still matches the follower's state `now`. If not, the response is stale: the request was
@@ -270,7 +270,7 @@ function appended(follower: Follower, log: LogState, effects: Effect[]): void {
   // failed.
   if (hasGrown) follower.failures = 0
   else retry(follower, effects)
-  keepUp(follower, effects)
+  adoptLeaderOffsets(follower, effects)
 }
 
 function refused(follower: Follower, input: Input & { kind: 'refused' }, effects: Effect[]): void {
@@ -286,7 +286,7 @@ function refused(follower: Follower, input: Input & { kind: 'refused' }, effects
     return
   }
   follower.status = 'fetching'
-  keepUp(follower, effects)
+  adoptLeaderOffsets(follower, effects)
   retry(follower, effects)
 }
 
@@ -324,7 +324,7 @@ function located(follower: Follower, input: Input & { kind: 'located' }, effects
 }
 
 /** Adopts the leader's high watermark and log start offset, capped at this replica's log end offset. */
-function keepUp(follower: Follower, effects: Effect[]): void {
+function adoptLeaderOffsets(follower: Follower, effects: Effect[]): void {
   const { log, leaderHighWatermark, leaderLogStartOffset } = follower
   const highWatermark = Math.min(leaderHighWatermark, log.logEndOffset)
   if (highWatermark > follower.highWatermark) {

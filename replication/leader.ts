@@ -110,7 +110,7 @@ export type Effect =
       readonly partitionEpoch: number
     }
 
-export interface Reign {
+export interface LeaderOptions {
   readonly nodeId: BrokerId
   readonly leaderEpoch: LeaderEpoch
   readonly partitionEpoch: number
@@ -130,28 +130,28 @@ export interface Reign {
 
 /** Begins a leadership. Members of the in-sync set get replica.lag.time.max.ms to send their first fetch (Replica.java,
  *  resetReplicaState). */
-export function lead(reign: Reign): Leader {
-  const isr = new Set(reign.isr)
+export function lead(options: LeaderOptions): Leader {
+  const isr = new Set(options.isr)
   const leader: Leader = {
-    nodeId: reign.nodeId,
-    leaderEpoch: reign.leaderEpoch,
-    epochStartOffset: reign.logEndOffset,
-    partitionEpoch: reign.partitionEpoch,
+    nodeId: options.nodeId,
+    leaderEpoch: options.leaderEpoch,
+    epochStartOffset: options.logEndOffset,
+    partitionEpoch: options.partitionEpoch,
     isr,
     proposal: null,
     followers: new Map(),
-    eligible: reign.eligible,
-    minInsyncReplicas: reign.minInsyncReplicas,
-    replicaLagTimeMaxMs: reign.replicaLagTimeMaxMs,
-    logStartOffset: reign.logStartOffset,
-    logEndOffset: reign.logEndOffset,
-    syncedEndOffset: reign.syncedEndOffset,
-    highWatermark: Math.max(reign.logStartOffset, Math.min(reign.highWatermark, reign.logEndOffset)),
-    isRecovering: reign.isRecovering ?? false,
+    eligible: options.eligible,
+    minInsyncReplicas: options.minInsyncReplicas,
+    replicaLagTimeMaxMs: options.replicaLagTimeMaxMs,
+    logStartOffset: options.logStartOffset,
+    logEndOffset: options.logEndOffset,
+    syncedEndOffset: options.syncedEndOffset,
+    highWatermark: Math.max(options.logStartOffset, Math.min(options.highWatermark, options.logEndOffset)),
+    isRecovering: options.isRecovering ?? false,
     proposeFromMs: Number.NEGATIVE_INFINITY,
-    nowMs: reign.nowMs
+    nowMs: options.nowMs
   }
-  keepFollowers(leader, reign.replicas)
+  keepFollowers(leader, options.replicas)
   return leader
 }
 
@@ -181,7 +181,7 @@ export function step(leader: Leader, input: Input): Effect[] {
       decided(leader, input)
       break
     case 'isr-answered':
-      if (input.partitionEpoch > leader.partitionEpoch && dropsSome(leader, input.isr)) break
+      if (input.partitionEpoch > leader.partitionEpoch && shrinksIsr(leader, input.isr)) break
       // Clear the pending proposal only if this response belongs to that proposal. A late response may belong to an
       // earlier proposal.
       if (input.partitionEpoch >= leader.partitionEpoch && input.proposedAt === leader.partitionEpoch) {
@@ -228,7 +228,10 @@ export function checkInvariants(
     assert(highWatermark <= leader.syncedEndOffset, 'the leader has synced what it commits')
     assert(!isUnderMinIsr(leader), 'nothing is committed below min.insync.replicas')
     for (const id of leader.followers.keys()) {
-      assert(!isInMaximalIsr(leader, id) || hasAllCommitted(leader, id), 'in-sync followers have synced what is committed')
+      assert(
+        !isInMaximalIsr(leader, id) || hasAllCommitted(leader, id),
+        'in-sync followers have synced what is committed'
+      )
     }
   }
   if (proposal === null || proposal === proposalBefore) return
@@ -276,9 +279,9 @@ export function highWatermarkOnceSynced(leader: Leader, ownEndOffset: Offset): O
 
 /** True if a write with acks=all would time out, because too few in-sync replicas have disk space. */
 export function hasTooFewTakers(leader: Leader): boolean {
-  let takers = leader.isr.size
-  for (const [id, { takesRecords }] of leader.followers) if (!takesRecords && leader.isr.has(id)) takers--
-  return takers < effectiveMinIsr(leader)
+  let writable = leader.isr.size
+  for (const [id, { takesRecords }] of leader.followers) if (!takesRecords && leader.isr.has(id)) writable--
+  return writable < effectiveMinIsr(leader)
 }
 
 /** The lowest log start offset of all live replicas. DeleteRecords responds when this offset has reached the requested
@@ -307,7 +310,7 @@ function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Ef
   const follower = leader.followers.get(input.by)
   if (!follower || input.from > leader.logEndOffset) return
   if (isOfEarlierLife(leader, input.by, input.brokerEpoch)) return
-  if (!leader.isr.has(input.by) && hasBegunAnew(follower, input)) {
+  if (!leader.isr.has(input.by) && hasRestartedOrLostRecords(follower, input)) {
     follower.lastCaughtUpMs = Number.NEGATIVE_INFINITY
     follower.lastFetchMs = -1
   }
@@ -322,7 +325,7 @@ function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Ef
   follower.takesRecords = input.takesRecords
   follower.lastFetchMs = input.nowMs
   follower.leaderEndAtLastFetch = leader.logEndOffset
-  if (!input.takesRecords) dropFull(leader, input.by, effects)
+  if (!input.takesRecords) removeFullFollower(leader, input.by, effects)
   if (leader.proposal || leader.isr.has(input.by) || !mayJoin(leader, input.by, follower)) return
   if (leader.nowMs < leader.proposeFromMs) return
   if (input.from < leader.highWatermark || input.from < leader.epochStartOffset) return
@@ -331,13 +334,13 @@ function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Ef
 
 /** Whether the follower has restarted or lost records since its last fetch. If so, the follower no longer counts as
  *  caught up. */
-function hasBegunAnew(follower: Follower, input: Input & { kind: 'fetched' }): boolean {
+function hasRestartedOrLostRecords(follower: Follower, input: Input & { kind: 'fetched' }): boolean {
   return follower.lastFetchMs >= 0 && (input.brokerEpoch > follower.brokerEpoch || input.from < follower.logEndOffset)
 }
 
 /** Proposes to remove a follower with a full disk from the in-sync set at once, without waiting for
  *  replica.lag.time.max.ms. Does nothing if fewer than min.insync.replicas would remain. */
-function dropFull(leader: Leader, id: BrokerId, effects: Effect[]): void {
+function removeFullFollower(leader: Leader, id: BrokerId, effects: Effect[]): void {
   if (leader.proposal || leader.nowMs < leader.proposeFromMs || !leader.isr.has(id)) return
   const remaining = [...leader.isr].filter(each => each !== id)
   if (remaining.length >= effectiveMinIsr(leader)) propose(leader, remaining, effects)
@@ -372,7 +375,7 @@ function propose(leader: Leader, isr: readonly BrokerId[], effects: Effect[]): v
  *  AlterPartition response. The leader waits until the set arrives in the metadata. By then the metadata also has the
  *  min.insync.replicas that the controller used. With a stale value, the leader could commit records that a removed
  *  replica lacks, although that replica is still eligible to lead. */
-function dropsSome(leader: Leader, isr: readonly BrokerId[]): boolean {
+function shrinksIsr(leader: Leader, isr: readonly BrokerId[]): boolean {
   return [...leader.isr].some(id => !isr.includes(id))
 }
 

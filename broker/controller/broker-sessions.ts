@@ -4,8 +4,8 @@
 // process is paused does not count against a session. The state is not stored: a new controller gives every broker a
 // full session, and checks each address once.
 //
-// A broker is called "unheard" until it has contacted this controller. If a broker stops responding while all other
-// members of one of its in-sync sets are unheard, the controller delays fencing it (replication/controller/unheard.ts).
+// If a broker stops responding while no other member of one of its in-sync sets has contacted this controller, the
+// controller delays fencing it (replication/controller/delayed-registration.ts).
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import { Sessions } from '../../replication/controller/sessions.ts'
 import type { Partition } from '../../replication/metadata/partition.ts'
@@ -35,7 +35,7 @@ export interface BrokerSessionsOptions {
    * Returns true if this broker is in an in-sync set in which no other member has contacted this controller yet. The
    * broker must then stay in that set for now.
    */
-  readonly wouldLeaveUnheard: (brokerId: BrokerId, isUnheard: (brokerId: BrokerId) => boolean) => boolean
+  readonly isLastLiveIsrMember: (brokerId: BrokerId, awaitsContact: (brokerId: BrokerId) => boolean) => boolean
   /** Removes the broker from all leaderships and in-sync sets. */
   readonly fence: (brokerId: BrokerId, why: 'silent' | 'gone') => void
 }
@@ -135,17 +135,17 @@ export class BrokerSessions {
     return this.#mayEnd(brokerId, needsHeartbeat)
   }
 
-  /** A broker that refuses connections may be starting, or may never return. It counts as unheard until it returns, so
-   *  that the last member of an in-sync set is one that has returned. */
+  /** A broker that refuses connections may be starting, or may never return. The controller awaits its contact until it
+   *  returns, so that the last member of an in-sync set is one that has returned. */
   #mayEnd(brokerId: BrokerId, needsHeartbeat: boolean): boolean {
     const isNews = !this.#over.has(brokerId)
     this.#over.add(brokerId)
-    const isUnheard = (id: BrokerId): boolean =>
+    const awaitsContact = (id: BrokerId): boolean =>
       this.isValid(id) &&
       !this.#heard.has(id) &&
       !this.#returned.has(id) &&
       (needsHeartbeat || !this.#reachable.has(id))
-    const waits = this.#o.wouldLeaveUnheard(brokerId, isUnheard)
+    const waits = this.#o.isLastLiveIsrMember(brokerId, awaitsContact)
     if (waits && isNews) this.#o.logger.info({ brokerId }, 'broker-waits-for-others')
     return !waits
   }

@@ -34,6 +34,7 @@ import {
   decideIncrementalAlterConfigs
 } from '../../replication/controller/configs.ts'
 import { type Decision, isActive, isElrEnabled, type Rules } from '../../replication/controller/decision.ts'
+import { isLastLiveIsrMember, WAITS_FOR_OTHERS } from '../../replication/controller/delayed-registration.ts'
 import { decideAllocateProducerIds, decideElectLeaders } from '../../replication/controller/leaders.ts'
 import { isFull } from '../../replication/controller/sick-replicas.ts'
 import {
@@ -42,7 +43,6 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../replication/controller/topics.ts'
-import { WAITS_FOR_OTHERS, wouldLeaveUnheard } from '../../replication/controller/unheard.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
@@ -116,8 +116,8 @@ export class Controller implements MachineState<MetadataRecord> {
       },
       timeoutMs: () => config.get('broker.session.timeout.ms'),
       addressOf: brokerId => this.#addressOf(this.#newest.brokers.get(brokerId)?.endPoints ?? []),
-      wouldLeaveUnheard: (brokerId, isUnheard) =>
-        wouldLeaveUnheard(this.#newest, brokerId, id => id !== o.nodeId && isUnheard(id), this.#rules()),
+      isLastLiveIsrMember: (brokerId, awaitsContact) =>
+        isLastLiveIsrMember(this.#newest, brokerId, id => id !== o.nodeId && awaitsContact(id), this.#rules()),
       fence: (brokerId, why) => this.#fence(brokerId, why)
     })
     this.#elections = new TimedElections({

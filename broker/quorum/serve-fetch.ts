@@ -10,7 +10,7 @@ import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { fetchSnapshot } from '../../protocol/messages/fetch-snapshot.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
-import { type Quorum, toldHighWatermark } from '../../replication/quorum/state.ts'
+import { highWatermarkForFetch, type Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { QuorumLog } from './quorum-log.ts'
@@ -202,11 +202,11 @@ export class QuorumServer {
    * not support KIP-1166, because that replica does not send its high watermark.
    */
   #hasNews({ highWatermark }: FetchPartition): boolean {
-    return highWatermark < toldHighWatermark(this.#o.quorum)
+    return highWatermark < highWatermarkForFetch(this.#o.quorum)
   }
 
   #found(): FetchedPartition {
-    const highWatermark = toldHighWatermark(this.#o.quorum)
+    const highWatermark = highWatermarkForFetch(this.#o.quorum)
     const { logStartOffset } = this.#o.log.log
     const currentLeader = this.#currentLeader()
     return {

@@ -90,24 +90,24 @@ function decideReturn(
   { isClean, logDirs }: { readonly isClean: boolean; readonly logDirs: readonly Uuid[] },
   rules: Rules
 ): MetadataRecord[] {
-  const home = logDirs.length === 1 ? logDirs[0]! : UNASSIGNED_DIRECTORY
+  const newDirectory = logDirs.length === 1 ? logDirs[0]! : UNASSIGNED_DIRECTORY
   const records: MetadataRecord[] = []
   for (const [topic, id, partition] of partitionsOf(image)) {
     if (!partition.replicas.includes(brokerId)) continue
     // A replica that the broker has reported as lost stays marked as lost until the broker assigns the replica to a
     // directory again (replica-directories.ts).
-    const isHome =
+    const keepsDirectory =
       isDirectoryOnline(partition, brokerId, logDirs) || directoryOf(partition, brokerId) === LOST_DIRECTORY
-    const isComplete = isClean && isHome
+    const isComplete = isClean && keepsDirectory
     const counts = partition.isr.includes(brokerId) || partition.leader === brokerId
-    if (isHome && !counts && (isComplete || !partition.elr.includes(brokerId))) continue
-    const wish = {
+    if (keepsDirectory && !counts && (isComplete || !partition.elr.includes(brokerId))) continue
+    const desired = {
       isr: partition.isr.filter(one => one !== brokerId),
       ...(isComplete ? {} : { uncleanReplicas: [brokerId] }),
-      ...(isHome ? {} : { directories: new Map([[brokerId, home]]) }),
-      ...(isHome || partition.replicas.length === 1 ? {} : { emptyReplicas: [brokerId] })
+      ...(keepsDirectory ? {} : { directories: new Map([[brokerId, newDirectory]]) }),
+      ...(keepsDirectory || partition.replicas.length === 1 ? {} : { emptyReplicas: [brokerId] })
     }
-    pushChange(records, image, topic, id, wish, rules, allBut(image, brokerId))
+    pushChange(records, image, topic, id, desired, rules, allBut(image, brokerId))
   }
   return records
 }
@@ -189,7 +189,7 @@ export function decideHeartbeat(
     const records = decideControlledShutdown(image, brokerId, rules)
     return { records, response: { ...stays, isInControlledShutdown: true } }
   }
-  if (wantFence || isHomeless(broker, request.offlineLogDirs)) return fence(false)
+  if (wantFence || hasNoOnlineDirectory(broker, request.offlineLogDirs)) return fence(false)
   const offline = decideOfflineDirectories(image, broker, request.offlineLogDirs, rules)
   if (offline.length > 0) return { records: offline, response: stays }
   const cordoned = cordonedChange(image, broker, request.cordonedLogDirs)
@@ -220,7 +220,7 @@ function decideUnfence(image: MetadataImage, brokerId: BrokerId, rules: Rules): 
 }
 
 /** Whether all directories of the broker have failed. A broker without a working directory is fenced. */
-function isHomeless({ logDirs }: Broker, offline: readonly Uuid[]): boolean {
+function hasNoOnlineDirectory({ logDirs }: Broker, offline: readonly Uuid[]): boolean {
   return logDirs.length > 0 && logDirs.every(directory => offline.includes(directory))
 }
 
@@ -288,8 +288,8 @@ function withoutBroker(
     const isEligible = how === 'lost-records' && partition.elr.includes(brokerId)
     if (!partition.isr.includes(brokerId) && partition.leader !== brokerId && !isEligible) continue
     const isr = partition.isr.filter(one => one !== brokerId)
-    const wish = how === 'lost-records' ? { isr, uncleanReplicas: [brokerId] } : { isr }
-    pushChange(records, image, topic, id, wish, rules, allBut(image, brokerId))
+    const desired = how === 'lost-records' ? { isr, uncleanReplicas: [brokerId] } : { isr }
+    pushChange(records, image, topic, id, desired, rules, allBut(image, brokerId))
   }
   return records
 }

@@ -9,7 +9,7 @@ import { NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../metadata/pa
  *  but if no other replica is available, elect one that may lack records. */
 export type Election = 'preferred' | 'online' | 'unclean'
 
-export interface Wish {
+export interface DesiredChange {
   /** The desired in-sync set. Omitted fields stay unchanged. */
   readonly isr?: readonly BrokerId[]
   readonly replicas?: readonly BrokerId[]
@@ -27,7 +27,7 @@ export interface Wish {
   readonly directories?: ReadonlyMap<BrokerId, Uuid>
 }
 
-export interface Circumstances {
+export interface ClusterFacts {
   /** Registered, unfenced and not shutting down, with the partition's directory online. */
   readonly mayLead: (brokerId: BrokerId) => boolean
   /** min.insync.replicas, limited to the number of replicas. */
@@ -59,26 +59,30 @@ interface Elected {
   readonly unclean: boolean
 }
 
-export function changePartition(partition: Partition, wish: Wish, now: Circumstances): PartitionChange | null {
+export function changePartition(
+  partition: Partition,
+  desired: DesiredChange,
+  cluster: ClusterFacts
+): PartitionChange | null {
   const change: PartitionChange = {}
   const wanted = {
-    isr: wish.isr ?? partition.isr,
-    replicas: wish.replicas ?? partition.replicas,
-    addingReplicas: wish.addingReplicas ?? partition.addingReplicas,
-    removingReplicas: wish.removingReplicas ?? partition.removingReplicas
+    isr: desired.isr ?? partition.isr,
+    replicas: desired.replicas ?? partition.replicas,
+    addingReplicas: desired.addingReplicas ?? partition.addingReplicas,
+    removingReplicas: desired.removingReplicas ?? partition.removingReplicas
   }
-  const target = completed(wanted, now)
+  const target = completed(wanted, cluster)
   let { isr } = target
-  let elr = eligible(partition, target, wish, now)
+  let elr = eligible(partition, target, desired, cluster)
 
-  const elected = elect(partition, target, elr, wish.election ?? 'online', now)
+  const elected = elect(partition, target, elr, desired.election ?? 'online', cluster)
   if (elected.leader !== partition.leader) {
     change.leader = elected.leader
     if (elr.includes(elected.leader)) {
       isr = [elected.leader]
       // If the new leader can commit alone (because min.insync.replicas was lowered), the other replicas will soon lack
       // committed records, so the list of eligible leader replicas is cleared.
-      elr = mayCommit({ ...target, isr }, now) ? [] : elr.filter(id => id !== elected.leader)
+      elr = mayCommit({ ...target, isr }, cluster) ? [] : elr.filter(id => id !== elected.leader)
     }
     if (elected.unclean) {
       change.isr = [elected.leader]
@@ -90,39 +94,44 @@ export function changePartition(partition: Partition, wish: Wish, now: Circumsta
     // their requests are then refused. Setting `leader` in the record raises the epoch, even if the leader is the same.
     change.leader = partition.leader
   }
-  if (!now.elrEnabled) elr = []
+  if (!cluster.elrEnabled) elr = []
   if (!same(elr, partition.elr)) change.eligibleLeaderReplicas = elr
   // If eligible leader replicas are disabled, the in-sync set never becomes empty. Its last member stays, because
   // nothing else records which broker may lead again.
-  if (change.isr === undefined && (isr.length > 0 || now.elrEnabled) && !same(isr, partition.isr)) change.isr = isr
-  noteLastKnownLeader(partition, wish, change, now)
-  noteAssignment(partition, target, wish, change, now)
-  if (wish.leaderRecoveryState !== undefined && wish.leaderRecoveryState !== partition.leaderRecoveryState) {
-    change.leaderRecoveryState = wish.leaderRecoveryState
+  if (change.isr === undefined && (isr.length > 0 || cluster.elrEnabled) && !same(isr, partition.isr)) change.isr = isr
+  noteLastKnownLeader(partition, desired, change, cluster)
+  noteAssignment(partition, target, desired, change, cluster)
+  if (desired.leaderRecoveryState !== undefined && desired.leaderRecoveryState !== partition.leaderRecoveryState) {
+    change.leaderRecoveryState = desired.leaderRecoveryState
   }
-  checkInvariants(partition, wish, change, now)
+  checkInvariants(partition, desired, change, cluster)
   return Object.keys(change).length === 0 ? null : change
 }
 
 /** Checks a change before it becomes a record. Each assertion holds for any partition and any desired change, so only a
  *  bug in this file can violate it. The partition itself is not checked, because another controller may have written it. */
-export function checkInvariants(partition: Partition, wish: Wish, change: PartitionChange, now: Circumstances): void {
+export function checkInvariants(
+  partition: Partition,
+  desired: DesiredChange,
+  change: PartitionChange,
+  cluster: ClusterFacts
+): void {
   const { leader = partition.leader, isr = partition.isr, replicas = partition.replicas } = change
   for (const id of change.eligibleLeaderReplicas ?? partition.elr) {
     assert(!isr.includes(id), 'no replica is both in sync and an eligible leader replica')
-    assert(!wish.uncleanReplicas?.includes(id), 'a replica that may have lost records is not eligible')
+    assert(!desired.uncleanReplicas?.includes(id), 'a replica that may have lost records is not eligible')
   }
   for (const id of partition.replicas) {
     assert(replicas.includes(id) || change.leader !== undefined, 'the removal of a replica raises the leader epoch')
   }
   if (leader === partition.leader || leader === NO_LEADER) return
-  assert(now.mayLead(leader), 'a new leader is live')
+  assert(cluster.mayLead(leader), 'a new leader is live')
   assert(isr.includes(leader), 'a new leader is in the in-sync set')
-  if (partition.isr.includes(leader) || partition.elr.includes(leader) || wish.isr?.includes(leader)) return
-  const isAllowed = wish.election === 'unclean' || partition.lastKnownElr.includes(leader)
+  if (partition.isr.includes(leader) || partition.elr.includes(leader) || desired.isr?.includes(leader)) return
+  const isAllowed = desired.election === 'unclean' || partition.lastKnownElr.includes(leader)
   assert(isAllowed, 'an unclean election is allowed, or elects the last known leader')
   const recoveryState = change.leaderRecoveryState ?? partition.leaderRecoveryState
-  const isMarked = recoveryState === RECOVERING || wish.leaderRecoveryState !== undefined
+  const isMarked = recoveryState === RECOVERING || desired.leaderRecoveryState !== undefined
   assert(isMarked && isr.length === 1, 'after an unclean election the leader is recovering, and alone in sync')
 }
 
@@ -139,7 +148,7 @@ export function isReassigning({
  *  must be in sync (PartitionReassignmentReplicas.java). The reassignment also waits if the partition would be left
  *  with fewer in-sync replicas than min.insync.replicas, because the partition would then refuse writes. Kafka does not
  *  wait in this case. */
-function completed(target: Assignment, now: Circumstances): Assignment {
+function completed(target: Assignment, cluster: ClusterFacts): Assignment {
   if (!isReassigning(target)) return target
   const { addingReplicas, removingReplicas } = target
   const stays = (id: BrokerId): boolean => !removingReplicas.includes(id)
@@ -148,13 +157,13 @@ function completed(target: Assignment, now: Circumstances): Assignment {
   const isShrinking = addingReplicas.length < removingReplicas.length
   const awaited = isShrinking ? replicas : addingReplicas.filter(stays)
   if (isr.length === 0 || !awaited.every(id => isr.includes(id))) return target
-  if (mayCommit(target, now) && !mayCommit({ isr, replicas }, now)) return target
+  if (mayCommit(target, cluster) && !mayCommit({ isr, replicas }, cluster)) return target
   return { isr, replicas, addingReplicas: [], removingReplicas: [] }
 }
 
 /** Whether the in-sync set is large enough to commit. If so, replicas outside of the set will soon lack committed
  *  records. */
-function mayCommit({ isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>, { minIsr }: Circumstances): boolean {
+function mayCommit({ isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>, { minIsr }: ClusterFacts): boolean {
   return isr.length >= Math.min(minIsr, replicas.length)
 }
 
@@ -163,15 +172,15 @@ function mayCommit({ isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>, { mi
 function eligible(
   partition: Partition,
   { isr, replicas }: Assignment,
-  wish: Wish,
-  now: Circumstances
+  desired: DesiredChange,
+  cluster: ClusterFacts
 ): readonly BrokerId[] {
-  if (!now.elrEnabled) return partition.elr
-  if (mayCommit({ isr, replicas }, now)) return []
+  if (!cluster.elrEnabled) return partition.elr
+  if (mayCommit({ isr, replicas }, cluster)) return []
   const candidates = new Set([...partition.elr, ...partition.isr])
   // A replica that was removed from the partition is not eligible, because it could return with outdated records.
   return [...candidates]
-    .filter(id => replicas.includes(id) && !isr.includes(id) && !wish.uncleanReplicas?.includes(id))
+    .filter(id => replicas.includes(id) && !isr.includes(id) && !desired.uncleanReplicas?.includes(id))
     .sort((left, right) => left - right)
 }
 
@@ -180,7 +189,7 @@ function elect(
   { isr, replicas }: Assignment,
   elr: readonly BrokerId[],
   election: Election,
-  { mayLead, elrEnabled }: Circumstances
+  { mayLead, elrEnabled }: ClusterFacts
 ): Elected {
   const isClean = (id: BrokerId): boolean => (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)
   const order = election === 'preferred' ? [replicas[0]!, leader, ...replicas] : [leader, ...replicas]
@@ -199,9 +208,9 @@ function elect(
  *  elected or the old leader's replica turns out to be empty (PartitionChangeBuilder.maybeUpdateLastKnownLeader). */
 function noteLastKnownLeader(
   partition: Partition,
-  { emptyReplicas }: Wish,
+  { emptyReplicas }: DesiredChange,
   change: PartitionChange,
-  { elrEnabled }: Circumstances
+  { elrEnabled }: ClusterFacts
 ): void {
   if (!elrEnabled) return
   const { leader } = change
@@ -215,13 +224,13 @@ function noteLastKnownLeader(
 function noteAssignment(
   partition: Partition,
   { replicas, addingReplicas, removingReplicas }: Assignment,
-  wish: Wish,
+  desired: DesiredChange,
   change: PartitionChange,
-  { directoryOf }: Circumstances
+  { directoryOf }: ClusterFacts
 ): void {
   if (directoryOf) {
     const known = (id: BrokerId): Uuid | undefined => partition.directories[partition.replicas.indexOf(id)]
-    const directories = replicas.map(id => wish.directories?.get(id) ?? known(id) ?? directoryOf(id))
+    const directories = replicas.map(id => desired.directories?.get(id) ?? known(id) ?? directoryOf(id))
     if (!same(directories, partition.directories)) change.directories = directories
   }
   if (!same(replicas, partition.replicas)) change.replicas = replicas

@@ -7,7 +7,7 @@ import type { MetadataImage } from '../metadata/image.ts'
 import { directoryOf, isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from './decision.ts'
-import { changePartition, type Wish } from './election.ts'
+import { changePartition, type DesiredChange } from './election.ts'
 
 export type PartitionChangeRecord = Extract<MetadataRecord, { type: 'PartitionChangeRecord' }>
 
@@ -15,21 +15,21 @@ const MIN_ISR = 'min.insync.replicas'
 /** Records contain directories since 3.7-IV2 (KIP-858). */
 export const LEVEL_WITH_DIRECTORIES = 17
 
-/** Returns the record for the desired change, or null if nothing changes. If `wish.election` is missing, the topic's
+/** Returns the record for the desired change, or null if nothing changes. If `desired.election` is missing, the topic's
  *  settings decide whether the election may be unclean. `isLive` decides which brokers count as live. */
 export function partitionChange(
   image: MetadataImage,
   topic: Topic,
   partitionId: number,
-  wish: Wish,
+  desired: DesiredChange,
   rules: Rules,
   isLive: (brokerId: BrokerId) => boolean = id => isActive(image.brokers.get(id))
 ): PartitionChangeRecord | null {
   const partition = topic.partitions[partitionId]
   if (!partition) return null
   const configs = image.configs(ResourceType.TOPIC, topic.name)
-  const election = wish.election ?? (rules.mayElectUnclean(configs) ? 'unclean' : 'online')
-  const whole = election === 'unclean' ? withEmptyLeader(image, partition, wish, isLive) : wish
+  const election = desired.election ?? (rules.mayElectUnclean(configs) ? 'unclean' : 'online')
+  const whole = election === 'unclean' ? withEmptyLeader(image, partition, desired, isLive) : desired
   const assigned = withDirectories(partition, whole)
   const change = changePartition(
     partition,
@@ -50,7 +50,7 @@ function isOnline(image: MetadataImage, partition: Partition, brokerId: BrokerId
   return isDirectoryOnline(partition, brokerId, image.brokers.get(brokerId)?.logDirs ?? [])
 }
 
-function withDirectories(partition: Partition, { directories }: Wish): Partition {
+function withDirectories(partition: Partition, { directories }: DesiredChange): Partition {
   if (directories === undefined) return partition
   return { ...partition, directories: partition.replicas.map(id => directories.get(id) ?? directoryOf(partition, id)) }
 }
@@ -60,14 +60,14 @@ function withDirectories(partition: Partition, { directories }: Wish): Partition
 function withEmptyLeader(
   image: MetadataImage,
   partition: Partition,
-  wish: Wish,
+  desired: DesiredChange,
   isLive: (id: BrokerId) => boolean
-): Wish {
+): DesiredChange {
   const live = partition.replicas.filter(isLive)
   const lost = live.find(id => directoryOf(partition, id) === LOST_DIRECTORY)
-  if (lost === undefined || wish.directories || live.some(id => isOnline(image, partition, id))) return wish
-  const uncleanReplicas = [...(wish.uncleanReplicas ?? []), lost]
-  return { ...wish, uncleanReplicas, directories: new Map([[lost, defaultDirectory(image, lost)]]) }
+  if (lost === undefined || desired.directories || live.some(id => isOnline(image, partition, id))) return desired
+  const uncleanReplicas = [...(desired.uncleanReplicas ?? []), lost]
+  return { ...desired, uncleanReplicas, directories: new Map([[lost, defaultDirectory(image, lost)]]) }
 }
 
 /** Clears the eligible leader replicas after a change of min.insync.replicas (KIP-966): those of one topic, or of all

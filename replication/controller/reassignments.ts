@@ -13,7 +13,7 @@ import type { Partition, Topic } from '../metadata/partition.ts'
 import { RECOVERING } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, RECORDS_MAX, type Rules, refused } from './decision.ts'
-import { isReassigning, type Wish } from './election.ts'
+import { type DesiredChange, isReassigning } from './election.ts'
 import { partitionChange } from './partition-change.ts'
 import { replicasFault } from './placement.ts'
 
@@ -59,12 +59,12 @@ function reassignOne(
   if (records.length >= RECORDS_MAX) {
     return refused(ErrorCode.POLICY_VIOLATION, 'Excessively large number of partitions per request.')
   }
-  const wish =
+  const desired =
     target === null
       ? cancelled(image, topic, partitionId, partition, rules)
       : moved(image, partition, target, allowReplicationFactorChange)
-  if ('errorCode' in wish) return wish
-  const record = partitionChange(image, topic, partitionId, wish, rules)
+  if ('errorCode' in desired) return desired
+  const record = partitionChange(image, topic, partitionId, desired, rules)
   if (record) records.push(record)
   return DONE
 }
@@ -76,7 +76,7 @@ function moved(
   partition: Partition,
   target: readonly BrokerId[],
   allowReplicationFactorChange: boolean
-): Outcome | Wish {
+): Outcome | DesiredChange {
   const fault = replicasFault(image.brokers, target, partition.replicas)
   if (fault !== null) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
   if (!allowReplicationFactorChange) {
@@ -106,7 +106,7 @@ function cancelled(
   partitionId: number,
   partition: Partition,
   rules: Rules
-): Outcome | Wish {
+): Outcome | DesiredChange {
   if (!isReassigning(partition)) return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
   const replicas = withoutAdding(partition)
   const [first] = replicas
@@ -116,9 +116,9 @@ function cancelled(
       'Invalid replica assignment: addingReplicas contains all replicas.'
     )
   }
-  const wish = { replicas, addingReplicas: [], removingReplicas: [] }
+  const desired = { replicas, addingReplicas: [], removingReplicas: [] }
   const isr = partition.isr.filter(id => replicas.includes(id))
-  if (isr.length > 0) return { ...wish, isr }
+  if (isr.length > 0) return { ...desired, isr }
   // Only replicas that the reassignment added are in sync. The original replicas may lack records, so cancelling needs
   // an unclean election.
   if (!rules.mayElectUnclean(image.configs(2, topic.name))) {
@@ -127,7 +127,7 @@ function cancelled(
   }
   // If eligible leader replicas are disabled, the first replica becomes the leader, even if it lacks records
   // (PartitionReassignmentRevert.java).
-  return isElrEnabled(image) ? { ...wish, isr: [] } : { ...wish, isr: [first], leaderRecoveryState: RECOVERING }
+  return isElrEnabled(image) ? { ...desired, isr: [] } : { ...desired, isr: [first], leaderRecoveryState: RECOVERING }
 }
 
 function withoutAdding({ replicas, addingReplicas }: Partition): BrokerId[] {

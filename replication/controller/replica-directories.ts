@@ -10,7 +10,7 @@ import { directoryOf, NO_LEADER, type Partition } from '../metadata/partition.ts
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isUnassigned } from '../metadata/replica-directory.ts'
 import { brokerEpochFault, type Decision, isActive, RECORDS_MAX, type Rules } from './decision.ts'
-import type { Wish } from './election.ts'
+import type { DesiredChange } from './election.ts'
 import { LEVEL_WITH_DIRECTORIES, partitionChange } from './partition-change.ts'
 
 type Request = RequestOf<typeof assignReplicasToDirs>
@@ -30,10 +30,10 @@ export function decideAssignReplicasToDirs(image: MetadataImage, request: Reques
     if (!partition.replicas.includes(broker.brokerId)) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     if (seen.has(partition)) return ErrorCode.INVALID_REQUEST
     seen.add(partition)
-    const wish = wishFor(partition, broker, directory)
-    if (wish === null) return ErrorCode.INVALID_REQUEST
-    const isLive = (id: BrokerId) => isActive(image.brokers.get(id)) && !wish.emptyReplicas?.includes(id)
-    const record = partitionChange(image, topic, index, wish, rules, isLive)
+    const desired = desiredChangeOf(partition, broker, directory)
+    if (desired === null) return ErrorCode.INVALID_REQUEST
+    const isLive = (id: BrokerId) => isActive(image.brokers.get(id)) && !desired.emptyReplicas?.includes(id)
+    const record = partitionChange(image, topic, index, desired, rules, isLive)
     if (record) records.push(record)
     return ErrorCode.NONE
   }
@@ -58,7 +58,7 @@ function requestFault(image: MetadataImage, { brokerId, brokerEpoch, directories
 }
 
 /** Returns null if the assignment is not allowed. */
-function wishFor(partition: Partition, { brokerId, logDirs }: Broker, directory: Uuid): Wish | null {
+function desiredChangeOf(partition: Partition, { brokerId, logDirs }: Broker, directory: Uuid): DesiredChange | null {
   const directories = new Map([[brokerId, directory]])
   const outOfSync = { directories, isr: partition.isr.filter(id => id !== brokerId) }
   const wasLost = directoryOf(partition, brokerId) === LOST_DIRECTORY

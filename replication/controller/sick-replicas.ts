@@ -10,7 +10,7 @@ import type { Broker, MetadataImage } from '../metadata/image.ts'
 import { directoryOf, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isActive, type Rules } from './decision.ts'
-import type { Wish } from './election.ts'
+import type { DesiredChange } from './election.ts'
 import { effectiveMinIsr, partitionChange } from './partition-change.ts'
 
 type Report = Pick<RequestOf<typeof brokerHeartbeat>, 'fullLogDirs' | 'unreadableReplicas'>
@@ -29,11 +29,11 @@ export function decideSickReplicas(
   rules: Rules
 ): MetadataRecord[] {
   const records: MetadataRecord[] = []
-  const relieve = (topic: Topic, id: number, partition: Partition, isUnreadable: boolean): void => {
+  const demote = (topic: Topic, id: number, partition: Partition, isUnreadable: boolean): void => {
     const isHealthy = healthyFor(image, topic, partition, broker.brokerId, rules)
     const minIsr = () => effectiveMinIsr(image, topic, partition, rules)
-    const wish = reliefOf(partition, { brokerId: broker.brokerId, isUnreadable, isHealthy, minIsr })
-    const record = wish && partitionChange(image, topic, id, wish, rules, isHealthy)
+    const desired = demotionOf(partition, { brokerId: broker.brokerId, isUnreadable, isHealthy, minIsr })
+    const record = desired && partitionChange(image, topic, id, desired, rules, isHealthy)
     if (record) records.push(record)
   }
   const unreadable = new Set<Partition>()
@@ -43,7 +43,7 @@ export function decideSickReplicas(
       const partition = topic?.partitions[id]
       if (topic === undefined || partition === undefined) continue
       unreadable.add(partition)
-      relieve(topic, id, partition, true)
+      demote(topic, id, partition, true)
     }
   }
   if (fullLogDirs.length === 0) return records
@@ -51,7 +51,7 @@ export function decideSickReplicas(
     // Internal topics are skipped, because they can still be written on a full disk, using the disk's reserved space.
     if (INTERNAL_TOPICS.has(topic.name)) continue
     for (const [id, partition] of topic.partitions.entries()) {
-      if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) relieve(topic, id, partition, false)
+      if (!unreadable.has(partition) && isFull(broker, fullLogDirs, partition)) demote(topic, id, partition, false)
     }
   }
   return records
@@ -73,7 +73,10 @@ interface Sick {
  *  If fewer healthy replicas remain, the sick replica stays in the set, and stops leading only if its log is
  *  unreadable. A leader with a full disk keeps leading, because with too few healthy replicas a new leader would refuse
  *  writes too. */
-function reliefOf({ isr, leader }: Partition, { brokerId, isUnreadable, isHealthy, minIsr }: Sick): Wish | null {
+function demotionOf(
+  { isr, leader }: Partition,
+  { brokerId, isUnreadable, isHealthy, minIsr }: Sick
+): DesiredChange | null {
   if (!isr.includes(brokerId)) return null
   const healthy = isr.filter(isHealthy).length
   if (healthy === 0) return null

@@ -185,7 +185,7 @@ function missingMachines(image: MetadataImage, factor: number, { voters, isCombi
 function placementOf(image: MetadataImage, rules: Rules): Placement {
   // A broker in controlled shutdown can get replicas, just like a dead broker, because both may come back. Kafka
   // excludes brokers in controlled shutdown, which can make topic creation fail during a rolling restart.
-  const takesRecords = takersAmong(image, [...image.brokers.keys()], rules)
+  const takesRecords = writableAmong(image, [...image.brokers.keys()], rules)
   const brokers = [...image.brokers.values()]
     .filter(one => !isCordoned(one))
     // Check the cordoned.log.dirs setting too, because the registration shows cordoned directories only after the
@@ -197,14 +197,14 @@ function placementOf(image: MetadataImage, rules: Rules): Placement {
 }
 
 /** Returns the live brokers that have disk space. If there are none, returns all live brokers. */
-function takersAmong(image: MetadataImage, brokerIds: readonly BrokerId[], rules: Rules): readonly BrokerId[] {
+function writableAmong(image: MetadataImage, brokerIds: readonly BrokerId[], rules: Rules): readonly BrokerId[] {
   const live = brokerIds.filter(id => isActive(image.brokers.get(id)))
-  const takers = live.filter(id => rules.hasRoom(id))
-  return takers.length > 0 ? takers : live
+  const writable = live.filter(id => rules.hasRoom(id))
+  return writable.length > 0 ? writable : live
 }
 
 function partitionOn(image: MetadataImage, replicas: readonly BrokerId[], rules: Rules): Partition {
-  const isr = takersAmong(image, replicas, rules)
+  const isr = writableAmong(image, replicas, rules)
   const directories = replicas.map(id => defaultDirectory(image, id))
   return newPartition(replicas, isr, directories)
 }

@@ -56,7 +56,7 @@ export class MetadataDelta {
 
 /** A delta for callers that do not need the changes. This delta ignores all changes of topics, partitions, ACLs and
  *  settings. So it stays small, and all callers can share one instance. */
-export class UnheardDelta extends MetadataDelta {
+export class IgnoredDelta extends MetadataDelta {
   override topicCreated(): void {}
   override topicDeleted(): void {}
   override partitionChanged(): void {}

@@ -4,7 +4,7 @@
 import { ResourceType } from '../../protocol/constants.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
-import { type ConfigResource, type MetadataDelta, UnheardDelta } from './delta.ts'
+import { type ConfigResource, IgnoredDelta, type MetadataDelta } from './delta.ts'
 import { changed, type Partition, partitionOf, recordFieldsOf, type Topic, withoutElr } from './partition.ts'
 import { type MetadataRecord, type RecordOfType, recordAt } from './records.ts'
 
@@ -23,7 +23,7 @@ export function quotaKeyOf(entity: ClientQuota['entity']): string {
 
 const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 /** The delta that `apply` uses if the caller passes none. */
-const unheard = new UnheardDelta()
+const IGNORED_DELTA = new IgnoredDelta()
 
 export class MetadataImage {
   readonly features = new Map<string, number>()
@@ -130,7 +130,7 @@ export class MetadataImage {
     for (const token of this.delegationTokens.values()) yield recordAt(at, 'DelegationTokenRecord', token)
   }
 
-  #applyOne(entry: MetadataRecord, delta: MetadataDelta = unheard): void {
+  #applyOne(entry: MetadataRecord, delta: MetadataDelta = IGNORED_DELTA): void {
     const { record } = entry
     switch (entry.type) {
       case 'FeatureLevelRecord':

@@ -4,7 +4,7 @@
 // because the node's log may be behind. The candidate counts only the votes of its own set of voters.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BrokerId, ZERO_UUID } from '../../protocol/types.ts'
-import { addressingError, heardOf } from './follower.ts'
+import { addressingError, onEpochReported } from './follower.ts'
 import type { Input } from './inputs.ts'
 import {
   askForVotes,
@@ -16,7 +16,7 @@ import {
   isVoter,
   others,
   type StepContext,
-  stand,
+  seekLeader,
   vote
 } from './roles.ts'
 import { type Election, isSelfVoter, majority, type Quorum } from './state.ts'
@@ -94,7 +94,7 @@ export function onVoteAnswered(context: StepContext, input: VoteAnswered): void 
   if (!isVoter(quorum, input.from)) return
   quorum.heard.add(input.from)
   if (at.nowMs >= quorum.startedMs + 2 * quorum.timeouts.electionMs) quorum.heardLate.add(input.from)
-  heardOf(context, input.epoch, input.leaderId)
+  onEpochReported(context, input.epoch, input.leaderId)
   const { role } = quorum
   if (role.kind !== 'fresh' && role.kind !== 'prospective' && role.kind !== 'candidate') return
   if (input.requestEpoch !== quorum.epoch || input.isPreVote !== (role.kind !== 'candidate')) return
@@ -151,7 +151,7 @@ export function onElectionTicked(context: StepContext, role: Election & { kind: 
     // The deadline has passed, so later votes would not count. A prospective node that knows a leader follows that
     // leader again. In all other cases the node starts a new round.
     if (role.kind === 'prospective' && quorum.leaderId !== -1) becomeFollower(context, quorum.leaderId)
-    else stand(context)
+    else seekLeader(context)
     return
   }
   if (at.nowMs < role.resendMs) return

@@ -12,7 +12,7 @@ import {
   isStaticVoter,
   isVoter,
   type StepContext,
-  stand
+  seekLeader
 } from './roles.ts'
 import { CHECK_QUORUM_FACTOR, isSelfVoter, majority, type Quorum } from './state.ts'
 import { isDirectory } from './voters.ts'
@@ -22,7 +22,7 @@ import { isDirectory } from './voters.ts'
 const SUCCESSOR_MS = 50
 
 /** Called when another node has sent an epoch, and possibly the leader of that epoch. */
-export function heardOf(context: StepContext, epoch: LeaderEpoch, leaderId: BrokerId): void {
+export function onEpochReported(context: StepContext, epoch: LeaderEpoch, leaderId: BrokerId): void {
   const { quorum } = context
   if (epoch < quorum.epoch) return
   if (epoch > quorum.epoch) enterEpoch(context, epoch)
@@ -61,7 +61,7 @@ export function onLeaderTold(context: StepContext, { from, epoch, leaderId }: In
   const isFromLeader = epoch === quorum.epoch && from === quorum.leaderId && from !== -1
   if (isFromLeader && leaderId !== from) onHinted(context, from)
   else if (isFromLeader && quorum.role.kind === 'unattached' && mayJoin(context)) becomeFollower(context, from)
-  else if (epoch >= quorum.epoch) heardOf(context, epoch, leaderId)
+  else if (epoch >= quorum.epoch) onEpochReported(context, epoch, leaderId)
   else if (quorum.isController && quorum.leaderId === -1 && leaderId !== -1 && quorum.role.kind !== 'candidate') {
     // A failed election has left this node in a later epoch than the leader's. Epochs never decrease, so the leader has
     // to learn of the later epoch, but the leader contacts only voters. This node therefore sends the leader a pre-vote
@@ -77,7 +77,7 @@ export function onBeginRequested(
   const { quorum, effects } = context
   const errorCode = leaderError(quorum, leaderId, epoch, voterDirectoryId)
   if (errorCode === ErrorCode.NONE) {
-    heardOf(context, epoch, leaderId)
+    onEpochReported(context, epoch, leaderId)
     // The leader has sent a request, so it is alive.
     if (quorum.role.kind === 'prospective' || quorum.isLeaderGone) becomeFollower(context, leaderId)
     quorum.isLeaderGone = false
@@ -97,7 +97,7 @@ export function onEndRequested(context: StepContext, input: Input & { kind: 'end
       const index = preferredSuccessors.indexOf(quorum.nodeId)
       const position = index === -1 ? preferredSuccessors.length : index
       quorum.isLeaderGone = true
-      if (position === 0) stand(context)
+      if (position === 0) seekLeader(context)
       else role.deadlineMs = at.nowMs + Math.min(SUCCESSOR_MS * 2 ** (position - 1), quorum.timeouts.backoffMaxMs)
     }
   }
@@ -126,7 +126,7 @@ function leaderError(quorum: Quorum, leaderId: BrokerId, epoch: LeaderEpoch, vot
 
 export function onFetchAnswered(context: StepContext, input: Input & { kind: 'fetch-answered' }): void {
   const { quorum, at } = context
-  if (input.epoch > quorum.epoch) heardOf(context, input.epoch, input.from)
+  if (input.epoch > quorum.epoch) onEpochReported(context, input.epoch, input.from)
   if (input.epoch < quorum.epoch || input.from !== quorum.leaderId) return
   if (quorum.role.kind === 'prospective') becomeFollower(context, input.from)
   const { role } = quorum

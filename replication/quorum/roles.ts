@@ -44,7 +44,7 @@ export function isStaticVoter(quorum: Quorum): boolean {
 /** Whether this node may become a candidate. A removed voter may still become a candidate until it knows that its
  *  removal is committed. Otherwise the quorum could stall: voters that lack the removal record may need this node's
  *  vote, and this node would refuse to vote for them because their logs are shorter. */
-function mayStand(quorum: Quorum): boolean {
+function mayBecomeCandidate(quorum: Quorum): boolean {
   const { highWatermark, isController, isFresh, voterSet } = quorum
   if (isFresh || !isController) return false
   const isBeingRemoved = highWatermark < voterSet.endOffset && findVoter(voterSet.previous, quorum) !== undefined
@@ -72,7 +72,7 @@ export function startUp(context: StepContext): void {
     quorum.votedId = quorum.nodeId
   }
   const deadlineMs = at.nowMs + at.chance * START_SPREAD_MS
-  if (!mayStand(quorum) || isOnlyVoter(quorum.voterSet, quorum)) stand(context)
+  if (!mayBecomeCandidate(quorum) || isOnlyVoter(quorum.voterSet, quorum)) seekLeader(context)
   else if (quorum.leaderId === quorum.nodeId) {
     quorum.leaderId = -1
     quorum.votedId = quorum.nodeId
@@ -95,11 +95,11 @@ export function enterEpoch(context: StepContext, epoch: LeaderEpoch): void {
   quorum.votedDirectoryId = ZERO_UUID
   quorum.isLeaderGone = false
   if (quorum.isFresh && isStaticVoter(quorum)) askAll(context)
-  else if (!mayStand(quorum)) quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + BACKOFF_MS }
-  else quorum.role = { kind: 'unattached', deadlineMs: standsAtMs(role) ?? at.nowMs + electionMs(context) }
+  else if (!mayBecomeCandidate(quorum)) quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + BACKOFF_MS }
+  else quorum.role = { kind: 'unattached', deadlineMs: candidacyStartMs(role) ?? at.nowMs + electionMs(context) }
 }
 
-function standsAtMs(role: Role): number | null {
+function candidacyStartMs(role: Role): number | null {
   if (role.kind === 'unattached') return role.deadlineMs
   if (role.kind === 'prospective' || role.kind === 'candidate') return Math.min(role.resendMs, role.deadlineMs)
   return null
@@ -127,13 +127,13 @@ export function becomeFollower({ quorum, at }: StepContext, leaderId: BrokerId):
 
 /** Called when the timeout of the current role has passed. A voter requests pre-votes. A static voter with an empty
  *  directory asks the other voters again whether their logs are empty. An observer searches for the leader. */
-export function stand(context: StepContext): void {
+export function seekLeader(context: StepContext): void {
   const { quorum, effects } = context
   if (quorum.isStopping) return
   if (quorum.isFresh && isStaticVoter(quorum)) {
     quorum.leaderId = -1
     askAll(context)
-  } else if (!mayStand(quorum)) search(context)
+  } else if (!mayBecomeCandidate(quorum)) search(context)
   else if (isOnlyVoter(quorum.voterSet, quorum)) becomeCandidate(context)
   else {
     quorum.role = { kind: 'prospective', ...election(context, quorum.losses) }

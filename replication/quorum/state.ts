@@ -206,12 +206,12 @@ export function newReplica({ nodeId, directoryId }: ReplicaKey): Replica {
 
 /** The current leader's high watermark, or -1 if this node does not know it. */
 export function leaderHighWatermark(quorum: Quorum): Offset {
-  return quorum.role.kind === 'follower' ? quorum.role.leaderHighWatermark : toldHighWatermark(quorum)
+  return quorum.role.kind === 'follower' ? quorum.role.leaderHighWatermark : highWatermarkForFetch(quorum)
 }
 
 /** The high watermark for a Fetch response, -1 if it is unknown. A new leader sends -1 until a record of its own epoch
  *  is committed. Until then, the new leader's high watermark may be lower than a value that the previous leader has
  *  already sent (LeaderState). */
-export function toldHighWatermark(quorum: Quorum): Offset {
+export function highWatermarkForFetch(quorum: Quorum): Offset {
   return quorum.role.kind === 'leader' ? quorum.role.highWatermark : -1
 }

@@ -5,9 +5,9 @@
 import { onElectionTicked, onVoteAnswered, onVoteRequested } from './election.ts'
 import {
   follow,
-  heardOf,
   onBeginRequested,
   onEndRequested,
+  onEpochReported,
   onFetchAnswered,
   onHinted,
   onLeaderTold
@@ -15,11 +15,11 @@ import {
 import type { At, Effect, Input, LogEnd } from './inputs.ts'
 import { type Before, checkInvariants } from './invariants.ts'
 import { advance, leaderDeadlineMs, onFetched, onLeaderTicked, onVotersRead, resign } from './leader.ts'
-import { type StepContext, stand, startUp } from './roles.ts'
+import { type StepContext, seekLeader, startUp } from './roles.ts'
 import type { Quorum, Role } from './state.ts'
 
 export type { At, Effect, Input } from './inputs.ts'
-export { createQuorum, type Quorum, toldHighWatermark } from './state.ts'
+export { createQuorum, highWatermarkForFetch, type Quorum } from './state.ts'
 
 export function step(quorum: Quorum, input: Input, at: At): Effect[] {
   const { epoch, leaderId, role, votedId, highWatermark } = quorum
@@ -76,7 +76,7 @@ function take(context: StepContext, input: Input): void {
       onBeginRequested(context, input)
       break
     case 'begin-answered':
-      heardOf(context, input.epoch, input.leaderId)
+      onEpochReported(context, input.epoch, input.leaderId)
       break
     case 'end-requested':
       onEndRequested(context, input)
@@ -130,7 +130,7 @@ function onTicked(context: StepContext): void {
   const { role } = quorum
   if (at.nowMs < nextDeadlineMs(quorum)) return
   if (role.kind === 'leader') onLeaderTicked(context, role)
-  else if (role.kind === 'unattached' || role.kind === 'follower' || role.kind === 'resigned') stand(context)
+  else if (role.kind === 'unattached' || role.kind === 'follower' || role.kind === 'resigned') seekLeader(context)
   else if (role.kind !== 'absent') onElectionTicked(context, role)
 }
 

@@ -40,8 +40,8 @@ class Watch {
       return found
     },
     isControllerListening: async brokerId => this.starting.includes(brokerId),
-    wouldLeaveUnheard: (brokerId, isUnheard) =>
-      this.isr.length > 1 && this.isr.includes(brokerId) && this.isr.every(id => id === brokerId || isUnheard(id)),
+    isLastLiveIsrMember: (brokerId, awaitsContact) =>
+      this.isr.length > 1 && this.isr.includes(brokerId) && this.isr.every(id => id === brokerId || awaitsContact(id)),
     fence: (brokerId, why) => {
       this.fenced.push(`${brokerId} ${why}`)
       this.isr = this.isr.filter(id => id !== brokerId)

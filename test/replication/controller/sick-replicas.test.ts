@@ -4,9 +4,9 @@ import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
 import { decideFence } from '../../../replication/controller/brokers.ts'
+import { isLastLiveIsrMember } from '../../../replication/controller/delayed-registration.ts'
 import { decideBalance } from '../../../replication/controller/leaders.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
-import { wouldLeaveUnheard } from '../../../replication/controller/unheard.ts'
 import { type Cluster, heartbeat, partition, run, shows, withTopic } from './cluster.ts'
 
 const topicIdOf = (on: Cluster): string => on.image.topicsByName.get('a')?.topicId ?? ''
@@ -113,16 +113,16 @@ test('after a power failure, a broker stays in the in-sync set if all other in-s
     (id: number) =>
       ids.includes(id)
   const on = withTopic([1, 2, 3], [1, 2, 3])
-  t.ok(wouldLeaveUnheard(on.image, 1, silent(2, 3), on.rules))
-  t.notOk(wouldLeaveUnheard(on.image, 1, silent(3), on.rules), 'broker 2 is not silent')
+  t.ok(isLastLiveIsrMember(on.image, 1, silent(2, 3), on.rules))
+  t.notOk(isLastLiveIsrMember(on.image, 1, silent(3), on.rules), 'broker 2 is not silent')
   fence(on, 2)
-  t.ok(wouldLeaveUnheard(on.image, 1, silent(3), on.rules))
-  t.notOk(wouldLeaveUnheard(on.image, 2, silent(3), on.rules), 'broker 2 is not in the in-sync set')
+  t.ok(isLastLiveIsrMember(on.image, 1, silent(3), on.rules))
+  t.notOk(isLastLiveIsrMember(on.image, 2, silent(3), on.rules), 'broker 2 is not in the in-sync set')
   fence(on, 3)
-  t.notOk(wouldLeaveUnheard(on.image, 1, silent(3), on.rules), 'broker 1 is the last replica in sync')
+  t.notOk(isLastLiveIsrMember(on.image, 1, silent(3), on.rules), 'broker 1 is the last replica in sync')
   const two = withTopic([1, 2], [1, 2], { 'min.insync.replicas': '2' })
   t.notOk(
-    wouldLeaveUnheard(two.image, 1, silent(2), two.rules),
+    isLastLiveIsrMember(two.image, 1, silent(2), two.rules),
     'below min.insync.replicas the removed broker stays eligible'
   )
 })

@@ -8,10 +8,10 @@ import {
   type At,
   createQuorum,
   type Effect,
+  highWatermarkForFetch,
   type Input,
   nextDeadlineMs,
-  type Quorum,
-  toldHighWatermark
+  type Quorum
 } from '../../../replication/quorum/step.ts'
 import { staticVoters, type Voter, VoterHistory, type VoterSet, voterOf } from '../../../replication/quorum/voters.ts'
 import type { Entry } from './invariants.ts'
@@ -165,7 +165,7 @@ export class QuorumNode {
       }
       this.#take({ kind: 'fetched', by, directoryId, from, highWatermark })
       const entries = disk.log.slice(from, from + this.#world.fetchRecords)
-      answer({ kind: 'records', epoch, from, entries, highWatermark: toldHighWatermark(quorum) })
+      answer({ kind: 'records', epoch, from, entries, highWatermark: highWatermarkForFetch(quorum) })
     })
   }
 

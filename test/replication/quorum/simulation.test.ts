@@ -1,7 +1,7 @@
 // Runs the simulated quorum with different seeds. QUORUM_SEEDS=5000 runs 5000 seeds, QUORUM_SEED=17 only the seed 17.
 
 import { test } from 'tap'
-import { step, toldHighWatermark } from '../../../replication/quorum/step.ts'
+import { highWatermarkForFetch, step } from '../../../replication/quorum/step.ts'
 import { simulateChanges } from './changing-voters.ts'
 import { leaderOf, simulate } from './simulation.ts'
 import { World } from './world.ts'
@@ -44,7 +44,7 @@ test('within half a second after the quorum leader is killed, a new leader has c
     const leader = leaderOf(world)
     if (leader === undefined) throw new Error(`seed ${seed}: no leader after two seconds`)
     const { leads } = leader
-    const isReplaced = () => world.nodes.some(node => node.leads > leads && toldHighWatermark(node.quorum) > 0)
+    const isReplaced = () => world.nodes.some(node => node.leads > leads && highWatermarkForFetch(node.quorum) > 0)
     world.crash(leader)
     while (!isReplaced() && world.nowMs < 12_000) world.runUntil(world.nowMs + 1)
     worstMs = Math.max(worstMs, world.nowMs - 2_000)

@@ -7,10 +7,10 @@ import { ZERO_UUID } from '../../../protocol/types.ts'
 import {
   createQuorum,
   type Effect,
+  highWatermarkForFetch,
   type Input,
   nextDeadlineMs,
-  step,
-  toldHighWatermark
+  step
 } from '../../../replication/quorum/step.ts'
 import { advance, kinds, NO_DIRECTORIES, Node, optionsOf, store, timeouts } from './driver.ts'
 
@@ -272,10 +272,10 @@ test('the quorum leader commits records synced by a majority, once they include 
   const node = leading(10)
   t.strictSame(node.fetched(2, 10), [])
   t.strictSame(node.fetched(3, 10), [], 'records before the start of the epoch are not committed alone')
-  t.equal(toldHighWatermark(node.quorum), -1)
+  t.equal(highWatermarkForFetch(node.quorum), -1)
   t.strictSame(node.fetched(2, 11), [], 'one synced copy of three, because the leader has not synced yet')
   t.strictSame(node.take({ kind: 'synced', syncedEndOffset: 11 }), [advance(11)])
-  t.equal(toldHighWatermark(node.quorum), 11)
+  t.equal(highWatermarkForFetch(node.quorum), 11)
   node.take({ kind: 'appended', logEndOffset: 20, lastEpoch: 5 })
   t.strictSame(node.fetched(9, 20), [], 'observers do not count')
   t.strictSame(node.fetched(-1, 20), [], 'consumers do not count')
@@ -337,7 +337,7 @@ test('a quorum follower applies committed records only after syncing them', asyn
     [],
     'the response does not come from the leader'
   )
-  t.equal(toldHighWatermark(node.quorum), -1)
+  t.equal(highWatermarkForFetch(node.quorum), -1)
 })
 
 test('a new quorum leader does not report the high watermark that it had as a follower', async t => {
@@ -346,7 +346,7 @@ test('a new quorum leader does not report the high watermark that it had as a fo
   node.tick()
   for (const kind of ['prospective', 'candidate']) if (node.role === kind) node.answered(3, true)
   t.equal(node.role, 'leader')
-  t.strictSame([node.quorum.highWatermark, toldHighWatermark(node.quorum)], [8, -1])
+  t.strictSame([node.quorum.highWatermark, highWatermarkForFetch(node.quorum)], [8, -1])
 })
 
 test('a restarted voter continues from its stored state, and soon looks for the leader', async t => {

@@ -17,12 +17,12 @@ export const WAITS_FOR_OTHERS: Decision<Registered> = {
 }
 
 /** Whether the registration of a restarted broker must be delayed. Registering removes the broker from all in-sync
- *  sets. So the registration is delayed if, in some partition, all other in-sync replicas are on "unheard" brokers:
- *  brokers that have not yet contacted this controller. */
-export function wouldLeaveUnheard(
+ *  sets. So the registration is delayed if, in some partition, all other in-sync replicas are on brokers that
+ *  have not yet contacted this controller. */
+export function isLastLiveIsrMember(
   image: MetadataImage,
   brokerId: BrokerId,
-  isUnheard: (brokerId: BrokerId) => boolean,
+  awaitsContact: (brokerId: BrokerId) => boolean,
   rules: Rules
 ): boolean {
   const hasElr = isElrEnabled(image)
@@ -30,7 +30,7 @@ export function wouldLeaveUnheard(
     for (const partition of topic.partitions) {
       const { isr } = partition
       if (!isr.includes(brokerId) || isr.length < 2) continue
-      if (!isr.every(id => id === brokerId || isUnheard(id))) continue
+      if (!isr.every(id => id === brokerId || awaitsContact(id))) continue
       // If the remaining set is smaller than min.insync.replicas, the leaving broker becomes an eligible leader
       // replica. So its registration does not have to wait.
       if (!hasElr || isr.length > effectiveMinIsr(image, topic, partition, rules)) return true
