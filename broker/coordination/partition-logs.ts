@@ -39,7 +39,7 @@ function logOf(partition: Partition): CoordinatorLog {
       return partition.hasTooFewReplicas
     },
     get hasReplicatedTransactions() {
-      return partition.hasFollowers && partition.log.state.producers.size > 0
+      return partition.hasFollowers && partition.log.producers.size > 0
     },
     get leaderEpoch() {
       return partition.leaderEpoch

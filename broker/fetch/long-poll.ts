@@ -2,7 +2,6 @@
 // has more to read. A follower's fetch is retried after every append. A consumer's fetch is retried when the high
 // watermark (or, with read_committed, the last stable offset) has advanced.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { bytesBetween, isSegmentBehind } from '../../storage/log/read/reader.ts'
 import type { Deadline } from '../runtime/deadlines.ts'
 import { Later } from '../runtime/later.ts'
 import { type PacedWaiters, type Waiters, type Waiting, waitersFor } from '../runtime/waiters.ts'
@@ -175,10 +174,10 @@ function hasMinBytes({ plan, results, leftBytes }: Pass): boolean {
   for (let index = 0; index < results.length; index++) {
     const { partition, sizeInBytes, readEnd, readableEnd } = results[index]!
     const { fetchOffset, partitionMaxBytes } = targets[index]!
-    const log = partition?.log.state
-    if (log && isSegmentBehind(log, fetchOffset, readableEnd)) return true
+    const log = partition?.log
+    if (log?.isSegmentBehind(fetchOffset, readableEnd)) return true
     const limit = Math.max(0, partitionMaxBytes)
-    const there = sizeInBytes + (log ? bytesBetween(log, readEnd, readableEnd, limit - sizeInBytes) : 0)
+    const there = sizeInBytes + (log ? log.bytesBetween(readEnd, readableEnd, limit - sizeInBytes) : 0)
     available += Math.min(limit, there)
     if (there < limit) isFull = false
   }

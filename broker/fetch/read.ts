@@ -10,11 +10,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { isAwaited, isOfEarlierLife } from '../../replication/leader.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { ReadResult } from '../../storage/log/log.ts'
-import { abortedIn } from '../../storage/log/read/committed-read.ts'
-import { isLargeRead, readBatchSpan, readSpan, type SpanRead } from '../../storage/log/read/span-read.ts'
-import { readForConsumer } from '../../storage/log/state/consumer-read.ts'
-import type { LogState } from '../../storage/log/state/state.ts'
+import type { Log, ReadResult, SpanRead } from '../../storage/log/log.ts'
 import { type ResponseMemory, SMALL_ANSWER_BYTES, SPAN_BYTES_PER_BYTE } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
@@ -49,10 +45,10 @@ export class FirstBatch {
   /** Set if the batch is sent from its file. */
   span: SpanRead | null = null
   readonly #plan: BatchPlan
-  readonly #log: LogState
+  readonly #log: Log
   readonly #from: Offset
 
-  constructor(plan: BatchPlan, log: LogState, from: Offset, reservedBytes: number) {
+  constructor(plan: BatchPlan, log: Log, from: Offset, reservedBytes: number) {
     this.#plan = plan
     this.#log = log
     this.#from = from
@@ -65,7 +61,7 @@ export class FirstBatch {
     const { context, responseMemory, replicaId, sendsFiles } = this.#plan
     // Followers also read records that are not in the file yet.
     if (replicaId < 0 && context.holds && !responseMemory.isPlenty(bytes)) {
-      this.span ??= readBatchSpan(this.#log, this.#from, { holds: context.holds, isDirect: sendsFiles })
+      this.span ??= this.#log.readBatchSpan(this.#from, { holds: context.holds, isDirect: sendsFiles })
       // The file has another batch there if the read has skipped compacted batches.
       if (this.span?.sizeInBytes === bytes && bytes > SMALL_ANSWER_BYTES) return false
       this.span = null
@@ -79,15 +75,15 @@ export class FirstBatch {
 /** Returns null if the records have to be read into memory. */
 export function readAsSpan(
   { context: { holds }, responseMemory }: SpanPlan,
-  log: LogState,
+  log: Log,
   o: { readonly from: Offset; readonly upto: Offset; readonly wanted: number; readonly isReadCommitted: boolean }
 ): SpanRead | null {
   const { from, upto, wanted, isReadCommitted } = o
-  if (!holds || !isLargeRead(log, from, upto, wanted)) return null
+  if (!holds || !log.isLargeRead(from, upto, wanted)) return null
   const asked = responseMemory.ask(Math.ceil(wanted / SPAN_BYTES_PER_BYTE), false)
   if (asked === 0) return null
   const maxBytes = Math.min(wanted, asked * SPAN_BYTES_PER_BYTE)
-  const read = readSpan(log, from, { upto, maxBytes, holds, isReadCommitted })
+  const read = log.readSpan(from, { upto, maxBytes, holds, isReadCommitted })
   responseMemory.settle(asked, Math.ceil((read?.sizeInBytes ?? 0) / SPAN_BYTES_PER_BYTE))
   return read
 }
@@ -301,12 +297,12 @@ function readRecords(
     return isReadCommitted ? withAborted(result, partition, fetchOffset, read) : result
   }
   if (plan.replicaId < 0 && plan.sendsFiles) {
-    const span = readAsSpan(plan, partition.log.state, { from: fetchOffset, upto, wanted, isReadCommitted })
+    const span = readAsSpan(plan, partition.log, { from: fetchOffset, upto, wanted, isReadCommitted })
     if (span !== null) return resultWith(span)
   }
   const maxBytes = responseMemory.ask(wanted, minOneMessage)
   if (maxBytes === 0 && wanted > 0) return resultOf(partition, leaderId, upto, nothingFrom(fetchOffset), null)
-  const first = new FirstBatch(plan, partition.log.state, fetchOffset, maxBytes)
+  const first = new FirstBatch(plan, partition.log, fetchOffset, maxBytes)
   const done = (read: ReadResult | SharedRead): Result => {
     responseMemory.settle(first.reservedBytes, read.sizeInBytes)
     return resultWith(read.sizeInBytes === 0 && first.span !== null ? first.span : read)
@@ -334,7 +330,7 @@ function withAborted(
   // Retention may have deleted the segment, including its index of aborted transactions, during the read.
   if (from < log.logStartOffset) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
   try {
-    const aborted = abortedIn(log.state, from, { records: read.header ? [read.header] : records, endOffset })
+    const aborted = log.abortedIn(from, { records: read.header ? [read.header] : records, endOffset })
     return aborted.length === 0 ? result : { ...result, aborted }
   } catch (error) {
     return unreadable(error, leaderId, leaderEpoch)
@@ -372,12 +368,12 @@ function readShared(
   }
   // A follower cannot use the shared read: followers need every batch, but reads for consumers skip empty batches.
   if (replicaId >= 0) return partition.log.read(from, o)
-  if (!wokenFetches.isShared) return readForConsumer(partition.log, from, o)
+  if (!wokenFetches.isShared) return partition.log.readForConsumer(from, o)
   const { shared } = wokenFetches
   if (shared?.partition === partition && shared.from === from && shared.upto === upto && shared.maxBytes === maxBytes) {
     return shared
   }
-  const read = readForConsumer(partition.log, from, o)
+  const read = partition.log.readForConsumer(from, o)
   if (read instanceof Promise) return read
   const { records, sizeInBytes, endOffset } = read
   // Do not share a result that exceeds `maxBytes`. Only the first partition of a request may exceed the limit, and this

@@ -7,7 +7,7 @@ import type { LedTopic, Replica, Replicas } from './replica-counts.ts'
 type Metric<T> = readonly [name: string, help: string, value: (item: T) => number]
 
 const OF_LOGS: readonly Metric<Replica>[] = [
-  ['kafka_log_log_size', 'Size of the log in bytes.', ({ open }) => open?.log.state.segments.sizeInBytes ?? 0],
+  ['kafka_log_log_size', 'Size of the log in bytes.', ({ open }) => open?.log.sizeInBytes ?? 0],
   ['kafka_log_log_logstartoffset', 'The first offset of the log.', ({ open }) => open?.logStartOffset ?? 0],
   ['kafka_log_log_logendoffset', 'The offset after the last record of the log.', ({ open }) => open?.logEndOffset ?? 0]
 ]

@@ -51,7 +51,7 @@ export function* transactionPieces(
 }
 
 function hasTransactionBefore({ log }: Partition, timeMs: number): boolean {
-  for (const { currentTxnFirstOffset, lastTimestamp } of log.state.producers.unpacked()) {
+  for (const { currentTxnFirstOffset, lastTimestamp } of log.producers.unpacked()) {
     if (currentTxnFirstOffset >= 0 && lastTimestamp < timeMs) return true
   }
   return false

@@ -22,7 +22,6 @@ import {
   step
 } from '../../replication/follower.ts'
 import type { Log } from '../../storage/log/log.ts'
-import { advanceLogStartOffset } from '../../storage/log/retention.ts'
 import type { Logger } from '../runtime/logger.ts'
 
 /** The leader's response for one partition. */
@@ -82,8 +81,8 @@ export class Following {
   /** True if the free disk space has fallen below the reserved amount. Ordinary topics may not use the reserved space,
    *  but internal topics may (storage/README.md, rule 8). */
   get isShortOfRoom(): boolean {
-    const { topicPartition, diskSpace } = this.#o.log.state.options
-    return !INTERNAL_TOPICS.has(topicPartition.topic) && diskSpace.isLow
+    const { log } = this.#o
+    return !INTERNAL_TOPICS.has(log.topicPartition.topic) && log.isDiskSpaceLow
   }
 
   /** Returns what to fetch, or null if there is nothing to fetch now. */
@@ -159,7 +158,7 @@ export class Following {
         this.#o.onHighWatermark()
         return
       case 'advance-log-start':
-        advanceLogStartOffset(log.state, effect.to)
+        log.advanceLogStartOffset(effect.to)
         this.#o.onLogStart()
         void this.#recordLogStart()
         return
@@ -179,7 +178,7 @@ export class Following {
     const { log, logger } = this.#o
     const records = this.#records as Buffer
     try {
-      log.state.options.diskSpace.note?.(records.length)
+      log.noteDiskUse(records.length)
       log.appendAsFollower(records, this.leaderEpoch)
       this.#step({ kind: 'appended', log: this.#logState() })
     } catch (error) {
@@ -195,11 +194,9 @@ export class Following {
   }
 
   async #recordLogStart(): Promise<void> {
-    const { recordLogStart } = this.#o.log.state.options
-    if (recordLogStart === undefined) return
     this.#startsUnderWay++
     try {
-      await recordLogStart()
+      await this.#o.log.recordLogStart()
     } catch (error) {
       if (isBug(error)) throw error
       this.storageFailed()

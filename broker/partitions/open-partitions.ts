@@ -82,8 +82,7 @@ export class OpenPartitions {
         const open = this.get(topic.topicId, partition)
         if (open === undefined && !this.mayWait(topic, partition)) continue
         const member = open ? this.#o.catalog.memberOf(open.log) : this.#o.homeOf(topic, partition)
-        if (member)
-          yield { member, topic: topic.name, partition, sizeInBytes: open?.log.state.segments.sizeInBytes ?? 0 }
+        if (member) yield { member, topic: topic.name, partition, sizeInBytes: open?.log.sizeInBytes ?? 0 }
       }
     }
   }

@@ -17,8 +17,6 @@ import {
   step
 } from '../../replication/leader.ts'
 import type { AppendResult, Log } from '../../storage/log/log.ts'
-import { lastStableOffset } from '../../storage/log/read/committed-read.ts'
-import { advanceLogStartOffset } from '../../storage/log/retention.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Traffic } from '../runtime/load.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -124,7 +122,7 @@ export class Partition {
   }
 
   get lastStableOffset(): Offset {
-    return lastStableOffset(this.log.state, this.highWatermark)
+    return this.log.lastStableOffset(this.highWatermark)
   }
 
   get logStartOffset(): Offset {
@@ -321,7 +319,7 @@ export class Partition {
     if (offset < 0 || offset > this.highWatermark) {
       throw new MoldauError('ERR_OUT_OF_RANGE', `offset ${offset} is above the high watermark ${this.highWatermark}`)
     }
-    advanceLogStartOffset(this.log.state, offset)
+    this.log.advanceLogStartOffset(offset)
     this.#step({ kind: 'start-offset', logStartOffset: this.log.logStartOffset })
     this.#wakeAll()
   }
@@ -374,7 +372,7 @@ export class Partition {
   #advanced(to: Offset): void {
     this.#highWatermark = to
     // Frees the state of ended transactions. Fetches free that state too, but a follower may never serve a fetch.
-    this.log.state.producers.stableOffset(to)
+    this.log.forgetEndedTransactions(to)
     this.#committed.release(to)
     this.#tellCoordinator()
     this.consumers.moved(to)

@@ -69,7 +69,7 @@ export class RoleChanges {
     partition.becomeLeader(leaderRole(registered, metadata.image, config.get('replica.lag.time.max.ms')))
     const { topic, partition: index } = partition.topicPartition
     if (wasLeader || !this.#listeners.has(topic)) return
-    void partition.log.state.writer.syncRecovered()
+    void partition.log.syncRecovered()
     void this.#listeners.get(topic)?.electPartition(index, partition)
   }
 

@@ -56,7 +56,7 @@ export async function loadVoters(
   batches: readonly MetadataBatch[]
 ): Promise<LoadedVoters> {
   const { files, log, setup } = o
-  const { directory } = log.state
+  const { directory } = log
   // True if the cluster has had other voters, and this node has lost its quorum-state file or its log. The remaining
   // files may date from when this node was the only voter, so they do not prove that it is still the only voter.
   const hasLostPast = (state === null || log.logEndOffset === 0) && (await hasGrowthMark(files, directory))
@@ -124,7 +124,7 @@ function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumS
   const named = state.version === 0 ? `the voters [${known}]` : 'voters that change at run time'
   throw new MoldauError(
     'ERR_WRONG_DIRECTORY',
-    `${quorumStateFile(log.state.directory)}: it names ${named}, this node is configured with [${configured}]`
+    `${quorumStateFile(log.directory)}: it names ${named}, this node is configured with [${configured}]`
   )
 }
 
@@ -144,8 +144,8 @@ export async function loadVote(
   // have cast an earlier vote, and counts as formatted.
   if (!hasRecords && !(await hasLived()))
     return { stored, isFormatted: isFormatted || voters.latest.voters.length === 0 }
-  if (stored !== null) await forgetQuorumState(files, log.state.directory)
+  if (stored !== null) await forgetQuorumState(files, log.directory)
   const lost = hasRecords ? 'vote' : 'records'
-  if (isFormatted) logger.warn({ directory: log.state.directory, lost }, 'metadata-quorum-past-lost')
+  if (isFormatted) logger.warn({ directory: log.directory, lost }, 'metadata-quorum-past-lost')
   return { stored: null, isFormatted: false }
 }

@@ -39,7 +39,7 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   const snapshotEndOffset = Math.max(snapshot?.endOffset ?? 0, log.logStartOffset)
   const batches: MetadataBatch[] = []
   for await (const batch of batchesFrom(log, snapshotEndOffset)) batches.push(batch)
-  const state = await readQuorumState(files, log.state.directory)
+  const state = await readQuorumState(files, log.directory)
   const { voters, isAlone } = await loadVoters(o, state, snapshot, batches)
   if (snapshotEndOffset > log.logEndOffset) await beginAtSnapshot(log, snapshotEndOffset, isAlone)
   const uncommitted = new UncommittedBatches()
@@ -75,7 +75,7 @@ async function beginAtSnapshot(log: Log, endOffset: Offset, isAlone: boolean): P
   if (isAlone) {
     throw new MoldauError(
       'ERR_LOG_CORRUPT',
-      `${log.state.directory}: a snapshot covers the metadata up to offset ${endOffset}, but the log ends at ${log.logEndOffset}`
+      `${log.directory}: a snapshot covers the metadata up to offset ${endOffset}, but the log ends at ${log.logEndOffset}`
     )
   }
   await log.truncateFullyAndStartAt(endOffset)
@@ -86,7 +86,7 @@ async function* batchesFrom(log: Log, from: Offset): AsyncGenerator<MetadataBatc
   while (at < log.logEndOffset) {
     const read = await log.read(at, { maxBytes: READ_BYTES, upto: log.logEndOffset, minOneMessage: true })
     if (read.endOffset <= at) {
-      throw new MoldauError('ERR_LOG_CORRUPT', `${log.state.directory}: nothing can be read at offset ${at}`)
+      throw new MoldauError('ERR_LOG_CORRUPT', `${log.directory}: nothing can be read at offset ${at}`)
     }
     for (const bytes of read.records) {
       // The first batch may begin before the end of the snapshot. In that case the snapshot contains the first records
@@ -104,6 +104,6 @@ function* soundBatches(log: Log, bytes: Buffer): Generator<MetadataBatch> {
     yield* metadataBatches(bytes)
   } catch (error) {
     if (!isFailure(error, 'ERR_CORRUPT_BATCH')) throw error
-    throw new MoldauError('ERR_LOG_CORRUPT', `${log.state.directory}: ${error.message}`, { cause: error })
+    throw new MoldauError('ERR_LOG_CORRUPT', `${log.directory}: ${error.message}`, { cause: error })
   }
 }

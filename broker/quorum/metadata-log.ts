@@ -55,7 +55,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
 
   /** Loads all metadata from the disk. The metadata becomes visible only when the quorum reports it as committed. */
   static async open(o: MetadataLogOptions): Promise<MetadataLog> {
-    const snapshots = new MetadataSnapshots(o.files, o.log.state.directory, o.logger)
+    const snapshots = new MetadataSnapshots(o.files, o.log.directory, o.logger)
     const loaded = await loadMetadata(o, snapshots)
     return new MetadataLog(o, new QuorumLog(o.log, snapshots, loaded.voters), loaded)
   }

@@ -32,7 +32,7 @@ export class QuorumLog {
   }
 
   get directory(): string {
-    return this.log.state.directory
+    return this.log.directory
   }
 
   get end(): LogEnd {

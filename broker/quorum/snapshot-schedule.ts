@@ -3,7 +3,6 @@
 // the older snapshot are deleted.
 import type { Offset } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { advanceLogStartOffset, deleteOldSegments } from '../../storage/log/retention.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { QuorumLog } from './quorum-log.ts'
@@ -112,8 +111,8 @@ export class SnapshotSchedule {
     const needed = await log.snapshots.write(image, id, header, clock)
     this.#isNeeded = false
     if (needed > log.log.logStartOffset) {
-      advanceLogStartOffset(log.log.state, needed)
-      deleteOldSegments(log.log.state, highWatermark(), clock.nowMs())
+      log.log.advanceLogStartOffset(needed)
+      log.log.deleteOldSegments(highWatermark(), clock.nowMs())
     }
     logger.info({ ...id, ms: Math.round(clock.monotonicMs() - began) }, 'metadata-snapshot-written')
   }

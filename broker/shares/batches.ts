@@ -9,7 +9,7 @@ import {
   sizeInBytes
 } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { AbortFinder } from '../../storage/log/read/committed-read.ts'
+import type { AbortFinder } from '../../storage/log/log.ts'
 import type { ShareLogger } from './parts.ts'
 import type { Acquisition, OfferedBatch } from './window/acquire.ts'
 import { notBeforeHeaders } from './window/not-before.ts'

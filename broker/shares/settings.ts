@@ -1,6 +1,5 @@
 // The share group settings that a partition leader applies, and the offset at which a new group starts.
 import type { Offset } from '../../protocol/types.ts'
-import { offsetForTimestamp } from '../../storage/log/read/reader.ts'
 import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
 import { whenAcknowledgedIsCommitted } from '../partitions/acknowledged.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -75,6 +74,6 @@ export async function initialOffset(partition: Partition, offsetReset: string, p
   for (const [, amount, unit = ''] of offsetReset.matchAll(/([\d.]+)([dhms])/g)) {
     sinceMs -= Number(amount) * UNIT_MS[unit]!
   }
-  const found = await offsetForTimestamp(partition.log.state, Math.max(0, sinceMs), highWatermark)
+  const found = await partition.log.offsetForTimestamp(Math.max(0, sinceMs), highWatermark)
   return found?.offset ?? highWatermark
 }

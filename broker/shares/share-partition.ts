@@ -4,8 +4,6 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
 import type { ReadResult } from '../../storage/log/log.ts'
-import { AbortFinder, abortedBetween } from '../../storage/log/read/committed-read.ts'
-import { bytesBetween, isSegmentBehind } from '../../storage/log/read/reader.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import { WITHOUT_ACCOUNT } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
@@ -134,9 +132,9 @@ export class SharePartition implements Waiting {
   waitingBytes(enough: number): number {
     const from = this.#nextOffset()
     if (from === NEVER) return 0
-    const { state } = this.partition.log
-    const isOld = from < (this.stored.window as Window).endOffset || isSegmentBehind(state, from, this.readableEnd)
-    return isOld ? enough : bytesBetween(state, from, this.readableEnd, enough)
+    const { log } = this.partition
+    const isOld = from < (this.stored.window as Window).endOffset || log.isSegmentBehind(from, this.readableEnd)
+    return isOld ? enough : log.bytesBetween(from, this.readableEnd, enough)
   }
 
   /** Reads once, and acquires records for a member. Requires `hasRecords`, and that no other read is in progress. */
@@ -281,7 +279,7 @@ export class SharePartition implements Waiting {
     // Discard the read if `from` is now below the log start offset: retention may have deleted the segment during the
     // read, together with its index of aborted transactions.
     if (window === null || !this.isCurrent || from < log.logStartOffset || !demand.isWanted()) return null
-    const aborted = settings.isReadCommitted ? new AbortFinder(abortedBetween(log.state, from, read.endOffset)) : null
+    const aborted = settings.isReadCommitted ? log.abortFinder(from, read.endOffset) : null
     const acquisition = new Acquisition(window, from, demand, settings, this.time)
     const { records, bytes } = this.#selector.select(read.records, acquisition, aborted, settings.obeysNotBefore)
     return acquisition.count === 0 ? null : { records, bytes, acquisition }

@@ -4,14 +4,22 @@
 // because a failed write or sync takes the log offline permanently. (2) An end offset is reported as synced only when
 // all data below it is synced. (3) Readers get only whole batches.
 import type { MoldauError } from '../../protocol/failure.ts'
-import type { LeaderEpoch, Offset, TopicPartition } from '../../protocol/types.ts'
+import type { Holds } from '../../protocol/memory-pool.ts'
+import type { LeaderEpoch, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type AppendOptions, type AppendResult, appendAsFollower, appendAsLeader } from './append.ts'
 import { checkpoint } from './checkpoint.ts'
 import { close } from './close.ts'
-import { read } from './read/reader.ts'
+import type { ProducerStates } from './producers/producers.ts'
+import { AbortFinder, abortedBetween, abortedIn, type Fetched, lastStableOffset } from './read/committed-read.ts'
+import { bytesBetween, isSegmentBehind, maxTimestampOffset, offsetForTimestamp, read } from './read/reader.ts'
+import { isLargeRead, readBatchSpan, readSpan, type SpanOptions, type SpanRead } from './read/span-read.ts'
+import type { TimestampOffset } from './read/times.ts'
+import { advanceLogStartOffset, deleteOldSegments, oldestSegment } from './retention.ts'
+import type { AbortedTransaction } from './segments/aborted-index.ts'
 import type { LogConfig } from './segments/config.ts'
 import type { LeaderEpochs } from './segments/epochs.ts'
 import { partitionName } from './segments/partition-name.ts'
+import { readForConsumer } from './state/consumer-read.ts'
 import type { LogFailure, LogOptions } from './state/options.ts'
 import type { ReadOptions, ReadResult } from './state/read-result.ts'
 import { nothingYet, type Recovered, recover } from './state/recovery.ts'
@@ -19,14 +27,20 @@ import { LogState } from './state/state.ts'
 import { Truncation } from './truncation.ts'
 
 export type { AppendResult } from './append.ts'
+export type { AbortFinder } from './read/committed-read.ts'
+export type { SpanRead } from './read/span-read.ts'
+export type { AbortedTransaction } from './segments/aborted-index.ts'
 export type { LogFailure, LogOptions, SharedStorage } from './state/options.ts'
 export type { ReadResult } from './state/read-result.ts'
+
+/** The part of the producer state that code outside of storage/ may use. Only appends change the state. */
+type Producers = Pick<ProducerStates, 'size' | 'get' | 'all' | 'unpacked' | 'checkMarker'>
 
 type OffsetListener = (endOffset: Offset) => void
 
 export class Log {
-  /** The state of the log. Functions outside of this class take this state as their first parameter, for example
-   *  lookups by timestamp, retention and checkpoints. */
+  /** Private to storage/, whose functions take this state as their first parameter. Other code uses the methods of this
+   *  class, and so does not depend on where the records are stored. test/tidy.test.ts has the rule. */
   readonly state: LogState
   /** The name of the partition. Cached, because building and hashing the string for each append would be slow. */
   readonly name: string
@@ -75,6 +89,19 @@ export class Log {
     return this.state.epochs
   }
 
+  get producers(): Producers {
+    return this.state.producers
+  }
+
+  /** The current directory. It changes when the log is moved or removed. */
+  get directory(): string {
+    return this.state.directory
+  }
+
+  get sizeInBytes(): number {
+    return this.state.segments.sizeInBytes
+  }
+
   get logStartOffset(): Offset {
     return this.state.logStartOffset
   }
@@ -96,8 +123,28 @@ export class Log {
     return this.state.writtenEndOffset
   }
 
+  /** Everything below this offset is synced, whatever the flush policy is. */
+  get durableEndOffset(): Offset {
+    return this.state.durableEndOffset
+  }
+
+  /** After a crash, recovery checks the batches from this offset on. */
+  get recoveryPoint(): Offset {
+    return this.state.recoveryPoint
+  }
+
   get isOffline(): boolean {
     return this.state.isOffline
+  }
+
+  /** True while the free space of the log's directory is below the reserve. */
+  get isDiskSpaceLow(): boolean {
+    return this.state.options.diskSpace.isLow
+  }
+
+  /** Counts bytes that a follower is about to append against the free space of the log's directory. */
+  noteDiskUse(bytes: number): void {
+    this.state.options.diskSpace.note?.(bytes)
   }
 
   /** Calls the listener after each group commit, or after each write with the flush policy page-cache. Returns a
@@ -133,6 +180,88 @@ export class Log {
     return read(this.state, from, o)
   }
 
+  /** Like `read`, but skips the leading batches in which compaction has left no record at or after `from`. */
+  readForConsumer(from: Offset, o: ReadOptions): ReadResult | Promise<ReadResult> {
+    return readForConsumer(this, from, o)
+  }
+
+  /** A quick estimate of whether `readSpan` is worth trying. */
+  isLargeRead(from: Offset, upto: Offset, maxBytes: number): boolean {
+    return isLargeRead(this.state, from, upto, maxBytes)
+  }
+
+  /** Returns whole batches as a range of a file, or null if the caller must use `read`. */
+  readSpan(from: Offset, o: SpanOptions): SpanRead | null {
+    return readSpan(this.state, from, o)
+  }
+
+  /** Returns the batch that contains `from` as a range of a file, for a response that has no memory for the batch. */
+  readBatchSpan(
+    from: Offset,
+    o: { readonly holds: Holds; readonly isDirect: boolean }
+  ): (SpanRead & { readonly header: Buffer }) | null {
+    return readBatchSpan(this.state, from, o)
+  }
+
+  /** Whether `from` is in an older segment than `upto`. */
+  isSegmentBehind(from: Offset, upto: Offset): boolean {
+    return isSegmentBehind(this.state, from, upto)
+  }
+
+  /** Estimates the number of bytes between two offsets of the same segment. Counting stops at `enough`. */
+  bytesBetween(from: Offset, upto: Offset, enough: number): number {
+    return bytesBetween(this.state, from, upto, enough)
+  }
+
+  /** Finds the first record below `upto` whose timestamp is at least `timestamp`. */
+  offsetForTimestamp(timestamp: TimestampMs, upto: Offset): Promise<TimestampOffset | null> {
+    return offsetForTimestamp(this.state, timestamp, upto)
+  }
+
+  /** Finds the first record with the largest timestamp. Returns null if that record is not below `upto`. */
+  maxTimestampOffset(upto: Offset): Promise<TimestampOffset | null> {
+    return maxTimestampOffset(this.state, upto)
+  }
+
+  lastStableOffset(highWatermark: Offset): Offset {
+    return lastStableOffset(this.state, highWatermark)
+  }
+
+  /** Frees the state of the transactions whose markers are below the high watermark. */
+  forgetEndedTransactions(highWatermark: Offset): void {
+    this.state.producers.stableOffset(highWatermark)
+  }
+
+  /** The aborted transactions for the response to a fetch at `from`. */
+  abortedIn(from: Offset, fetched: Readonly<Fetched>): AbortedTransaction[] {
+    return abortedIn(this.state, from, fetched)
+  }
+
+  /** Returns a finder for the aborted batches from `from` to `upto`. Throws ERR_LOG_CORRUPT if an index is damaged. */
+  abortFinder(from: Offset, upto: Offset): AbortFinder {
+    return new AbortFinder(abortedBetween(this.state, from, upto))
+  }
+
+  /** Hides the records below `to` from readers. The new log start offset survives a crash after `recordLogStart`. */
+  advanceLogStartOffset(to: Offset): void {
+    advanceLogStartOffset(this.state, to)
+  }
+
+  /** Durably writes the log start offset to its checkpoint file. Returns undefined if the log has no such file. */
+  recordLogStart(): Promise<void> | undefined {
+    return this.state.options.recordLogStart?.()
+  }
+
+  /** Removes the oldest segments by log start offset, size and age, and returns how many were removed. */
+  deleteOldSegments(highWatermark: Offset, nowMs: TimestampMs): number {
+    return deleteOldSegments(this.state, highWatermark, nowMs)
+  }
+
+  /** The segment that retention deletes next; null if the log has no records. */
+  oldestSegment(): { bytes: number; largestTimestamp: TimestampMs } | null {
+    return oldestSegment(this.state)
+  }
+
   /** Truncates the log to at most `offset`, removing whole batches, and rebuilds the producer state. The truncation is
    *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. */
   truncateTo(offset: Offset): Promise<Offset> {
@@ -147,6 +276,11 @@ export class Log {
   /** Resolves with the durable end offset when everything appended so far is synced. */
   flush(): Promise<Offset> {
     return this.state.writer.flush()
+  }
+
+  /** Syncs the data that recovery has checked, unless it is synced already. Never rejects. */
+  syncRecovered(): Promise<void> {
+    return this.state.writer.syncRecovered()
   }
 
   /** Waits for a running truncation, makes everything durable and closes all files. Returns the recovery point. */

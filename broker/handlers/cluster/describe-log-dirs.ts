@@ -3,7 +3,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
-import { oldestSegment } from '../../../storage/log/retention.ts'
 import { isCordonedDirectory } from '../../config/directories.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -64,7 +63,7 @@ function replicas(
     const size = { partitionIndex: partition, partitionSize: sizeInBytes, offsetLag: 0 }
     const topicId = includeOldestSegments ? metadata.image.topicsByName.get(topic)?.topicId : undefined
     const log = topicId === undefined ? undefined : partitions.get(topicId, partition)?.log
-    const oldest = log === undefined ? null : oldestSegment(log.state)
+    const oldest = log === undefined ? null : log.oldestSegment()
     listOf(member, topic).push(
       oldest === null
         ? size

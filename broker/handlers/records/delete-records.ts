@@ -53,7 +53,7 @@ async function deleteBefore(
     partition.deleteRecordsBefore(before)
     const [answer] = await Promise.all([
       untilRemoved(partition, before, timeoutMs, services),
-      partition.log.state.options.recordLogStart?.()
+      partition.log.recordLogStart()
     ])
     return answer
   } catch (error) {

@@ -32,7 +32,7 @@ function describe(topic: string, index: number, entries: ResponseEntries, servic
   if (located.partition === null) {
     return { errorCode: located.errorCode, errorMessage: errorMessage(located.errorCode) }
   }
-  const { producers } = located.partition.log.state
+  const { producers } = located.partition.log
   const noRoom = entries.take(producers.size)
   if (noRoom !== null) return noRoom
   const activeProducers = Array.from(producers.all(), each => ({

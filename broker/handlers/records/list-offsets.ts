@@ -8,7 +8,6 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { maxTimestampOffset, offsetForTimestamp } from '../../../storage/log/read/reader.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
 import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
@@ -121,8 +120,8 @@ async function find(
   }
   const found =
     timestamp === MAX_TIMESTAMP
-      ? await maxTimestampOffset(partition.log.state, upto)
-      : await offsetForTimestamp(partition.log.state, timestamp, upto)
+      ? await partition.log.maxTimestampOffset(upto)
+      : await partition.log.offsetForTimestamp(timestamp, upto)
   return found ?? (mayGoBack ? notAvailable : NOTHING)
 }
 

@@ -73,7 +73,7 @@ export class MarkerWriter {
     const { groups, verification } = this.#parts
     const refusal = partition.hasTooFewReplicas
       ? ErrorCode.NOT_ENOUGH_REPLICAS
-      : partition.log.state.producers.checkMarker(marker)
+      : partition.log.producers.checkMarker(marker)
     if (refusal !== ErrorCode.NONE) {
       done(refusal)
       return

@@ -57,7 +57,7 @@ export class Verification {
 
   /** Returns the error code for a write if the coordinator is not needed, otherwise null. */
   check(partition: Partition, writer: Writer): number | null {
-    const state = partition.log.state.producers.get(writer.producerId)
+    const state = partition.log.producers.get(writer.producerId)
     const asked = this.#pending.get(partition)?.get(writer.producerId)?.writer
     if (writer.producerEpoch < Math.max(0, state?.producerEpoch ?? 0, asked?.producerEpoch ?? 0)) {
       return ErrorCode.INVALID_PRODUCER_EPOCH
@@ -84,7 +84,7 @@ export class Verification {
     all.set(writer.producerId, pending)
     // A coordinator that was replaced without noticing still approves the transactions that its successor has ended.
     // That does harm only if the marker is already in this log, and then the marker shows the successor's epoch.
-    const markedBy = partition.log.state.producers.get(writer.producerId)?.coordinatorEpoch ?? -1
+    const markedBy = partition.log.producers.get(writer.producerId)?.coordinatorEpoch ?? -1
     if (markedBy > this.#o.coordinatorEpochOf(writer.transactionalId)) {
       this.#settle(partition, pending, ErrorCode.COORDINATOR_NOT_AVAILABLE)
       return
@@ -118,7 +118,7 @@ export class Verification {
   #settle(partition: Partition, { writer, writes }: Pending, errorCode: number): void {
     this.#pending.get(partition)?.delete(writer.producerId)
     for (const { sequence, done } of writes) {
-      const isFirst = sequence !== NO_SEQUENCE && !partition.log.state.producers.get(writer.producerId)
+      const isFirst = sequence !== NO_SEQUENCE && !partition.log.producers.get(writer.producerId)
       done(isFirst ? this.#checkFirst(partition, writer, sequence, errorCode) : errorCode)
     }
   }

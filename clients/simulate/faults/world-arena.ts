@@ -61,7 +61,7 @@ export class WorldArena implements Arena {
     if (node.services !== null) {
       const logs = [...node.services.catalog.all()]
       const name = ({ topicPartition: { topic, partition } }: (typeof logs)[number]): string => `${topic}-${partition}`
-      this.#recoveryPoints.set(`${index}/${node.lives}`, new Map(logs.map(log => [name(log), log.state.recoveryPoint])))
+      this.#recoveryPoints.set(`${index}/${node.lives}`, new Map(logs.map(log => [name(log), log.recoveryPoint])))
     }
     if (death === 'kill') node.kill()
     else if (death === 'crash') node.crash('mixed')
@@ -170,7 +170,7 @@ export class WorldArena implements Arena {
     if (damaged < 0) this.#faulty = []
     for (const [index, { id, status, services, offlineDirectories }] of this.#world.nodes.entries()) {
       if (status !== 'up' || services === null || offlineDirectories.length === 0) continue
-      const logs = [...services.catalog.all()].filter(log => log.state.isOffline).map(log => log.state.directory)
+      const logs = [...services.catalog.all()].filter(log => log.isOffline).map(log => log.directory)
       checkFailedAlone(id, [...offlineDirectories, ...logs], index === damaged ? this.#faulty : [])
     }
   }

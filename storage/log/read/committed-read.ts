@@ -39,7 +39,7 @@ export function abortedIn(log: LogState, from: Offset, read: Readonly<Fetched>):
   }
 }
 
-type Fetched = Pick<ReadResult, 'endOffset'> & { records: readonly Buffer[] }
+export type Fetched = Pick<ReadResult, 'endOffset'> & { records: readonly Buffer[] }
 
 /** Sorts aborted transactions by the position of their first record in the response. The protocol requires no order,
  *  but kafkajs depends on this order: for each record, kafkajs looks only at the front of the list. With any other

@@ -1,6 +1,5 @@
 // The state of one partition's log. The functions that append, read, truncate and so on take this state as their first
-// parameter. Only code in storage/ changes the state. Other code calls these functions, or the methods of Log for the
-// most frequent operations.
+// parameter. Only code in storage/ uses the state. Other code calls the methods of Log.
 import type { Offset } from '../../../protocol/types.ts'
 import type { ProducerSnapshots } from '../producers/producer-snapshots.ts'
 import type { ProducerStates } from '../producers/producers.ts'

@@ -14,7 +14,7 @@ function verdictsWith(
   const asked: Verdict[] = []
   const verdicts: string[] = []
   const producers = new ProducerStates({ producerIdExpirationMs: 1 })
-  const partition = { isLeader: true, leaderEpoch: 1, log: { state: { producers } } } as Partition
+  const partition = { isLeader: true, leaderEpoch: 1, log: { producers } } as unknown as Partition
   const verification = new Verification({
     isEnabled: () => true,
     coordinatorEpochOf: () => 0,
