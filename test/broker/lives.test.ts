@@ -16,6 +16,7 @@ import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../protocol/records/builder.ts'
+import { shows } from '../harness/shows.ts'
 import { FaultyFiles } from '../storage/catalog/fixture.ts'
 
 class Lives {
@@ -153,7 +154,7 @@ test('a topic with a damaged log can be deleted and created again', async t => {
   t.equal((await lives.produce('orders', 'x')).errorCode, 56)
   t.equal(await lives.remove('orders'), 0)
   t.equal(await lives.create('orders'), 0)
-  t.match(await lives.produce('orders', 'y'), { errorCode: 0, baseOffset: 0 })
+  shows(t, await lives.produce('orders', 'y'), { errorCode: 0, baseOffset: 0 })
   await lives.stop()
   await lives.start()
   t.equal(await lives.end('orders'), 1)
@@ -173,7 +174,7 @@ test('a partition whose directory is missing after a restart is not created agai
   t.equal((await lives.produce('orders', 'x')).errorCode, 56, 'the next start does not create it again either')
   t.equal(await lives.remove('orders'), 0)
   t.equal(await lives.create('orders'), 0)
-  t.match(await lives.produce('orders', 'y'), { errorCode: 0, baseOffset: 0 })
+  shows(t, await lives.produce('orders', 'y'), { errorCode: 0, baseOffset: 0 })
   t.strictSame(lives.fatal, [])
 })
 

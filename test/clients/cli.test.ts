@@ -8,6 +8,7 @@ import { test } from 'tap'
 import { settingsAsMarkdown } from '../../broker/config/listing.ts'
 import { VERSION } from '../../broker/version.ts'
 import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { shows } from '../harness/shows.ts'
 import { spawnNode } from '../process/node-process.ts'
 import { isLinux, withSlashes } from '../systems.ts'
 
@@ -61,21 +62,26 @@ test('moldau prints its help and its version, and one line for an invalid comman
       args => run(args).ended
     )
   )
-  t.match(help, { code: 0, out: /start \[options\] \[FILE\]/, err: '' })
+  shows(t, help, { code: 0, out: /start \[options\] \[FILE\]/, err: '' })
   t.notMatch((await run(['start', '--help']).ended).out, /default: \[\]/)
-  t.match(version, { code: 0, out: `${VERSION}\n` })
+  shows(t, version, { code: 0, out: `${VERSION}\n` })
   t.equal(VERSION, JSON.parse(readFileSync('package.json', 'utf8')).version)
   t.equal(none!.code, 2)
-  t.match(flag, { code: 2, out: '', err: /^moldau: unknown option '--nope'; moldau start --help lists the options\n$/ })
-  t.match(word, { code: 2, err: /^moldau: unknown command 'begin'; moldau --help lists the commands\n$/ })
-  t.match(set, { code: 2, err: /^moldau: .*'x' is invalid\. It must be key=value\.\n$/ })
-  t.match(unknown, { code: 2, err: /^moldau: too many arguments.*\n$/ })
+  shows(t, flag, {
+    code: 2,
+    out: '',
+    err: /^moldau: unknown option '--nope'; moldau start --help lists the options\n$/
+  })
+  shows(t, word, { code: 2, err: /^moldau: unknown command 'begin'; moldau --help lists the commands\n$/ })
+  shows(t, set, { code: 2, err: /^moldau: .*'x' is invalid\. It must be key=value\.\n$/ })
+  shows(t, unknown, { code: 2, err: /^moldau: too many arguments.*\n$/ })
 })
 
 test('moldau config lists the settings as text, as JSON, and as the documented page', async t => {
   const [text, json] = await Promise.all([run(['config', 'retention.m']).ended, run(['config', '--json']).ended])
   t.match(text!.out, /^log\.retention\.ms=\n {4}a long of at least 1, or -1; cluster-wide\. How long/m)
-  t.match(
+  shows(
+    t,
     JSON.parse(json!.out).find((each: { name: string }) => each.name === 'num.partitions'),
     {
       scope: 'broker',
@@ -106,7 +112,7 @@ test('moldau start with invalid settings prints one line, exits with code 1, and
     ],
     [['start', '--set', 'log.dirs=/a,/a/'], /^moldau: .*is named twice\n$/]
   ]
-  for (const [args, err] of cases) t.match(await run(args, directory).ended, { code: 1, out: '', err }, args.join(' '))
+  for (const [args, err] of cases) shows(t, await run(args, directory).ended, { code: 1, out: '', err }, args.join(' '))
   t.notOk(existsSync(`${directory}/moldau-data`))
 })
 
@@ -125,7 +131,7 @@ test('moldau start without a file starts a broker, prints its address, and stops
     t.ok(threads > 20, `${threads} threads: the thread pool has its 16 threads`)
   }
   broker.process.kill('SIGINT')
-  t.match(await broker.ended, { code: 0, out: /moldau has stopped\n$/ })
+  shows(t, await broker.ended, { code: 0, out: /moldau has stopped\n$/ })
   t.ok(existsSync(`${directory}/moldau-data/.kafka_cleanshutdown`))
 })
 
@@ -142,23 +148,23 @@ test('moldau start refuses a port in use, a data directory in use, and the data 
   const first = run(['start', ...LOCAL], directory)
   const port = Number(/127\.0\.0\.1:(\d+)/.exec(await first.printed(/readyz/))?.[1])
   const locked = await run(['start', ...LOCAL], directory).ended
-  t.match(locked, { code: 1, out: '', err: /^moldau: .*another process.*\n$/m })
+  shows(t, locked, { code: 1, out: '', err: /^moldau: .*another process.*\n$/m })
   t.equal(locked.err.split('\n').filter(line => line.startsWith('moldau: ')).length, 1)
   const taken = run(
     ['start', ...LOCAL, '--set', `listeners=PLAINTEXT://127.0.0.1:${port}`, '--set', 'log.dirs=other'],
     directory
   )
-  t.match(await taken.ended, { code: 1, out: '', err: new RegExp(`^moldau: .*${port}.*\n$`, 'm') })
+  shows(t, await taken.ended, { code: 1, out: '', err: new RegExp(`^moldau: .*${port}.*\n$`, 'm') })
   first.process.kill('SIGTERM')
   t.equal((await first.ended).code, 0)
-  t.match(await run(['start', ...LOCAL, '--set', 'node.id=2'], directory).ended, { code: 1, err: /^moldau: .*\n$/m })
-  t.match(await run(['start', ...LOCAL, '--set', 'log.dirs=not-a-directory'], directory).ended, {
+  shows(t, await run(['start', ...LOCAL, '--set', 'node.id=2'], directory).ended, { code: 1, err: /^moldau: .*\n$/m })
+  shows(t, await run(['start', ...LOCAL, '--set', 'log.dirs=not-a-directory'], directory).ended, {
     code: 1,
     err: /^moldau: .*not-a-directory.*\n$/m
   })
   if (!isLinux) return
   // The parent of this directory exists, but nothing can be created in that parent.
-  t.match(await run(['start', ...LOCAL, '--set', 'log.dirs=/proc/moldau'], directory).ended, {
+  shows(t, await run(['start', ...LOCAL, '--set', 'log.dirs=/proc/moldau'], directory).ended, {
     code: 1,
     err: /^moldau: .*\n$/m
   })
@@ -219,7 +225,7 @@ test('moldau format prepares a directory as Kafka does, and refuses a directory 
   t.match((await run(['random-uuid']).ended).out, /^[\w-]{22}\n$/)
   const format = (file: string, ...more: string[]) =>
     run(['format', '-t', '5L6g3nShT-eMCtK--X86sw', '-c', `${file}.properties`, ...more], directory).ended
-  t.match(await format('node'), {
+  shows(t, await format('node'), {
     code: 0,
     out: 'formatted log directory data for node 5 of cluster 5L6g3nShT-eMCtK--X86sw\n'
   })
@@ -238,17 +244,17 @@ test('moldau format prepares a directory as Kafka does, and refuses a directory 
     run(['format', '-t', 'a b', '-c', 'node.properties'], directory).ended,
     run(['format', '-t', 'x'], directory).ended
   ])
-  t.match(again[0], { code: 1, err: /^moldau: log directory data: it is formatted already; --ignore-formatted/ })
-  t.match(again[1], { code: 0, out: 'log directory data is formatted already\n' })
-  t.match(again[2], { code: 1, err: /^moldau: .*it belongs to node 5, this is node 6/ })
-  t.match(again[3], { code: 1, err: /^moldau: .*it holds orders-0 but no meta\.properties/ })
-  t.match(again[4], { code: 1, err: /^moldau: --standalone: controller\.quorum\.voters names/ })
-  t.match(again[5], {
+  shows(t, again[0], { code: 1, err: /^moldau: log directory data: it is formatted already; --ignore-formatted/ })
+  shows(t, again[1], { code: 0, out: 'log directory data is formatted already\n' })
+  shows(t, again[2], { code: 1, err: /^moldau: .*it belongs to node 5, this is node 6/ })
+  shows(t, again[3], { code: 1, err: /^moldau: .*it holds orders-0 but no meta\.properties/ })
+  shows(t, again[4], { code: 1, err: /^moldau: --standalone: controller\.quorum\.voters names/ })
+  shows(t, again[5], {
     code: 1,
     err: /^moldau: .*it belongs to cluster 5L6g3nShT-eMCtK--X86sw, this is cluster another/
   })
-  t.match(again[6], { code: 1, err: /^moldau: --cluster-id a b: use only letters/ })
-  t.match(again[7], { code: 2, err: /^moldau: required option '-c, --config <FILE>' not specified/ })
+  shows(t, again[6], { code: 1, err: /^moldau: --cluster-id a b: use only letters/ })
+  shows(t, again[7], { code: 2, err: /^moldau: required option '-c, --config <FILE>' not specified/ })
   const broker = run(['start', 'node.properties'], directory)
   await broker.printed(/Ctrl-C/)
   await broker.printed(/"clusterId":"5L6g3nShT-eMCtK--X86sw"/)

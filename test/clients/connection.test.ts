@@ -7,6 +7,7 @@ import { FrameReader } from '../../broker/net/frames.ts'
 import { connect } from '../../clients/connection.ts'
 import { decodeRequest, encodeRequest, encodeResponse, parseRequestHeader } from '../../protocol/frame.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
+import { shows } from '../harness/shows.ts'
 
 /** Starts a server. `onFrame` gets each complete request frame, and may answer it. */
 async function serve(onFrame: (frame: Buffer, socket: net.Socket) => void) {
@@ -79,7 +80,7 @@ test('all in-flight requests fail if the connection is lost or a response is inv
   const lost = await connect('127.0.0.1', server.port)
   const closed = lost.closed
   await t.rejects(lost.send(heartbeat, 0, request(1)), { code: 'ERR_DISCONNECTED' })
-  t.match(await closed, { code: 'ERR_DISCONNECTED' })
+  shows(t, await closed, { code: 'ERR_DISCONNECTED' })
   await t.rejects(lost.send(heartbeat, 0, request(1)), { code: 'ERR_DISCONNECTED' }, 'the connection stays closed')
   const wrong = await connect('127.0.0.1', server.port)
   await t.rejects(wrong.send(heartbeat, 1, request(1)), { code: 'ERR_MALFORMED' })

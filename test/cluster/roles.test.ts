@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { shows } from '../harness/shows.ts'
 import { until } from '../interop/suite.ts'
 import { needsUnix } from '../systems.ts'
 import { moldau, RoleNodes } from './role-nodes.ts'
@@ -49,7 +50,7 @@ test(
       ...[2, 3, 4].map(id => admin(`quorum add ${id}`)),
       moldau('health', nodes.file(2))
     ])
-    t.match([second, third], [/^added voter 2/, /^added voter 3/])
+    shows(t, [second, third], [/^added voter 2/, /^added voter 3/])
     t.match(broker, /node 4 is not registered as a controller/)
     t.equal(health, 'controller 2 is in contact with the quorum\n')
     await nodes.end(1, 'SIGKILL')

@@ -20,6 +20,7 @@ import {
   type Settings,
   TRUST
 } from '../broker/security/login-fixture.ts'
+import { shows } from '../harness/shows.ts'
 
 const ACCOUNT = 'username="service" password="its"'
 
@@ -98,7 +99,7 @@ test('a delegation token is valid on every broker, but cannot be used to create 
   }
   const { tokenId, hmac } = await createAt(1, 'service', 'its')
   for (const nodeId of [1, 2, 3]) {
-    t.match(await createAt(nodeId, tokenId, hmac.toString('base64'), 'tokenauth=true'), {
+    shows(t, await createAt(nodeId, tokenId, hmac.toString('base64'), 'tokenauth=true'), {
       errorCode: ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
       principalName: 'service'
     })

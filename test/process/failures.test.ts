@@ -8,6 +8,7 @@ import { type Test, test } from 'tap'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { shows } from '../harness/shows.ts'
 import { needsLinux, needsUnix } from '../systems.ts'
 import { BrokerProcess, type Ended, type ProcessOptions } from './broker-process.ts'
 import type { Fault } from './faults.ts'
@@ -239,7 +240,7 @@ test(
           if (stored > 70) return null
         }
       })().catch(error => error)
-      t.match(refused, { errorCode: KAFKA_STORAGE_ERROR })
+      shows(t, refused, { errorCode: KAFKA_STORAGE_ERROR })
       await broker.logs(/"disk-low"/)
       t.equal((await readAll(connection, 'orders', 0)).size, stored, 'all acknowledged records are readable')
       await connection.send(deleteTopics, 6, { topics: [{ name: 'orders' }], timeoutMs: 10_000 })

@@ -11,6 +11,7 @@ import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { networkOf, ofBroker, PLAIN_MODULE, passwordLogin, TRUST } from '../broker/security/login-fixture.ts'
+import { shows } from '../harness/shows.ts'
 import { BrokerProcess } from './broker-process.ts'
 
 const SECRET = 'hunter2'
@@ -68,7 +69,8 @@ test('a broker that runs and crashes shows no secret', async t => {
     resources: [{ ...resource, configurationKeys: null }],
     includeSynonyms: true
   })
-  t.match(
+  shows(
+    t,
     described.results[0]?.configs.find(each => each.name === JAAS),
     { isSensitive: true }
   )

@@ -21,6 +21,7 @@ import { Cursor } from '../../protocol/cursor.ts'
 import { encodeBody } from '../../protocol/frame.ts'
 import { interpret } from '../../protocol/interpret.ts'
 import type { Message } from '../../protocol/schema.ts'
+import { shows } from '../harness/shows.ts'
 import { golden, type RecordVector } from './golden.ts'
 import { fromKafkaJson, toKafkaJson } from './kafka-json.ts'
 
@@ -86,7 +87,7 @@ test("records of the coordinators' topics are decoded and encoded as by Kafka", 
     if (line.part === 'key') {
       const read = decode(bytes, null)
       t.strictSame(toKafkaJson(fields, read?.key as Values, 0), line.json, `${line.record} ${line.case}`)
-      t.match(read, { type: line.record.slice(0, -3), version: -1, value: null })
+      shows(t, read, { type: line.record.slice(0, -3), version: -1, value: null })
       t.equal(encode(read as object).key.toString('hex'), line.hex)
       keys.set(id, bytes)
       continue
@@ -142,7 +143,7 @@ test('coordinator records are written in the version that Kafka 4.3 writes, and 
     key: { groupId: 'g' },
     value: { epoch: 2, metadataHash }
   })
-  t.match(decodeOffsetsRecord(hashed.key, hashed.value), {
+  shows(t, decodeOffsetsRecord(hashed.key, hashed.value), {
     type: 'ConsumerGroupMetadata',
     value: { epoch: 2, metadataHash }
   })
@@ -162,7 +163,7 @@ test('control records are decoded and encoded as by Kafka', async t => {
   ] as const
   for (const draft of drafts) {
     const { key, value } = encodeControlRecord(draft)
-    t.match(decodeControlRecord(key, value), draft)
+    shows(t, decodeControlRecord(key, value), draft)
   }
   const marker = encodeControlRecord(drafts[0])
   t.equal(marker.key.toString('hex'), '00000001')

@@ -21,6 +21,7 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { requestHeader, responseHeader } from '../../protocol/messages/headers.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
 import { type Api, type Codec, type Fields, INT64_MAX, type Message } from '../../protocol/schema.ts'
+import { shows } from '../harness/shows.ts'
 import { golden, type MessageVector } from './golden.ts'
 import { fromKafkaJson, toKafkaJson } from './kafka-json.ts'
 
@@ -182,7 +183,7 @@ test('the correlation id of a request is read even if its API key or version is 
     position: 8
   })
   const future = Buffer.from('0012006300000009', 'hex')
-  t.match(parseRequestHeader(future), { apiKey: 18, apiVersion: 99, correlationId: 9, clientId: null })
+  shows(t, parseRequestHeader(future), { apiKey: 18, apiVersion: 99, correlationId: 9, clientId: null })
   t.throws(() => parseRequestHeader(Buffer.alloc(7)), { code: 'ERR_MALFORMED' })
   t.throws(() => parseRequestHeader(Buffer.from('000c0004000000090064', 'hex')), { code: 'ERR_MALFORMED' })
   t.throws(() => decodeRequest(apiVersions, 99, future, 8), { code: 'ERR_UNSUPPORTED_VERSION' })
@@ -193,7 +194,7 @@ test('extra bytes after a request body are ignored, and missing bytes are an err
   const { position, clientId } = parseRequestHeader(frame.subarray(4))
   t.equal(clientId, null)
   const longer = Buffer.concat([frame.subarray(4), Buffer.from([1, 2, 3])])
-  t.match(decodeRequest(heartbeat, 4, longer, position), { groupId: 'g', generationId: 3, groupInstanceId: null })
+  shows(t, decodeRequest(heartbeat, 4, longer, position), { groupId: 'g', generationId: 3, groupInstanceId: null })
   t.throws(() => decodeRequest(heartbeat, 4, frame.subarray(4, -1), position), { code: 'ERR_MALFORMED' })
 })
 

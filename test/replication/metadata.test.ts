@@ -18,7 +18,7 @@ import {
 import { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import { type MetadataRecord, recordAt } from '../../replication/metadata/records.ts'
-import { shows } from './controller/cluster.ts'
+import { shows } from '../harness/shows.ts'
 
 const GOLDEN = path.join('test', 'golden', 'metadata')
 const SNAPSHOT = '00000000000000000089-0000000001.checkpoint'

@@ -3,6 +3,7 @@
 import { test } from 'tap'
 import { gapsOver, markdownOf, tableOf } from '../../scripts/bench/cluster/report.ts'
 import { FencingCount } from '../../scripts/bench/cluster/subject.ts'
+import { shows } from '../harness/shows.ts'
 
 test('the cluster benchmark reports a broker that is fenced although no fault was injected into it', t => {
   const count = new FencingCount()
@@ -46,7 +47,7 @@ test("the benchmark's table has the results of all systems side by side", t => {
     ['| idle moldau', '| latency moldau', '| latency kafka', '| graceful moldau']
   )
   t.match(lines[4], /100 records\/s \| 9 s\/GB, 10 us a record \| 60 \| 140/)
-  t.match(lines.slice(6), ['', 'moldau: fenced without a fault: 0', 'kafka: fenced without a fault: unknown'])
+  shows(t, lines.slice(6), ['', 'moldau: fenced without a fault: 0', 'kafka: fenced without a fault: unknown'])
   t.equal(tableOf(results, fencings).split('\n').length, 8)
   t.end()
 })

@@ -5,6 +5,7 @@ import { copyFileSync, existsSync, readdirSync, rmSync, statSync, symlinkSync, w
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
+import { shows } from '../harness/shows.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
@@ -106,10 +107,10 @@ test('in a git clone the moldau command builds the program; in an unbuilt packag
   const root = clone(t)
   copyFileSync(join(project, 'scripts', 'moldau.cjs'), join(root, 'scripts', 'moldau.cjs'))
   const start = () => run(join(root, 'scripts', 'moldau.cjs'))
-  t.match(start(), { status: 0, stdout: 'one' })
+  shows(t, start(), { status: 0, stdout: 'one' })
   rmSync(join(root, 'build'), { recursive: true })
   rmSync(join(root, 'scripts', 'build.mjs'))
-  t.match(start(), { status: 1, stdout: '', stderr: /was not built.*ignore-scripts/ })
+  shows(t, start(), { status: 1, stdout: '', stderr: /was not built.*ignore-scripts/ })
   t.end()
 })
 

@@ -2,6 +2,7 @@
 // checker each kind of error that it has to find.
 import { test } from 'tap'
 import { checkChain, type Output } from '../../scripts/soak/chain-check.ts'
+import { shows } from '../harness/shows.ts'
 
 const SOUND: Output = { topic: 'out', partition: 2, inputs: 4, values: [0, 1, 2, 3], position: 9, highWatermark: 9 }
 
@@ -26,5 +27,5 @@ test('the exactly-once checker counts each kind of error, and reports where it f
     t.match(line, count)
     t.strictSame(wrong, [message])
   }
-  t.match(checkChain([SOUND], ['a is PrepareCommit']), { line: '1 stuck', wrong: ['stuck: a is PrepareCommit'] })
+  shows(t, checkChain([SOUND], ['a is PrepareCommit']), { line: '1 stuck', wrong: ['stuck: a is PrepareCommit'] })
 })

@@ -9,6 +9,7 @@ import { GENERAL_KINDS } from '../../clients/simulate/world/fault-kinds.ts'
 import { noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
 import { countFrom } from '../../scripts/soak/options.ts'
 import { proofLine, type SavedRun, soakReport, sumOf } from '../../scripts/soak/sum.ts'
+import { shows } from '../harness/shows.ts'
 
 const HOUR_MS = 3_600_000
 const SETTINGS = { hours: 0.25, kinds: ['kill'] }
@@ -119,7 +120,7 @@ test('a restarted soak test continues with the next seed, and saves the options 
   const lines = readFileSync(file, 'utf8').trim().split('\n')
   t.equal(lines.length, 3)
   const { seed, build, settings, violation } = JSON.parse(lines[2]!)
-  t.match({ seed, settings, violation }, { seed: 2, violation: null, settings: { hours: 0.004, brokers: 1, rest: 1 } })
+  shows(t, { seed, settings, violation }, { seed: 2, violation: null, settings: { hours: 0.004, brokers: 1, rest: 1 } })
   t.type(build, 'string')
   t.end()
 })

@@ -18,6 +18,7 @@ import {
 import { Dice } from '../../clients/simulate/world/random.ts'
 import { addUp, countFaults, inFull, noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
 import { Violation } from '../../clients/simulate/world/violation.ts'
+import { shows } from '../harness/shows.ts'
 
 const BASIC = ['basic'] as const
 const MINUTE_MS = 60_000
@@ -120,9 +121,9 @@ test('the simulator parses its options and the names of faults, and refuses inva
     rest: '45',
     shrink: '9'
   }
-  t.match(optionsFrom(texts), { seed: 5, runs: 2, hours: 0.5, brokers: 3, kinds: ['kill'], everyMs: 20_000 })
+  shows(t, optionsFrom(texts), { seed: 5, runs: 2, hours: 0.5, brokers: 3, kinds: ['kill'], everyMs: 20_000 })
   t.throws(() => optionsFrom({ ...texts, faults: 'flood' }), /unknown kind of fault: flood/)
-  t.match(optionsFrom({ ...texts, runs: '1', only: '3,17' }), { only: [3, 17] })
+  shows(t, optionsFrom({ ...texts, runs: '1', only: '3,17' }), { only: [3, 17] })
   t.strictSame(optionsFrom(texts).clients, ['basic', 'share'])
   const wrong: [Record<string, string>, RegExp][] = [
     [{ clients: 'share,queue' }, /--clients takes .* not 'queue'/],
@@ -205,12 +206,12 @@ test('the simulator sums up the statistics of several runs', t => {
     { kind: 'pause', node: 1, fromMs: 11, toMs: 12 },
     { kind: 'pause', node: 2, fromMs: 11, toMs: 12 }
   ])
-  t.match(one.faults, { kill: 1, cut: 1, pause: 2 })
+  shows(t, one.faults, { kill: 1, cut: 1, pause: 2 })
   t.strictSame(one.overlaps, { 'kill cut': 1, 'pause cut': 2 })
   const sum = noStatistics()
   addUp(sum, { ...one, ackedRecords: 5, runs: 1 })
   addUp(sum, { ...one, ackedRecords: 6, runs: 1 })
-  t.match(sum, { ackedRecords: 11, runs: 2, faults: { pause: 4 }, overlaps: { 'pause cut': 4 } })
+  shows(t, sum, { ackedRecords: 11, runs: 2, faults: { pause: 4 }, overlaps: { 'pause cut': 4 } })
   t.match(inFull(sum), /rarest pair: kill pause, 0 times/)
   t.end()
 })

@@ -14,6 +14,7 @@ import { Dice } from '../../clients/simulate/world/random.ts'
 import { Trace } from '../../clients/simulate/world/trace.ts'
 import { type SimClient, World } from '../../clients/simulate/world/world.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { shows } from '../harness/shows.ts'
 import { UNHOOKED } from '../process/broker-process.ts'
 import { tell } from './replay.ts'
 
@@ -386,7 +387,7 @@ test('a paused simulated broker accepts connections, and responds when it contin
   t.equal(node.status, 'up')
   disturb(world)
   t.ok(await world.waitFor(() => node.status === 'failed', 60_000), 'a broker ends when its disk fails')
-  t.match(node.failure, { code: 'ERR_STORAGE' })
+  shows(t, node.failure, { code: 'ERR_STORAGE' })
   world.end()
 })
 

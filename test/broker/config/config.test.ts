@@ -5,6 +5,7 @@ import { advertisedControllers } from '../../../broker/config/broker-settings.ts
 import { BrokerConfig, loadConfig } from '../../../broker/config/config.ts'
 import { canonicalText, parseSetting, type Setting } from '../../../broker/config/settings/setting.ts'
 import { nearestKey, settingOf } from '../../../broker/config/settings/table.ts'
+import { shows } from '../../harness/shows.ts'
 
 test("the values of a settings file are parsed by Kafka's rules", async t => {
   const { config } = loadConfig({
@@ -142,13 +143,13 @@ test('the broker refuses to start with an unsupported setting, and the error nam
 
 test("a broker uses development defaults without a settings file, and Kafka's defaults with a file", async t => {
   const laptop = loadConfig().config
-  t.match(laptop.listeners, [{ name: 'PLAINTEXT', host: 'localhost', port: 9092, controller: false }])
+  shows(t, laptop.listeners, [{ name: 'PLAINTEXT', host: 'localhost', port: 9092, controller: false }])
   t.equal(laptop.dataDirectory, './moldau-data')
   t.equal(laptop.get('group.initial.rebalance.delay.ms'), 0)
   t.equal(laptop.get('moldau.http.listener'), 'localhost:9094')
   const file = loadConfig({ file: { path: 's', text: 'node.id=1' } }).config
-  t.match(file.listeners, [{ name: 'PLAINTEXT', host: '', port: 9092 }])
-  t.match(file.advertisedListeners, [{ name: 'PLAINTEXT', host: null, port: 9092 }])
+  shows(t, file.listeners, [{ name: 'PLAINTEXT', host: '', port: 9092 }])
+  shows(t, file.advertisedListeners, [{ name: 'PLAINTEXT', host: null, port: 9092 }])
   t.equal(file.dataDirectory, '/tmp/kafka-logs')
   t.equal(file.get('group.initial.rebalance.delay.ms'), 3000)
   t.equal(file.get('moldau.http.listener'), 'off')
@@ -326,7 +327,11 @@ test('a dynamic setting overrides the static value, applies to topics, and trigg
     ]),
     new Map()
   )
-  t.match(complaints, [/message\.max\.bytes=x/])
+  shows(t, complaints, [
+    /message\.max\.bytes=x/,
+    'num.partitions: the dynamic value is ignored; set it in the settings file',
+    'unknown setting stranger; the setting is kept, without effect'
+  ])
   t.equal(config.get('num.partitions'), 1, 'a read-only setting keeps its value')
   t.equal(config.get('message.max.bytes'), 1048588)
   t.equal(config.get('log.retention.ms'), 1, 'the default is back after the change is removed')

@@ -8,6 +8,7 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { describeTopicPartitions } from '../../../protocol/messages/describe-topic-partitions.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const BROKER = 4
@@ -54,7 +55,7 @@ test('max.connections limits the number of connections, even after a dynamic cha
     await isServed(world)
   ]
   t.strictSame(await served(), [true, true, true, false])
-  t.match(world.lines.at(-1), { msg: 'connection-refused', limit: 'max.connections' })
+  shows(t, world.lines.at(-1), { msg: 'connection-refused', limit: 'max.connections' })
   const dynamic = await worldOf(t, 'max.connections=9')
   await dynamic.client()
   t.equal(await dynamic.set(BROKER, '', 'max.connections', '2'), 0)
@@ -95,7 +96,7 @@ test('connections.max.idle.ms: an idle connection is closed, an active one is no
 test('a request larger than socket.request.max.bytes closes only its own connection', async t => {
   const world = await worldOf(t, 'socket.request.max.bytes=10000')
   await world.create('t')
-  t.match(await world.produce('t', [{ value: 'x'.repeat(9000) }]), { errorCode: 0 })
+  shows(t, await world.produce('t', [{ value: 'x'.repeat(9000) }]), { errorCode: 0 })
   const other = await world.connect()
   await t.rejects(world.produce('t', [{ value: 'x'.repeat(10_000) }]), { code: 'ERR_DISCONNECTED' })
   await t.resolves(other.send(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }))
@@ -133,22 +134,24 @@ test('max.request.partition.size.limit limits the partitions in a DescribeTopicP
   const request = { topics: [{ name: 't' }], responsePartitionLimit: 100, cursor: null }
   const response = await (await world.client()).send(describeTopicPartitions, 0, request)
   t.equal(response.topics[0]?.partitions.length, 2)
-  t.match(response.nextCursor, { topicName: 't', partitionIndex: 2 })
+  shows(t, response.nextCursor, { topicName: 't', partitionIndex: 2 })
 })
 
 test('auto.create.topics.enable, num.partitions, default.replication.factor apply to created topics', async t => {
   const on = await worldOf(t, 'num.partitions=3')
-  t.match((await on.metadata(['new'])).topics, [{ errorCode: 0, partitions: [{}, {}, {}] }])
+  shows(t, (await on.metadata(['new'])).topics, [
+    { errorCode: 0, partitions: [{ partitionIndex: 0 }, { partitionIndex: 1 }, { partitionIndex: 2 }] }
+  ])
   const off = await worldOf(t, 'auto.create.topics.enable=false')
-  t.match((await off.metadata(['new'])).topics, [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }])
+  shows(t, (await off.metadata(['new'])).topics, [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }])
   const more = await worldOf(t, 'num.partitions=4', 'default.replication.factor=2')
   const topics = [
     { name: 'a', numPartitions: -1, replicationFactor: 1 },
     { name: 'b', numPartitions: 1, replicationFactor: -1 }
   ]
   const response = await (await more.client()).send(createTopics, 7, { topics, timeoutMs: 10_000 })
-  t.match(response.topics[0], { errorCode: 0, numPartitions: 4 })
-  t.match(response.topics[1], { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR })
+  shows(t, response.topics[0], { errorCode: 0, numPartitions: 4 })
+  shows(t, response.topics[1], { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR })
 })
 
 test('with delete.topic.enable=false, the broker refuses to delete topics', async t => {

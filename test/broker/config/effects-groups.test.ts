@@ -7,6 +7,7 @@ import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const MINUTE_MS = 60_000
@@ -140,7 +141,7 @@ test('when the disk fails, pending JoinGroup requests and offset commits get an 
   world.files.fault = operation => (operation === 'fdatasync' ? 'EIO' : null)
   release()
   // The clock does not advance, so the answers cannot come from a timeout.
-  t.match(await joining, { errorCode: ErrorCode.NOT_COORDINATOR })
+  shows(t, await joining, { errorCode: ErrorCode.NOT_COORDINATOR })
   t.equal(await committing, ErrorCode.NOT_COORDINATOR)
   t.equal(await fetching, null)
   await world.passing(world.broker.stop())
@@ -149,7 +150,7 @@ test('when the disk fails, pending JoinGroup requests and offset commits get an 
 test('producer.id.expiration.ms, producer.id.expiration.check.interval.ms: an inactive producer id is removed', async t => {
   const world = await worldOf(t, 'producer.id.expiration.ms=120000', 'producer.id.expiration.check.interval.ms=10000')
   await world.create('t')
-  t.match(await world.produce('t', [{ value: 'v' }], { producerId: 9, producerEpoch: 0, baseSequence: 0 }), {
+  shows(t, await world.produce('t', [{ value: 'v' }], { producerId: 9, producerEpoch: 0, baseSequence: 0 }), {
     errorCode: 0
   })
   const known = async () => {

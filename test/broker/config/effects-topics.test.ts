@@ -9,6 +9,7 @@ import { compressionOf, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
@@ -138,7 +139,7 @@ test('compression.type and compression levels: the broker compresses batches wit
   const value = Array.from({ length: 2000 }, (_, n) => String(n * n)).join(' ')
   const stored = async (topic: string, configs: { [key: string]: string }) => {
     await world.create(topic, configs)
-    t.match(await world.produce(topic, [{ value }]), { errorCode: 0 }, topic)
+    shows(t, await world.produce(topic, [{ value }]), { errorCode: 0 }, topic)
     const { records } = await world.fetch(topic, 0)
     return { codec: compressionOf(records as Buffer, 0), size: records?.length ?? 0 }
   }

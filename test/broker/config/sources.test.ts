@@ -7,6 +7,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
 import { isPlaceholder } from '../../../broker/config/sources/placeholders.ts'
 import { loadStartSettings } from '../../../broker/config/start-settings.ts'
+import { shows } from '../../harness/shows.ts'
 
 const TEXT = '# Lager in Köln\r\nlog.dirs=/srv/Bücher\r\nnum.partitions=6\r\n'
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
@@ -61,9 +62,9 @@ test('a file without any known setting is refused, and quotation marks in a valu
 
 test('a settings value with a trailing comment, quotation marks or single backslashes causes a warning', async t => {
   const warningsFor = (text: string) => loadConfig({ file: { path: 'f', text } }).warnings
-  t.match(warningsFor('log.dirs=/data # on the large disk'), [/^f:1: log.dirs: the # and what follows are part/])
-  t.match(warningsFor('log.dirs=\u201c/data\u201d'), [/quotation marks are part of the value/])
-  t.match(warningsFor('log.dirs=D:\\kafka\\logs'), [/it is read as D:kafkalogs; write \/ or \\\\ instead/])
+  shows(t, warningsFor('log.dirs=/data # on the large disk'), [/^f:1: log.dirs: the # and what follows are part/])
+  shows(t, warningsFor('log.dirs=\u201c/data\u201d'), [/quotation marks are part of the value/])
+  shows(t, warningsFor('log.dirs=D:\\kafka\\logs'), [/it is read as D:kafkalogs; write \/ or \\\\ instead/])
   for (const sound of [
     'log.dirs=/data#1',
     'log.dirs=D:/kafka',
@@ -96,7 +97,7 @@ test('environment variables of container images set the corresponding settings',
   t.equal(cluster({ CLUSTER_ID: 'first' }, ['moldau.cluster.id=flag']), 'flag')
   const other = loadConfig({ env: { CLUSTER_ID: 'production, west' } })
   t.equal(other.config.get('moldau.cluster.id'), null)
-  t.match(other.warnings, [/^CLUSTER_ID: ignored as the id of the cluster; /])
+  shows(t, other.warnings, [/^CLUSTER_ID: ignored as the id of the cluster; /])
 })
 
 test('the environment variables that Kubernetes sets for Services are not read as settings', async t => {
@@ -110,7 +111,7 @@ test('the environment variables that Kubernetes sets for Services are not read a
     [`${name}_SERVICE_PORT_CLIENTS`, '9092']
   ])
   t.strictSame(loadConfig({ env: Object.fromEntries(services) }).warnings, [])
-  t.match(loadConfig({ env: { KAFKA_PORT: '9092' } }).warnings, [/^KAFKA_PORT: unknown setting port/])
+  shows(t, loadConfig({ env: { KAFKA_PORT: '9092' } }).warnings, [/^KAFKA_PORT: unknown setting port/])
 })
 
 test('CLUSTER_ID sets the id of a new cluster, and is ignored if the directory already has a cluster id', async t => {

@@ -8,6 +8,7 @@ import { GROUP_SYNONYMS } from '../../../broker/config/settings/resources.ts'
 import type { Setting } from '../../../broker/config/settings/setting.ts'
 import { complaintAbout, SCOPES, type Scope, settingOf } from '../../../broker/config/settings/table.ts'
 import { readProperties } from '../../../broker/config/sources/properties.ts'
+import { shows } from '../../harness/shows.ts'
 
 const SCOPE_OF: Record<string, Scope> = {
   broker: 'broker',
@@ -171,9 +172,10 @@ test("an unset topic setting inherits the broker's value in the topic's unit, or
   t.equal(topic({}, 'log.flush.scheduler.interval.ms=100').flushMs, 100)
   t.equal(topic({}).flushMs, Infinity)
   t.equal(topic({ 'internal.segment.bytes': '100' }).segmentBytes, 100)
-  t.match(topic({ 'cleanup.policy': 'compact' }), { compacts: true, deletes: false })
-  t.match(topic({ 'cleanup.policy': 'delete,compact' }), { compacts: true, deletes: true })
-  t.match(
+  shows(t, topic({ 'cleanup.policy': 'compact' }), { compacts: true, deletes: false })
+  shows(t, topic({ 'cleanup.policy': 'delete,compact' }), { compacts: true, deletes: true })
+  shows(
+    t,
     topic({ 'cleanup.policy': '' }),
     { compacts: false, deletes: false },
     'KIP-1161: an empty policy neither compacts nor deletes'

@@ -3,6 +3,7 @@
 import { hostname } from 'node:os'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { shows } from '../../harness/shows.ts'
 
 /** The settings file of one node in Kafka's quick start for three nodes on one machine. */
 const NODE_OF_THREE = (id: number) => `process.roles=broker,controller
@@ -137,7 +138,7 @@ test('a broker-only node needs a node id and a controller listener name, and can
   const broker = ['process.roles=broker', 'controller.quorum.bootstrap.servers=a:9093']
   const named = ['node.id=2', 'controller.listener.names=C']
   const { config } = loadConfig({ set: [...broker, ...named] })
-  t.match(config, { isController: false, outgoingListener: { name: 'C', protocol: 'PLAINTEXT' } })
+  shows(t, config, { isController: false, outgoingListener: { name: 'C', protocol: 'PLAINTEXT' } })
   t.equal(config.get('offsets.topic.replication.factor'), 3)
   const refusals: [string[], RegExp][] = [
     [[], /node\.id must be set/],

@@ -9,7 +9,7 @@ import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
-import { shows } from '../../replication/controller/cluster.ts'
+import { shows } from '../../harness/shows.ts'
 import { connection, listening, METADATA, Node, otherBroker, registrationOf, signOfLife, turns } from './fixture.ts'
 
 test('a restarted controller has new epochs and the same metadata', async t => {
@@ -20,7 +20,7 @@ test('a restarted controller has new epochs and the same metadata', async t => {
   t.equal(first.image.brokers.get(1)?.fenced, false)
   t.equal(first.controller.activeControllerId, 1)
   t.equal(await first.create('orders', 2), 'NONE')
-  t.match(parseQuorumState((await node.files.readFile(`${METADATA}/quorum-state`))?.toString() ?? ''), {
+  shows(t, parseQuorumState((await node.files.readFile(`${METADATA}/quorum-state`))?.toString() ?? ''), {
     version: 0,
     leaderId: 1,
     leaderEpoch: 1,
@@ -153,7 +153,7 @@ test('a broker without heartbeats is fenced, and a second broker with the same i
   const brokerEpoch = await otherBroker(t, life, 2)
   const caller = connection()
   const beat = (wantFence = false) => signOfLife(life, { brokerId: 2, brokerEpoch, wantFence }, caller)
-  t.match(await beat(), { errorCode: 0, isFenced: false })
+  shows(t, await beat(), { errorCode: 0, isFenced: false })
   const other = await life.controller.registerBroker(registrationOf(life, 2), connection())
   t.equal(errorName(other.errorCode), 'DUPLICATE_BROKER_REGISTRATION')
   const pass = async (ms: number) => {
@@ -170,7 +170,7 @@ test('a broker without heartbeats is fenced, and a second broker with the same i
   await pass(1_500)
   t.equal(life.image.brokers.get(2)?.fenced, true)
   t.equal(life.image.brokers.get(1)?.fenced, false, "the broker in the controller's own process is alive")
-  t.match(await beat(), { errorCode: 0, isFenced: false }, 'a fenced broker is unfenced after a heartbeat')
+  shows(t, await beat(), { errorCode: 0, isFenced: false }, 'a fenced broker is unfenced after a heartbeat')
   await beat(true)
   await life.stop()
 })
@@ -275,18 +275,18 @@ test('a controlled shutdown waits until all other brokers have seen it, even if 
     const assignments = [{ partitionIndex: 0, brokerIds: [2, 1] }]
     const topic = { name: 'a', numPartitions: -1, replicationFactor: -1, assignments, configs: [] }
     await life.controller.createTopics({ topics: [topic], validateOnly: false })
-    t.match(await beat(true), { isInControlledShutdown: true, shouldShutDown: false })
-    t.match(await beat(true), { shouldShutDown: false }, 'broker 1 has not yet confirmed that it has read the change')
+    shows(t, await beat(true), { isInControlledShutdown: true, shouldShutDown: false })
+    shows(t, await beat(true), { shouldShutDown: false }, 'broker 1 has not yet confirmed that it has read the change')
     if (takesOver) {
       life.crash()
       life = await node.start()
       t.equal(life.image.brokers.get(2)?.inControlledShutdown, true)
-      t.match(await beat(true), { shouldShutDown: false }, 'a new controller waits for a heartbeat of broker 1 too')
+      shows(t, await beat(true), { shouldShutDown: false }, 'a new controller waits for a heartbeat of broker 1 too')
     }
     // Makes broker 1 send a heartbeat.
     node.clock.advance(life.node.config.get('broker.heartbeat.interval.ms'))
     await turns()
-    t.match(await beat(true), { shouldShutDown: true }, `another controller: ${takesOver}`)
+    shows(t, await beat(true), { shouldShutDown: true }, `another controller: ${takesOver}`)
     await life.stop()
   }
 })
@@ -368,7 +368,7 @@ test('the controller never allocates a producer id twice', async t => {
   const stale = { errorCode: ErrorCode.STALE_BROKER_EPOCH, producerIdStart: -1, producerIdLen: 0 }
   const late = new MoldauError('ERR_TIMEOUT', 'no controller answered')
   for (const refuse of [() => Promise.resolve(stale), () => Promise.reject(late)]) {
-    t.match(await new ProducerIds(refuse).next(), { errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
+    shows(t, await new ProducerIds(refuse).next(), { errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
   }
 })
 

@@ -21,6 +21,7 @@ import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { unregisterBroker } from '../../../protocol/messages/unregister-broker.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 
 const TOPIC = 2
 const BROKER = 4
@@ -66,11 +67,12 @@ test('each broker forwards requests to the controller', async t => {
       const name = `made-by-${nodeId}`
       const topics = [{ name, numPartitions: 3, replicationFactor: 3 }]
       const made = (await broker.send(createTopics, 7, { topics, timeoutMs: 5000 })).topics[0]
-      t.match(made, { name, errorCode: 0, numPartitions: 3, replicationFactor: 3 })
+      shows(t, made, { name, errorCode: 0, numPartitions: 3, replicationFactor: 3 })
       t.equal((await broker.send(createTopics, 7, { topics, timeoutMs: 5000 })).topics[0]?.errorCode, 36)
       for (const [asked, other] of brokers) {
         const seen = await other.send(metadata, 12, { topics: [{ name }], allowAutoTopicCreation: false })
-        t.match(
+        shows(
+          t,
           seen.topics[0],
           { errorCode: 0, topicId: made?.topicId },
           `node ${asked} has the topic that node ${nodeId} created`
@@ -78,11 +80,11 @@ test('each broker forwards requests to the controller', async t => {
         t.ok(seen.topics[0]?.partitions.every(each => each.errorCode === 0 && each.isrNodes.length === 3))
       }
       const grown = await broker.send(createPartitions, 3, { topics: [{ name, count: 4, assignments: null }] })
-      t.match(grown.results, [{ name, errorCode: 0 }])
+      shows(t, grown.results, [{ name, errorCode: 0 }])
       const elected = await broker.send(electLeaders, 2, { topicPartitions: [{ topic: name, partitions: [0] }] })
       t.equal(errorName(elected.replicaElectionResults[0]?.partitionResult[0]?.errorCode ?? -2), 'ELECTION_NOT_NEEDED')
       const gone = await broker.send(deleteTopics, 6, { topics: [{ name, topicId: ZERO_UUID }], timeoutMs: 5000 })
-      t.match(gone.responses, [{ name, errorCode: 0 }])
+      shows(t, gone.responses, [{ name, errorCode: 0 }])
       for (const other of brokers.values()) {
         const seen = await other.send(metadata, 12, { topics: [{ name }], allowAutoTopicCreation: false })
         t.equal(seen.topics[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -95,7 +97,7 @@ test('each broker forwards requests to the controller', async t => {
     for (const [nodeId, broker] of brokers) {
       const topics = [{ name: `auto-${nodeId}` }]
       const seen = await broker.send(metadata, 12, { topics, allowAutoTopicCreation: true })
-      t.match(seen.topics[0], { errorCode: 0, partitions: [{ errorCode: 0 }] })
+      shows(t, seen.topics[0], { errorCode: 0, partitions: [{ errorCode: 0 }] })
     }
     const all = await Promise.all(
       [...brokers.values()].map(each =>
@@ -130,7 +132,7 @@ test('each broker forwards requests to the controller', async t => {
       )
       const legacy = [{ resourceType: TOPIC, resourceName: 'auto-1', configs: [{ name: 'retention.ms', value: '5' }] }]
       const replaced = await broker.send(alterConfigs, 2, { resources: legacy, validateOnly: true })
-      t.match(replaced.responses, [{ errorCode: 0, errorMessage: null, resourceName: 'auto-1' }])
+      shows(t, replaced.responses, [{ errorCode: 0, errorMessage: null, resourceName: 'auto-1' }])
     }
   })
 
@@ -161,9 +163,9 @@ test('each broker forwards requests to the controller', async t => {
     const good = await send(inside('in-an-envelope'))
     t.equal(good.errorCode, 0)
     t.equal(good.responseData?.readInt32BE(0), 5, "the response has the correlation id of the client's request")
-    t.match((await send(inside('x'), null)).errorCode, ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE)
-    t.match((await send(inside('x'), Buffer.from([0, 0, 99]))).errorCode, ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE)
-    t.match((await send(inside('x'), who, Buffer.from([1]))).errorCode, ErrorCode.INVALID_REQUEST)
+    shows(t, (await send(inside('x'), null)).errorCode, ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE)
+    shows(t, (await send(inside('x'), Buffer.from([0, 0, 99]))).errorCode, ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE)
+    shows(t, (await send(inside('x'), who, Buffer.from([1]))).errorCode, ErrorCode.INVALID_REQUEST)
     t.equal((await send(inside('x', 99))).errorCode, ErrorCode.UNSUPPORTED_VERSION)
     t.equal((await send(inside('x').subarray(0, 30))).errorCode, ErrorCode.UNSUPPORTED_VERSION)
     t.equal((await send(Buffer.alloc(3))).errorCode, ErrorCode.UNSUPPORTED_VERSION)
@@ -180,7 +182,7 @@ test('each broker forwards requests to the controller', async t => {
     t.equal((await follower.send(alterPartition, 3, { brokerId: 1 })).errorCode, ErrorCode.NOT_CONTROLLER)
     t.equal((await follower.send(allocateProducerIds, 0, { brokerId: 1 })).errorCode, ErrorCode.NOT_CONTROLLER)
     const topics = [{ name: 'x', numPartitions: 1, replicationFactor: 1 }]
-    t.match((await follower.send(createTopics, 7, { topics, timeoutMs: 1 })).topics, [
+    shows(t, (await follower.send(createTopics, 7, { topics, timeoutMs: 1 })).topics, [
       { name: 'x', errorCode: ErrorCode.NOT_CONTROLLER }
     ])
     t.equal((await controller.send(brokerHeartbeat, 1, beat)).errorCode, ErrorCode.STALE_BROKER_EPOCH)
@@ -238,9 +240,10 @@ test('without a controller, a forwarded request gets a response with an error fo
     ]
   )
   const gone = await broker?.send(deleteTopics, 6, { topics: [{ name: 'x', topicId: ZERO_UUID }], timeoutMs: 1000 })
-  t.match(gone?.responses, [{ name: 'x', errorCode: ErrorCode.REQUEST_TIMED_OUT }])
+  shows(t, gone?.responses, [{ name: 'x', errorCode: ErrorCode.REQUEST_TIMED_OUT }])
   const seen = await broker?.send(metadata, 12, { topics: [{ name: 'x' }], allowAutoTopicCreation: true })
-  t.match(
+  shows(
+    t,
     seen?.topics,
     [{ name: 'x', errorCode: ErrorCode.LEADER_NOT_AVAILABLE }],
     'the error is one that clients retry'

@@ -7,6 +7,7 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 import { batchOf } from '../../storage/log/fixture.ts'
 import { type DiskNode, nodeWithTopics, RATE } from './disk-node.ts'
@@ -42,7 +43,7 @@ test('a replica moves between log directories under load, without errors or a ne
   isOver = true
   await reading
   t.equal(await ended, 'NONE')
-  t.match(node.stateOf('one'), { leaderEpoch, directories: node.stateOf('two').directories })
+  shows(t, node.stateOf('one'), { leaderEpoch, directories: node.stateOf('two').directories })
   node.cutPower()
   await node.start()
   t.strictSame(await node.layout(), { '/a': '', '/b': 'one,two' })

@@ -6,6 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
+import { shows } from '../../harness/shows.ts'
 import { register } from '../../replication/controller/cluster.ts'
 import type { Node } from '../partitions/replication-fixture.ts'
 import { clusterOf } from '../partitions/replication-story.ts'
@@ -38,19 +39,19 @@ async function read(node: Node, rackId: string, fetchOffset: number, more: Reque
 test("the leader returns the in-sync follower in the consumer's rack as the preferred read replica", async t => {
   const { cluster, one, two } = await racked(t)
   const first = await read(one, 'r2', 0, { sessionEpoch: 0 })
-  t.match(first, { errorCode: 0, preferredReadReplica: 2, batches: 0 })
-  t.match(await read(one, 'r2', 1, { sessionId: first.sessionId, sessionEpoch: 1 }), { preferredReadReplica: 2 })
-  for (const rack of ['', 'r1', 'other']) t.match(await read(one, rack, 0), { preferredReadReplica: -1, batches: 1 })
-  t.match(await read(one, 'r2', 5), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
+  shows(t, first, { errorCode: 0, preferredReadReplica: 2, batches: 0 })
+  shows(t, await read(one, 'r2', 1, { sessionId: first.sessionId, sessionEpoch: 1 }), { preferredReadReplica: 2 })
+  for (const rack of ['', 'r1', 'other']) shows(t, await read(one, rack, 0), { preferredReadReplica: -1, batches: 1 })
+  shows(t, await read(one, 'r2', 5), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
   cluster.fence(2)
   await cluster.settled()
-  t.match(await read(one, 'r2', 0), { preferredReadReplica: -1, batches: 1 })
-  t.match(await read(two, 'r2', 0), BACK_TO_LEADER)
+  shows(t, await read(one, 'r2', 0), { preferredReadReplica: -1, batches: 1 })
+  shows(t, await read(two, 'r2', 0), BACK_TO_LEADER)
 })
 
 test('without replica.selector.class the leader serves every consumer', async t => {
   const { one } = await racked(t, [])
-  t.match(await read(one, 'r2', 0), { preferredReadReplica: -1, batches: 1 })
+  shows(t, await read(one, 'r2', 0), { preferredReadReplica: -1, batches: 1 })
 })
 
 for (const slots of [100, 0]) {
@@ -59,16 +60,16 @@ for (const slots of [100, 0]) {
       SELECTOR,
       `max.incremental.fetch.session.cache.slots=${slots}`
     ])
-    t.match(await read(two, 'r2', 0), { batches: 1 })
+    shows(t, await read(two, 'r2', 0), { batches: 1 })
     three.held.path = '/a-0/'
     const written = one.produce('y')
     await cluster.until(() => one.partition().leadership?.followers.get(2)?.logEndOffset === 2)
-    for (const offset of [1, 2]) t.match(await read(two, 'r2', offset, { maxWaitMs: 0 }), { errorCode: 0, batches: 0 })
-    t.match(await read(two, 'r2', 3), BACK_TO_LEADER)
+    for (const offset of [1, 2]) shows(t, await read(two, 'r2', offset, { maxWaitMs: 0 }), { errorCode: 0, batches: 0 })
+    shows(t, await read(two, 'r2', 3), BACK_TO_LEADER)
     const parked = [0, 1].map(isolationLevel => read(two, 'r2', 1, { isolationLevel }))
     three.held.release()
     await written
-    for (const each of parked) t.match(await each, { batches: 1, highWatermark: 2, lastStableOffset: 2 })
+    for (const each of parked) shows(t, await each, { batches: 1, highWatermark: 2, lastStableOffset: 2 })
     const before = cluster.requests.length
     for (let turn = 0; turn < 50; turn++) await cluster.pass(1)
     t.ok(cluster.requests.length - before <= 4, 'idle followers wait at the leader')

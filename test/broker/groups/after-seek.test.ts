@@ -11,6 +11,7 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, worldOf } from '../broker-fixture.ts'
 import { SimulatedClock } from './world.ts'
 
@@ -117,7 +118,7 @@ test("within a heartbeat interval, a group seek ends an idle member's pending fe
   const { partitions } = world.broker.services
   await until(() => [...partitions.all()].filter(each => each.consumers.size > 0).length === 2, 'two waiting fetches')
   world.clock.advance(3_500)
-  t.match(await fetches[0], { errorCode: 0, records: Buffer.alloc(0) })
+  shows(t, await fetches[0], { errorCode: 0, records: Buffer.alloc(0) })
   t.strictSame(answered, ['moved'])
   world.clock.advance(60_000)
   await fetches[1]

@@ -1,6 +1,7 @@
 // If the partition of a coordinator has fewer in-sync replicas than min.insync.replicas, the coordinator answers reads
 // and refuses writes.
 import { test } from 'tap'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, commit, offset, offsetsOf, worldOn } from './load-fixture.ts'
 import { World } from './world.ts'
 
@@ -18,7 +19,7 @@ test('below min.insync.replicas a coordinator loads its whole log, answers reads
   await world.clock.settle()
   t.equal(await offsetsOf(world, 'g'), 't:0=1')
   t.equal(await offsetsOf(world, 'g', true), 't:0=1')
-  t.match(world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { errorCode: 0, groups: [{}] })
+  shows(t, world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { errorCode: 0, groups: [{}] })
   t.equal(await commit(world, 'g', 0, 2), 15, 'COORDINATOR_NOT_AVAILABLE: clients try again')
   t.equal(log.appends, 1, 'nothing was appended')
   log.hasTooFewReplicas = log.isHeld = false

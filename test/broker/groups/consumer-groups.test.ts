@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { ErrorCode as E } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { shows } from '../../harness/shows.ts'
 import { beatTogether, Consumer, Scene } from './consumer-fixture.ts'
 
 async function pair(settings = {}, ofSecond = {}) {
@@ -164,7 +165,7 @@ test('committed offsets expire only if no member subscribes to their topic; an e
   await scene.commit('a', a.epoch, 0)
   for (let i = 0; i < 16; i++) await scene.clock.advance(40_000).then(() => a.beat())
   t.strictSame(await scene.offsets(), [1])
-  t.match(await scene.coordinator.deleteGroups(['g']), [{ errorCode: E.NON_EMPTY_GROUP }])
+  shows(t, await scene.coordinator.deleteGroups(['g']), [{ errorCode: E.NON_EMPTY_GROUP }])
   await scene.clock.advance(600_000)
   await scene.restart('crash')
   t.strictSame([await scene.offsets(), scene.listed], [[], ''])

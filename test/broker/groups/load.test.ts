@@ -7,6 +7,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, commit, offset, offsetsOf, worldOn } from './load-fixture.ts'
 import { WALL_AT_START, World } from './world.ts'
 
@@ -45,7 +46,7 @@ test('offsets committed in a transaction take effect when the commit marker is i
   const topics = [{ name: 't', topicId: ZERO_UUID, partitionIndexes: [3, 0] }]
   const fetched = world.coordinator.fetchOffsets({ groupId: 'g', topics, requireStable: true })
   await world.clock.settle()
-  t.match((await fetched).response, [
+  shows(t, (await fetched).response, [
     {
       partitions: [
         { partitionIndex: 3, errorCode: 88 },
@@ -95,13 +96,13 @@ test('a share group refuses requests of the classic group protocol, and does not
     protocols: [],
     reason: null
   }
-  t.match(await world.coordinator.joinGroup(join, { clientId: '', clientHost: '', apiVersion: 9 }), { errorCode: 23 })
+  shows(t, await world.coordinator.joinGroup(join, { clientId: '', clientHost: '', apiVersion: 9 }), { errorCode: 23 })
   t.equal(await commit(world, 's', 0, 1), 69)
-  t.match(world.coordinator.describeGroups(['s'], 6), [
+  shows(t, world.coordinator.describeGroups(['s'], 6), [
     { errorCode: 69, errorMessage: 'Group s is not a classic group.' }
   ])
   await world.clock.advance(30 * 24 * HOUR_MS)
-  t.match(world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { groups: [{ groupType: 'share' }] })
+  shows(t, world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { groups: [{ groupType: 'share' }] })
 })
 
 test("group requests fail until the coordinator's log is loaded and fully committed", async t => {
@@ -114,12 +115,13 @@ test("group requests fail until the coordinator's log is loaded and fully commit
   await world.clock.settle()
   t.equal(await commit(world, 'g', 0, 2), 14)
   t.equal(await offsetsOf(world, 'g'), 'error 14')
-  t.match(
+  shows(
+    t,
     await world.coordinator.heartbeat({ groupId: 'g', generationId: 1, memberId: 'm', groupInstanceId: null }),
     { errorCode: 0 },
     'a heartbeat succeeds while the end is not committed'
   )
-  t.match(world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { errorCode: 14 })
+  shows(t, world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { errorCode: 14 })
   await world.coordinator.forgetTopics([{ name: 'u', topicId: 'deleted' }])
   log.isHeld = false
   log.commit()
@@ -140,7 +142,7 @@ test('a coordinator that cannot read its log returns errors instead of offsets',
   log.append(bad)
   log.commit()
   await world.start()
-  t.match(world.lines, [{ message: 'coordinator-log-not-loaded' }])
+  shows(t, world.lines, [{ message: 'coordinator-log-not-loaded' }])
   t.equal(await offsetsOf(world, 'g'), 'error 16')
 })
 
@@ -148,11 +150,12 @@ test('the coordinator loads a snapshot that matches its log', async t => {
   const world = await worldOn([])
   for (let i = 0; i < 30; i++) await commit(world, `g${i}`, 0, i)
   await world.restart('clean')
-  t.match(world.lines.at(-1), { message: 'groups-loaded', data: { snapshotOffset: 30, records: 0 } })
+  shows(t, world.lines.at(-1), { message: 'groups-loaded', data: { snapshotOffset: 30, records: 0 } })
   await commit(world, 'g0', 0, 100)
   await commit(world, 'g1', 1, 101)
   await world.restart('crash')
-  t.match(
+  shows(
+    t,
     world.lines.at(-1),
     { data: { snapshotOffset: 30, records: 2 } },
     'the records after the snapshot are replayed'
@@ -219,7 +222,8 @@ test('the coordinator writes snapshots periodically, with committed data only', 
   const [log] = world.logs
   if (!log) return
   for (let i = 0; i < 1_000; i++) await commit(world, `g${i % 7}`, i % 5, i)
-  t.match(
+  shows(
+    t,
     world.snapshots.entries.get('groups/0'),
     { offset: 1_000 - 1, endOffset: 1_000 },
     'a snapshot is written after a thousand records'
@@ -230,7 +234,7 @@ test('the coordinator writes snapshots periodically, with committed data only', 
   await world.restart('crash')
   log.isHeld = false
   t.equal(await offsetsOf(world, 'h'), '')
-  t.match(world.snapshots.entries.get('groups/0'), { endOffset: 1_000 })
+  shows(t, world.snapshots.entries.get('groups/0'), { endOffset: 1_000 })
 })
 
 test('after a disk failure, the coordinator refuses requests and closes without waiting for a snapshot', async t => {
@@ -257,7 +261,7 @@ test('thousands of offsets of one group are deleted in batches', async t => {
   const world = await worldOn([batchOf(partitions)])
   const deleted = world.coordinator.deleteGroups(['g'])
   await world.clock.settle()
-  t.match(await deleted, [{ groupId: 'g', errorCode: 0 }])
+  shows(t, await deleted, [{ groupId: 'g', errorCode: 0 }])
   t.equal(world.logs[0]?.batches.length, 1 + 3)
   await world.restart('crash')
   t.equal(await offsetsOf(world, 'g'), '')

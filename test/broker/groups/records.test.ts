@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { decodeRecord, encodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 
 test("records of __consumer_offsets have the same bytes as Apache Kafka's", async t => {
   // Key and value, taken from the log of a real Kafka broker.
@@ -46,7 +47,8 @@ test("records of __consumer_offsets have the same bytes as Apache Kafka's", asyn
     t.equal(bytes.key.toString('hex'), key)
     t.equal(bytes.value?.toString('hex'), value)
     t.strictSame(decodeRecord(Buffer.from(key, 'hex'), Buffer.from(value, 'hex')), record)
-    t.match(
+    shows(
+      t,
       decodeRecord(Buffer.from(key, 'hex'), null),
       { kind: record.kind, value: null },
       'a record without a value deletes the entry'
@@ -60,7 +62,7 @@ test("records of __consumer_offsets have the same bytes as Apache Kafka's", asyn
     value: { offset: 1, leaderEpoch: 4, metadata: 'm', commitTimestamp: 2, expireTimestamp: 3, topicId: ZERO_UUID }
   } as GroupRecord)
   t.equal(expiring.value?.readInt16BE(0), 1, 'version 1 is used if and only if there is an expiry time')
-  t.match(decodeRecord(expiring.key, expiring.value), { value: { offset: 1, leaderEpoch: -1, expireTimestamp: 3 } })
+  shows(t, decodeRecord(expiring.key, expiring.value), { value: { offset: 1, leaderEpoch: -1, expireTimestamp: 3 } })
 })
 
 test('unknown records in __consumer_offsets are ignored', async t => {
@@ -91,7 +93,7 @@ test('records of consumer, share and streams groups are decoded and encoded back
   for (const value of [Buffer.from([0, 0, 255, 128]), null]) {
     const key = Buffer.from([0, 17, 0, 2, 0xc3, 0xa9])
     const record = decodeRecord(key, value)
-    t.match(record, { kind: 'assigned', group: 'é' })
+    shows(t, record, { kind: 'assigned', group: 'é' })
     t.strictSame(record && encodeRecord(record), { key, value })
   }
 })

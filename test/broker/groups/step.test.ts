@@ -9,6 +9,7 @@ import type { Effect, Input, JoinResponse } from '../../../broker/groups/classic
 import { subscribedTopicsOf } from '../../../broker/groups/classic/subscription.ts'
 import { Deadlines } from '../../../broker/groups/state/deadlines.ts'
 import { HISTORY_MAX } from '../../../broker/groups/state/history.ts'
+import { shows } from '../../harness/shows.ts'
 
 const SETTINGS = { initialRebalanceDelayMs: 3_000, maxSize: 4 }
 const CLIENTS = 6
@@ -227,7 +228,7 @@ test('a group is restored from its stored record', async t => {
   }
   const group = groupFrom('g', stored)
   t.strictSame(inconsistencies(group), [])
-  t.match(group, { state: 'Stable', generationId: 7, protocolName: 'range', leaderId: 'm', stateTimestampMs: 5 })
+  shows(t, group, { state: 'Stable', generationId: 7, protocolName: 'range', leaderId: 'm', stateTimestampMs: 5 })
   t.equal(
     group.members.get('m')?.rebalanceTimeoutMs,
     10_000,
@@ -235,7 +236,7 @@ test('a group is restored from its stored record', async t => {
   )
   t.strictSame([...(group.subscribedTopics ?? [])], ['t'])
   const empty = groupFrom('g', { ...stored, protocol: null, leader: null, members: [] })
-  t.match(empty, { state: 'Empty', protocolType: 'consumer', leaderId: null })
+  shows(t, empty, { state: 'Empty', protocolType: 'consumer', leaderId: null })
 })
 
 test('if a subscription cannot be decoded, its topics count as unknown, and no error is thrown', async t => {

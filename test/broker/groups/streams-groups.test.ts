@@ -9,6 +9,7 @@ import {
 import type { TopicCreator } from '../../../broker/groups/streams/statuses.ts'
 import { layoutOf, StatusCode as S, type Subtopology, topologyFault } from '../../../broker/groups/streams/topology.ts'
 import { ErrorCode as E } from '../../../protocol/errors.ts'
+import { shows } from '../../harness/shows.ts'
 import { CLIENT, ClassicConsumer, Scene } from './consumer-fixture.ts'
 import { TestSurroundings } from './surroundings.ts'
 
@@ -106,7 +107,7 @@ test('partition counts of internal topics are derived from the source topics and
     { sourceTopics: ['t'], repartitionSinkTopics: ['free', 'fixed', 'joined'] }
   )
   t.equal(topologyFault(topology), null)
-  t.match(layoutOf(topology, around.topics).problem, { statusCode: S.MISSING_SOURCE_TOPICS, statusDetail: 't, u' })
+  shows(t, layoutOf(topology, around.topics).problem, { statusCode: S.MISSING_SOURCE_TOPICS, statusDetail: 't, u' })
   around.setTopic('t', 4)
   around.setTopic('u', 2)
   t.strictSame(
@@ -133,7 +134,7 @@ test('tasks are assigned after the initial delay and the creation of the interna
   a.create = async () => 'too few brokers'
   await scene.converge(a)
   t.strictSame([a.statuses, scene.listed], [[S.ASSIGNMENT_DELAYED, S.MISSING_INTERNAL_TOPICS], 'streams NotReady'])
-  t.match(a.last, { heartbeatIntervalMs: 5000, status: [{}, { statusDetail: 'too few brokers' }] })
+  shows(t, a.last, { heartbeatIntervalMs: 5000, status: [{}, { statusDetail: 'too few brokers' }] })
   a.create = create
   await scene.clock.advance(2_999)
   await scene.converge(a)

@@ -16,6 +16,7 @@ import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { unregisterBroker } from '../../../protocol/messages/unregister-broker.ts'
 import type { Api } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, worldOf } from '../broker-fixture.ts'
 
 function versionsOf({ versions: [lowest, highest] }: Api): number[] {
@@ -33,19 +34,21 @@ test('topics are created, extended and deleted at every version of the requests'
       newTopic('no way')
     ]
     const response = await client.send(createTopics, version, { topics, timeoutMs: 1000 })
-    t.match(response.topics, [
+    shows(t, response.topics, [
       { name: `t${version}`, errorCode: 0, errorMessage: null },
       { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION }
     ])
     if (version >= 7)
       t.equal(response.topics[0]?.topicId, world.broker.services.metadata.image.topicsByName.get('t7')?.topicId)
     if (version < 5) continue
-    t.match(response.topics[0], { numPartitions: 2, replicationFactor: 1, topicConfigErrorCode: 0 })
-    t.match(
+    shows(t, response.topics[0], { numPartitions: 2, replicationFactor: 1, topicConfigErrorCode: 0 })
+    shows(
+      t,
       response.topics[0]?.configs?.find(each => each.name === 'retention.ms'),
       { value: '77', configSource: 1 }
     )
-    t.match(
+    shows(
+      t,
       response.topics[0]?.configs?.find(each => each.name === 'cleanup.policy'),
       { value: 'delete', configSource: 5 }
     )
@@ -53,14 +56,14 @@ test('topics are created, extended and deleted at every version of the requests'
   const defaults = await client.send(createTopics, 7, {
     topics: [{ name: 'plain', numPartitions: -1, replicationFactor: -1 }]
   })
-  t.match(defaults.topics[0], { errorCode: 0, numPartitions: 3 })
+  shows(t, defaults.topics[0], { errorCode: 0, numPartitions: 3 })
   for (const version of versionsOf(createPartitions)) {
     const count = 3 + version
     const response = await client.send(createPartitions, version, {
       topics: [{ name: 't2', count, assignments: null }],
       timeoutMs: 1000
     })
-    t.match(response.results, [{ name: 't2', errorCode: 0, errorMessage: null }])
+    shows(t, response.results, [{ name: 't2', errorCode: 0, errorMessage: null }])
     const described = await world.metadata(['t2'])
     t.equal(described.topics[0]?.partitions.length, count, 'the change is visible when it is answered')
     t.ok(described.topics[0]?.partitions.every(each => each.errorCode === 0 && each.leaderId === 1))
@@ -71,7 +74,7 @@ test('topics are created, extended and deleted at every version of the requests'
     const request =
       version < 6 ? { topicNames: [name, 'gone'] } : { topics: [{ name: null, topicId }, { name: 'gone' }] }
     const { responses } = await client.send(deleteTopics, version, { ...request, timeoutMs: 1000 })
-    t.match(responses, [{ name }, { name: 'gone', errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }])
+    shows(t, responses, [{ name }, { name: 'gone', errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }])
     t.equal(responses[0]?.errorCode, 0)
     if (version === 6) t.equal(responses[0]?.topicId, topicId)
   }
@@ -88,12 +91,14 @@ test('ApiVersions lists exactly the supported APIs', async t => {
       response.apiKeys.map(each => each.apiKey),
       HANDLERS.filter(each => each.api.listeners.includes('broker')).map(each => each.api.key)
     )
-    t.match(
+    shows(
+      t,
       response.apiKeys.find(each => each.apiKey === 0),
       { minVersion: 0, maxVersion: 13 },
       'KAFKA-18659: Produce is listed from version 0'
     )
-    t.match(
+    shows(
+      t,
       response.apiKeys.find(each => each.apiKey === 3),
       { minVersion: 0, maxVersion: 13 }
     )
@@ -132,8 +137,8 @@ test('DescribeCluster returns the cluster id, the controller and the brokers', a
   const [listener] = world.broker.listeners
   for (const version of versionsOf(describeCluster)) {
     const response = await client.send(describeCluster, version, { includeClusterAuthorizedOperations: version > 0 })
-    t.match(response, { errorCode: 0, errorMessage: null, clusterId: world.broker.clusterId, controllerId: 1 })
-    t.match(response.brokers, [{ brokerId: 1, host: '127.0.0.1', port: listener?.port, rack: null, isFenced: false }])
+    shows(t, response, { errorCode: 0, errorMessage: null, clusterId: world.broker.clusterId, controllerId: 1 })
+    shows(t, response.brokers, [{ brokerId: 1, host: '127.0.0.1', port: listener?.port, rack: null, isFenced: false }])
     t.equal(response.clusterAuthorizedOperations > 0, version > 0)
   }
   const asks = async (endpointType: number) =>
@@ -152,11 +157,11 @@ test('DescribeQuorum returns the leader, the voters and their log end offsets', 
   for (const version of versionsOf(describeQuorum)) {
     const response = await client.send(describeQuorum, version, { topics })
     const [quorum] = response.topics[0]?.partitions ?? []
-    t.match(quorum, { errorCode: 0, leaderId: 1, leaderEpoch: 1, currentVoters: [{ replicaId: 1 }], observers: [] })
+    shows(t, quorum, { errorCode: 0, leaderId: 1, leaderEpoch: 1, currentVoters: [{ replicaId: 1 }], observers: [] })
     t.ok((quorum?.highWatermark ?? 0) > 0)
     t.equal(quorum?.currentVoters[0]?.logEndOffset, quorum?.highWatermark)
     t.equal(response.topics[1]?.partitions[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    if (version >= 2) t.match(response.nodes, [{ nodeId: 1 }])
+    if (version >= 2) shows(t, response.nodes, [{ nodeId: 1 }])
   }
 })
 
@@ -192,7 +197,7 @@ test('DescribeTopicPartitions returns each partition once and in order over seve
   t.strictSame(await pages(client, [{ name: 'c' }, { name: 'a' }], 2), ['a-0', 'a-1', 'a-2', 'c-0'])
   const ask = (request: object) => client.send(describeTopicPartitions, 0, request)
   const unknown = await ask({ topics: [{ name: 'x' }, { name: 'no way' }, { name: 'a' }] })
-  t.match(unknown.topics, [
+  shows(t, unknown.topics, [
     ...[
       {
         name: 'a',
@@ -206,9 +211,9 @@ test('DescribeTopicPartitions returns each partition once and in order over seve
     ]
   ])
   const outside = await ask({ topics: [{ name: 'a' }], cursor: { topicName: 'b', partitionIndex: 0 } })
-  t.match(outside.topics, [{ name: 'a', errorCode: ErrorCode.INVALID_REQUEST }])
+  shows(t, outside.topics, [{ name: 'a', errorCode: ErrorCode.INVALID_REQUEST }])
   const negative = await ask({ topics: [{ name: 'a' }], cursor: { topicName: 'a', partitionIndex: -1 } })
-  t.match(negative.topics, [{ name: 'a', errorCode: ErrorCode.INVALID_REQUEST }])
+  shows(t, negative.topics, [{ name: 'a', errorCode: ErrorCode.INVALID_REQUEST }])
 })
 
 test('ElectLeaders returns a result for each partition', async t => {
@@ -217,7 +222,7 @@ test('ElectLeaders returns a result for each partition', async t => {
   await world.create('a', {}, 2)
   for (const version of versionsOf(electLeaders)) {
     const response = await client.send(electLeaders, version, { topicPartitions: [{ topic: 'a', partitions: [0, 7] }] })
-    t.match(response.replicaElectionResults, [
+    shows(t, response.replicaElectionResults, [
       {
         topic: 'a',
         partitionResult: [
@@ -244,10 +249,10 @@ test("InitProducerId always returns a new producer id, and refuses another coord
   const seen = new Set<number>()
   for (const version of versionsOf(initProducerId)) {
     const response = await client.send(initProducerId, version, { transactionalId: null, transactionTimeoutMs: 1000 })
-    t.match(response, { errorCode: 0, producerEpoch: 0 })
+    shows(t, response, { errorCode: 0, producerEpoch: 0 })
     seen.add(response.producerId)
     const refused = await client.send(initProducerId, version, { transactionalId: 'x', transactionTimeoutMs: 1000 })
-    t.match(refused, { errorCode: ErrorCode.NOT_COORDINATOR, producerId: -1, producerEpoch: -1 })
+    shows(t, refused, { errorCode: ErrorCode.NOT_COORDINATOR, producerId: -1, producerEpoch: -1 })
   }
   t.equal(seen.size, versionsOf(initProducerId).length)
   const known = await client.send(initProducerId, 5, { transactionalId: null, producerId: 1, producerEpoch: 3 })
@@ -259,7 +264,7 @@ test("InitProducerId always returns a new producer id, and refuses another coord
 test('after UnregisterBroker, a running broker registers again and leads in a new epoch', async t => {
   const world = await worldOf(t)
   const client = await world.client()
-  t.match(await client.send(unregisterBroker, 0, { brokerId: 9 }), {
+  shows(t, await client.send(unregisterBroker, 0, { brokerId: 9 }), {
     errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED,
     errorMessage: /9/
   })
@@ -267,7 +272,7 @@ test('after UnregisterBroker, a running broker registers again and leads in a ne
   t.equal((await world.produce('a', [{ value: 'one' }])).errorCode, 0)
   const { image } = world.broker.services.metadata
   const before = image.topicsByName.get('a')?.partitions[0]
-  t.match(await client.send(unregisterBroker, 0, { brokerId: 1 }), { errorCode: 0, errorMessage: null })
+  shows(t, await client.send(unregisterBroker, 0, { brokerId: 1 }), { errorCode: 0, errorMessage: null })
   t.notOk(image.brokers.has(1))
   t.equal(image.topicsByName.get('a')?.partitions[0]?.leader, -1)
   world.clock.advance(2000)

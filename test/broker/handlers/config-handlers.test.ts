@@ -6,6 +6,7 @@ import { ConfigSource } from '../../../broker/config/describe.ts'
 import { onAlterConfigs } from '../../../broker/handlers/cluster/alter-configs.ts'
 import { onIncrementalAlterConfigs } from '../../../broker/handlers/cluster/incremental-alter-configs.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { shows } from '../../harness/shows.ts'
 import { SET, worldOf } from './config-fixture.ts'
 
 const TOPIC = 2
@@ -23,7 +24,7 @@ test('for a topic setting, DescribeConfigs returns the value, the broker-level s
   t.equal(before.errorCode, 0)
   t.equal(before.errorMessage, null, 'no error message: clients treat an empty string as an error')
   t.equal(before.byName.size, 37, 'all topic settings except internal ones')
-  t.match(before.byName.get('retention.ms'), {
+  shows(t, before.byName.get('retention.ms'), {
     value: '86400000',
     // The source is the default, as in Apache Kafka, because the first synonym (log.retention.ms) is not set.
     configSource: ConfigSource.DEFAULT,
@@ -32,21 +33,21 @@ test('for a topic setting, DescribeConfigs returns the value, the broker-level s
     configType: 5
   })
   t.strictSame(before.byName.get('retention.ms')?.synonyms, [])
-  t.match(before.byName.get('max.message.bytes'), { value: '2000000', configSource: ConfigSource.STATIC_BROKER })
-  t.match(before.byName.get('flush.ms'), { value: '9223372036854775807', configSource: ConfigSource.DEFAULT })
-  t.match(before.byName.get('remote.storage.enable'), {
+  shows(t, before.byName.get('max.message.bytes'), { value: '2000000', configSource: ConfigSource.STATIC_BROKER })
+  shows(t, before.byName.get('flush.ms'), { value: '9223372036854775807', configSource: ConfigSource.DEFAULT })
+  shows(t, before.byName.get('remote.storage.enable'), {
     value: 'false',
     configSource: ConfigSource.DEFAULT,
     synonyms: []
   })
-  t.match(before.byName.get('cleanup.policy'), { value: 'delete', configType: 7, documentation: /KIP-1161/ })
+  shows(t, before.byName.get('cleanup.policy'), { value: 'delete', configType: 7, documentation: /KIP-1161/ })
 
-  t.match(await change(TOPIC, 'orders', [['retention.ms', SET, '5']]), { errorCode: 0, errorMessage: null })
-  t.match(await change(BROKER, '', [['log.retention.ms', SET, '7']]), { errorCode: 0 })
-  t.match(await change(BROKER, '1', [['log.retention.ms', SET, '6']]), { errorCode: 0 })
+  shows(t, await change(TOPIC, 'orders', [['retention.ms', SET, '5']]), { errorCode: 0, errorMessage: null })
+  shows(t, await change(BROKER, '', [['log.retention.ms', SET, '7']]), { errorCode: 0 })
+  shows(t, await change(BROKER, '1', [['log.retention.ms', SET, '6']]), { errorCode: 0 })
   const after = (await describe(TOPIC, 'orders', ['retention.ms'])).configs!
   t.equal(after.length, 1)
-  t.match(after[0], {
+  shows(t, after[0], {
     value: '5',
     configSource: ConfigSource.TOPIC,
     synonyms: [
@@ -106,14 +107,15 @@ test('topic settings support SET, APPEND, SUBTRACT, DELETE and replacement; inva
     ]
   ]
   for (const [configs, errorCode, errorMessage] of refusals) {
-    t.match(await change(TOPIC, 'orders', configs), { errorCode, errorMessage })
+    shows(t, await change(TOPIC, 'orders', configs), { errorCode, errorMessage })
   }
-  t.match(await change(TOPIC, 'missing', [['retention.ms', SET, '1']]), {
+  shows(t, await change(TOPIC, 'missing', [['retention.ms', SET, '1']]), {
     errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   })
-  t.match(await change(TOPIC, '', [['retention.ms', SET, '1']]), { errorCode: ErrorCode.INVALID_REQUEST })
-  t.match(await change(99, 'orders', [['retention.ms', SET, '1']]), { errorCode: ErrorCode.INVALID_REQUEST })
-  t.match(
+  shows(t, await change(TOPIC, '', [['retention.ms', SET, '1']]), { errorCode: ErrorCode.INVALID_REQUEST })
+  shows(t, await change(99, 'orders', [['retention.ms', SET, '1']]), { errorCode: ErrorCode.INVALID_REQUEST })
+  shows(
+    t,
     await change(TOPIC, 'orders', [['retention.ms', SET, '1']], true),
     { errorCode: 0 },
     'validateOnly changes nothing'
@@ -128,7 +130,7 @@ test('topic settings support SET, APPEND, SUBTRACT, DELETE and replacement; inva
     )
   await replace([{ name: 'retention.ms', value: '9' }])
   t.strictSame(own(), { 'retention.ms': '9' }, 'settings that the request leaves out return to their defaults')
-  t.match((await replace([{ name: 'nope', value: '9' }]))!.responses, [{ errorCode: ErrorCode.INVALID_CONFIG }])
+  shows(t, (await replace([{ name: 'nope', value: '9' }]))!.responses, [{ errorCode: ErrorCode.INVALID_CONFIG }])
 })
 
 test('IncrementalAlterConfigs returns its results in request order, whichever node handled each resource', async t => {
@@ -173,7 +175,7 @@ test('per-broker and cluster-wide dynamic settings take effect before the respon
   await change(BROKER, '1', [['log.cleanup.policy', APPEND, 'compact']])
   t.equal(await value(), `delete,compact ${ConfigSource.DYNAMIC_BROKER}`)
   const defaults = await describe(BROKER, '')
-  t.match(defaults.configs, [
+  shows(t, defaults.configs, [
     {
       name: 'log.cleanup.policy',
       value: 'compact',
@@ -191,23 +193,23 @@ test('DescribeConfigs lists all broker settings, hides passwords, and marks read
   const { describe, change } = worldOf('ssl.key.password=hush')
   const { byName } = await describe(BROKER, '1')
   t.ok(byName.size > 330)
-  t.match(byName.get('num.partitions'), {
+  shows(t, byName.get('num.partitions'), {
     value: '1',
     readOnly: true,
     configSource: ConfigSource.DEFAULT,
     configType: 3
   })
-  t.match(byName.get('message.max.bytes'), { readOnly: false })
-  t.match(byName.get('ssl.key.password'), {
+  shows(t, byName.get('message.max.bytes'), { readOnly: false })
+  shows(t, byName.get('ssl.key.password'), {
     value: null,
     isSensitive: true,
     configType: 9,
     synonyms: [{ value: null, source: ConfigSource.STATIC_BROKER }]
   })
-  t.match(byName.get('log.retention.ms'), { value: null })
+  shows(t, byName.get('log.retention.ms'), { value: null })
   t.strictSame(byName.get('log.retention.ms')?.synonyms, [])
   t.notOk(byName.has('log.initial.task.delay.ms'), 'internal settings are not listed')
-  t.match(byName.get('num.io.threads'), { documentation: /Without effect: a single event loop/ })
+  shows(t, byName.get('num.io.threads'), { documentation: /Without effect: a single event loop/ })
   const refusals: [string, string, string, RegExp][] = [
     ['1', 'num.partitions', '3', /num\.partitions is read when the broker starts/],
     ['1', 'message.max.bytes', 'x', /message\.max\.bytes=x: not a whole number/],
@@ -216,19 +218,20 @@ test('DescribeConfigs lists all broker settings, hides passwords, and marks read
     ['', 'ssl.keystore.location', '/k', /for single brokers/]
   ]
   for (const [name, key, value, errorMessage] of refusals) {
-    t.match(
+    shows(
+      t,
       await change(BROKER, name, [[key, SET, value]]),
       { errorCode: ErrorCode.INVALID_REQUEST, errorMessage },
       `${key}=${value}`
     )
   }
-  t.match(await describe(BROKER, '2'), {
+  shows(t, await describe(BROKER, '2'), {
     errorCode: ErrorCode.INVALID_REQUEST,
     errorMessage: /this is broker 1/,
     configs: []
   })
-  t.match(await change(BROKER, '1', [['leader.replication.throttled.rate', SET, '1000']]), { errorCode: 0 })
-  t.match((await describe(BROKER, '1')).byName.get('leader.replication.throttled.rate'), { value: '1000' })
+  shows(t, await change(BROKER, '1', [['leader.replication.throttled.rate', SET, '1000']]), { errorCode: 0 })
+  shows(t, (await describe(BROKER, '1')).byName.get('leader.replication.throttled.rate'), { value: '1000' })
 })
 
 test('a broker stores an unknown setting, logs its name once, and hides its value', async t => {
@@ -240,9 +243,9 @@ test('a broker stores an unknown setting, logs its name once, and hides its valu
     ['1', 'listener.name.inside.max.connections', '7'],
     ['1', 'listener.name.inside.max.connections.per.ip', '7']
   ] as const)
-    t.match(await change(BROKER, name, [[key, SET, value]]), { errorCode: 0 }, key)
+    shows(t, await change(BROKER, name, [[key, SET, value]]), { errorCode: 0 }, key)
   const complaints = lines.flatMap(({ msg, complaint }) => (msg === 'setting-left-out' ? [complaint] : []))
-  t.match(complaints, [
+  shows(t, complaints, [
     /^unknown setting cleanup\.policy.*kept, without effect/,
     /my\.plugin\.token/,
     /did you mean message\.max\.bytes\?/,
@@ -251,33 +254,33 @@ test('a broker stores an unknown setting, logs its name once, and hides its valu
   t.equal(complaints.length, 4)
   const { byName } = await describe(BROKER, '1')
   const hidden = { value: null, isSensitive: true, readOnly: true, configType: 0 }
-  t.match(byName.get('my.plugin.token'), {
+  shows(t, byName.get('my.plugin.token'), {
     ...hidden,
     configSource: ConfigSource.DYNAMIC_BROKER,
     synonyms: [{ name: 'my.plugin.token', value: null }]
   })
-  t.match(byName.get('mesage.max.bytes'), { ...hidden, configSource: ConfigSource.DYNAMIC_DEFAULT_BROKER })
-  t.match(byName.get('listener.name.inside.max.connections'), {
+  shows(t, byName.get('mesage.max.bytes'), { ...hidden, configSource: ConfigSource.DYNAMIC_DEFAULT_BROKER })
+  shows(t, byName.get('listener.name.inside.max.connections'), {
     value: '7',
     isSensitive: false,
     configType: 3,
     synonyms: [{ value: '7' }, { name: 'max.connections', value: '2147483647', source: ConfigSource.DEFAULT }]
   })
-  t.match(await change(BROKER, '1', [['listener.name.inside.max.connections', SET, 'x']]), {
+  shows(t, await change(BROKER, '1', [['listener.name.inside.max.connections', SET, 'x']]), {
     errorCode: ErrorCode.INVALID_REQUEST,
     errorMessage: /not a whole number/
   })
-  t.match((await describe(BROKER, '')).configs, [{ name: 'mesage.max.bytes', value: null, isSensitive: true }])
-  t.match(await change(BROKER, '1', [['my.plugin.token', DELETE, null]]), { errorCode: 0 })
+  shows(t, (await describe(BROKER, '')).configs, [{ name: 'mesage.max.bytes', value: null, isSensitive: true }])
+  shows(t, await change(BROKER, '1', [['my.plugin.token', DELETE, null]]), { errorCode: 0 })
   t.notOk((await describe(BROKER, '1')).byName.has('my.plugin.token'))
-  t.match(await change(TOPIC, 'orders', [['my.plugin.token', SET, 'x']]), { errorCode: ErrorCode.INVALID_CONFIG })
+  shows(t, await change(TOPIC, 'orders', [['my.plugin.token', SET, 'x']]), { errorCode: ErrorCode.INVALID_CONFIG })
 })
 
 test('config requests are refused if the topic is missing or the resource name is invalid', async t => {
   const { describe } = worldOf()
-  t.match(await describe(TOPIC, 'missing'), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, configs: [] })
-  t.match(await describe(TOPIC, 'a b'), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION })
-  t.match(await describe(99, 'x'), { errorCode: ErrorCode.INVALID_REQUEST })
-  t.match(await describe(GROUP, ''), { errorCode: ErrorCode.INVALID_REQUEST })
-  t.match(await describe(CLIENT_METRICS, ''), { errorCode: ErrorCode.INVALID_REQUEST })
+  shows(t, await describe(TOPIC, 'missing'), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, configs: [] })
+  shows(t, await describe(TOPIC, 'a b'), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION })
+  shows(t, await describe(99, 'x'), { errorCode: ErrorCode.INVALID_REQUEST })
+  shows(t, await describe(GROUP, ''), { errorCode: ErrorCode.INVALID_REQUEST })
+  shows(t, await describe(CLIENT_METRICS, ''), { errorCode: ErrorCode.INVALID_REQUEST })
 })

@@ -15,6 +15,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { type World, worldOf } from '../broker-fixture.ts'
 
 const UNKNOWN_ID = 'zzzzzzzzzzzzzzzzzzzzzw'
@@ -92,7 +93,7 @@ test('ListOffsets returns a separate error for each partition that has an error'
     ['INVALID_REQUEST'],
     'a request that contains a partition twice'
   )
-  t.match(await offsets(client, 9, 't', [{ timestamp: -1 }], -2), [{ errorCode: 0, offset: 1 }])
+  shows(t, await offsets(client, 9, 't', [{ timestamp: -1 }], -2), [{ errorCode: 0, offset: 1 }])
 })
 
 test('ListOffsets waits until records with acks=1 are synced before it returns the latest offset', async t => {
@@ -104,7 +105,7 @@ test('ListOffsets waits until records with acks=1 are synced before it returns t
   const timestamp = world.clock.nowMs() + 5000
   await world.produce('t', [{ value: 'b', timestamp }], {}, 1)
   t.equal((await world.fetch('t', 1)).highWatermark, 1)
-  t.match(await offsets(client, 9, 't', [{ timestamp: -2 }]), [{ offset: 0 }], 'the start offset needs no sync')
+  shows(t, await offsets(client, 9, 't', [{ timestamp: -2 }]), [{ offset: 0 }], 'the start offset needs no sync')
   let answers = 0
   const ends = [-1, timestamp, -3].map(async asked => {
     const [found] = await offsets(client, 9, 't', [{ timestamp: asked }])
@@ -116,7 +117,7 @@ test('ListOffsets waits until records with acks=1 are synced before it returns t
   await world.fetch('t', 1)
   t.equal(answers, 0, 'the end offset is not returned before the sync')
   release()
-  t.match((await deleted).topics[0]?.partitions, [{ errorCode: 0, lowWatermark: 2 }])
+  shows(t, (await deleted).topics[0]?.partitions, [{ errorCode: 0, lowWatermark: 2 }])
   t.equal(await ends[0], 2)
   await Promise.all(ends)
 })
@@ -194,9 +195,9 @@ test('DeleteRecords stops at the high watermark, never lowers the log start, and
   const all = await client.send(deleteRecords, 2, {
     topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: -1 }] }]
   })
-  t.match(all.topics[0]?.partitions, [{ errorCode: 0, lowWatermark: 4 }])
+  shows(t, all.topics[0]?.partitions, [{ errorCode: 0, lowWatermark: 4 }])
   t.equal(await world.offset('t', -2), 4)
-  t.match(await offsets(client, 9, 't', [{ timestamp: -3 }]), [{ offset: -1 }], 'a deleted record is not returned')
+  shows(t, await offsets(client, 9, 't', [{ timestamp: -3 }]), [{ offset: -1 }], 'a deleted record is not returned')
 })
 
 test('OffsetForLeaderEpoch returns the end offset of a leader epoch', async t => {
@@ -237,10 +238,10 @@ test('DescribeLogDirs returns the directory, the size of its volume, and the req
   }
   const [total, usable] = [(await ask(null)).totalBytes ?? 0, (await ask(null)).usableBytes ?? 0]
   t.ok(usable > 0 && total > usable)
-  t.match(await ask(null, 3), { totalBytes: -1, usableBytes: -1, logDir: world.directory, errorCode: 0 })
+  shows(t, await ask(null, 3), { totalBytes: -1, usableBytes: -1, logDir: world.directory, errorCode: 0 })
   for (let version = 1; version <= 5; version++) {
     t.equal((await ask(null, version)).replicas.length, 3)
-    t.match((await ask([{ topic: 't', partitions: [0] }], version)).replicas, [
+    shows(t, (await ask([{ topic: 't', partitions: [0] }], version)).replicas, [
       { name: 't', partitionIndex: 0, offsetLag: 0, isFutureKey: false }
     ])
   }
@@ -259,15 +260,15 @@ test('DescribeProducers lists the known idempotent producers', async t => {
     const topics = [{ name, partitionIndexes: [index] }]
     return (await (await world.client()).send(describeProducers, 0, { topics })).topics[0]!.partitions[0]!
   }
-  t.match(await ask('t', 0), {
+  shows(t, await ask('t', 0), {
     errorCode: 0,
     errorMessage: null,
     activeProducers: [
       { producerId: 42, producerEpoch: 3, lastSequence: 1, coordinatorEpoch: -1, currentTxnStartOffset: -1 }
     ]
   })
-  t.match(await ask('t', 5), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, activeProducers: [] })
-  t.match(await ask('a/b', 0), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION })
+  shows(t, await ask('t', 5), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, activeProducers: [] })
+  shows(t, await ask('a/b', 0), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION })
 })
 
 test('Metadata returns topics by name and by id at every version, and creates missing topics', async t => {
@@ -281,21 +282,21 @@ test('Metadata returns topics by name and by id at every version, and creates mi
     const codes = async (...asked: Parameters<typeof ask>) =>
       (await ask(...asked)).topics.map(each => errorName(each.errorCode))
     const response = await ask([{ name: 't' }, { name: 't' }])
-    t.match(response.brokers, [{ nodeId: 1, host: '127.0.0.1', port, rack: null }])
+    shows(t, response.brokers, [{ nodeId: 1, host: '127.0.0.1', port, rack: null }])
     t.equal(response.clusterId, version >= 2 ? world.broker.clusterId : null)
     t.equal(response.controllerId, version >= 1 ? 1 : -1)
     t.equal(response.topics.length, 1, 'a topic that the request contains twice')
-    t.match(response.topics[0], {
+    shows(t, response.topics[0], {
       errorCode: 0,
       name: 't',
       topicId: version >= 10 ? topicId : ZERO_UUID,
       isInternal: false
     })
-    t.match(response.topics[0]?.partitions, [
+    shows(t, response.topics[0]?.partitions, [
       { partitionIndex: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1], offlineReplicas: [] },
       { partitionIndex: 1, leaderEpoch: version >= 7 ? epochOf(world, 't') : -1 }
     ])
-    t.match(await codes([{ name: 'a/b' }, { name: '' }], true), ['INVALID_TOPIC_EXCEPTION', 'INVALID_TOPIC_EXCEPTION'])
+    shows(t, await codes([{ name: 'a/b' }, { name: '' }], true), ['INVALID_TOPIC_EXCEPTION', 'INVALID_TOPIC_EXCEPTION'])
     if (version >= 4) t.strictSame(await codes([{ name: `no${version}` }]), ['UNKNOWN_TOPIC_OR_PARTITION'])
     t.strictSame(
       await codes([{ name: `new${version}` }], true),
@@ -308,8 +309,8 @@ test('Metadata returns topics by name and by id at every version, and creates mi
     const byId = { name: null, topicId }
     if (version < 12) t.strictSame(await codes([byId]), ['INVALID_REQUEST'])
     else {
-      t.match((await ask([byId])).topics, [{ errorCode: 0, name: 't', topicId }])
-      t.match((await ask([{ name: 'wrong', topicId }], true)).topics, [{ errorCode: 0, name: 't' }])
+      shows(t, (await ask([byId])).topics, [{ errorCode: 0, name: 't', topicId }])
+      shows(t, (await ask([{ name: 'wrong', topicId }], true)).topics, [{ errorCode: 0, name: 't' }])
       t.strictSame(await codes([{ name: null, topicId: UNKNOWN_ID }]), ['UNKNOWN_TOPIC_ID'])
     }
   }

@@ -4,6 +4,7 @@ import { type Test, test } from 'tap'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const KIB = 1024
@@ -68,20 +69,21 @@ for (const [where, ...settings] of [['memory'], ['the disk', NO_CACHE]] as [stri
   test(`fetch.min.bytes also counts bytes that no longer fit into the response: read from ${where}`, async t => {
     const world = await filled(t, Array(12).fill(100 * KIB), ...settings)
     const limits = [MIB]
-    t.match(await ask(world, { minBytes: MIB, limits }), { hasWaited: false, bytes: 1000 * KIB })
-    t.match(await ask(world, { minBytes: MIB, limits, from: 1 }), { hasWaited: false, bytes: 1000 * KIB })
-    t.match(
+    shows(t, await ask(world, { minBytes: MIB, limits }), { hasWaited: false, bytes: 1000 * KIB })
+    shows(t, await ask(world, { minBytes: MIB, limits, from: 1 }), { hasWaited: false, bytes: 1000 * KIB })
+    shows(
+      t,
       await ask(world, { minBytes: MIB, limits, from: 2 }),
       { hasWaited: true, bytes: 1000 * KIB },
       'fewer bytes than min.bytes'
     )
-    t.match(await ask(world, { minBytes: 1200 * KIB, limits: [2 * MIB] }), { hasWaited: false, bytes: 1200 * KIB })
-    t.match(await ask(world, { minBytes: 1200 * KIB + 1, limits: [2 * MIB] }), { hasWaited: true })
+    shows(t, await ask(world, { minBytes: 1200 * KIB, limits: [2 * MIB] }), { hasWaited: false, bytes: 1200 * KIB })
+    shows(t, await ask(world, { minBytes: 1200 * KIB + 1, limits: [2 * MIB] }), { hasWaited: true })
   })
 
   test(`a batch that is too large for the response still counts for fetch.min.bytes: read from ${where}`, async t => {
     const world = await filled(t, [200, 900 * KIB], ...settings)
-    t.match(await ask(world, { minBytes: 800 * KIB, limits: [850 * KIB] }), { hasWaited: false, bytes: 200 })
+    shows(t, await ask(world, { minBytes: 800 * KIB, limits: [850 * KIB] }), { hasWaited: false, bytes: 200 })
   })
 }
 
@@ -90,7 +92,7 @@ test('a fetch does not wait if min.bytes are available, even if one read of the 
   const answer = await ask(world, { minBytes: 12 * MIB, limits: [32 * MIB] })
   t.notOk(answer.hasWaited)
   t.ok(answer.bytes > 12 * MIB)
-  t.match(await ask(world, { minBytes: 12 * MIB, limits: [32 * MIB], from: 8 }), {
+  shows(t, await ask(world, { minBytes: 12 * MIB, limits: [32 * MIB], from: 8 }), {
     hasWaited: true,
     bytes: 10800 * KIB
   })
@@ -99,18 +101,18 @@ test('a fetch does not wait if min.bytes are available, even if one read of the 
 test('a fetch waits for min.bytes even if its size limit exceeds the memory that one response may use', async t => {
   const world = await filled(t, [300])
   for (const limit of [MIB, 50 * MIB, 2 ** 31 - 1]) {
-    t.match(await ask(world, { minBytes: MIB, limits: [limit], maxBytes: limit }), { hasWaited: true, bytes: 300 })
+    shows(t, await ask(world, { minBytes: MIB, limits: [limit], maxBytes: limit }), { hasWaited: true, bytes: 300 })
   }
 })
 
 test('a fetch waits for min.bytes only while its response is below the size limits', async t => {
   const world = await filled(t, Array(5).fill(100 * KIB))
   const minBytes = 2 * MIB
-  t.match(await ask(world, { minBytes, limits: [250 * KIB] }), { hasWaited: false, bytes: 200 * KIB })
-  t.match(await ask(world, { minBytes, limits: [MIB], maxBytes: 300 * KIB }), { hasWaited: false, bytes: 300 * KIB })
-  t.match(await ask(world, { minBytes, limits: [250 * KIB, MIB] }), { hasWaited: true, bytes: 200 * KIB })
+  shows(t, await ask(world, { minBytes, limits: [250 * KIB] }), { hasWaited: false, bytes: 200 * KIB })
+  shows(t, await ask(world, { minBytes, limits: [MIB], maxBytes: 300 * KIB }), { hasWaited: false, bytes: 300 * KIB })
+  shows(t, await ask(world, { minBytes, limits: [250 * KIB, MIB] }), { hasWaited: true, bytes: 200 * KIB })
   await fill(world, [900 * KIB, 900 * KIB], 1)
-  t.match(await ask(world, { minBytes, limits: [250 * KIB, 2 * MIB] }), { hasWaited: false, bytes: 2000 * KIB })
+  shows(t, await ask(world, { minBytes, limits: [250 * KIB, 2 * MIB] }), { hasWaited: false, bytes: 2000 * KIB })
 })
 
 test('a fetch from an older segment does not wait for min.bytes', async t => {
@@ -118,6 +120,6 @@ test('a fetch from an older segment does not wait for min.bytes', async t => {
   await world.create('t', { 'segment.bytes': String(MIB) })
   await fill(world, [600 * KIB, 600 * KIB])
   t.equal(world.logFiles('t').length, 2)
-  t.match(await ask(world, { minBytes: 5 * MIB, limits: [10 * MIB] }), { hasWaited: false })
-  t.match(await ask(world, { minBytes: 5 * MIB, limits: [10 * MIB], from: 1 }), { hasWaited: true })
+  shows(t, await ask(world, { minBytes: 5 * MIB, limits: [10 * MIB] }), { hasWaited: false })
+  shows(t, await ask(world, { minBytes: 5 * MIB, limits: [10 * MIB], from: 1 }), { hasWaited: true })
 })

@@ -11,6 +11,7 @@ import { baseOffset, batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 /** A batch with one record of this size. */
@@ -115,8 +116,8 @@ test("a fetch with an invalid offset, partition or leader epoch gets Kafka's err
   t.equal(await code(at(0, 0, { currentLeaderEpoch: -7 })), 'NONE', 'any negative epoch means that there is none')
   // This consumer has read records that were never committed. It gets the offset at which its records begin to differ
   // from this log.
-  t.match(await one(at(0, 9, { lastFetchedEpoch: epoch })), { errorCode: 0, divergingEpoch: { epoch, endOffset: 4 } })
-  t.match(await one(at(0, 4, { lastFetchedEpoch: epoch })), { errorCode: 0, divergingEpoch: { epoch: -1 } })
+  shows(t, await one(at(0, 9, { lastFetchedEpoch: epoch })), { errorCode: 0, divergingEpoch: { epoch, endOffset: 4 } })
+  shows(t, await one(at(0, 4, { lastFetchedEpoch: epoch })), { errorCode: 0, divergingEpoch: { epoch: -1 } })
   t.equal(await code(at(0, 1, { lastFetchedEpoch: epoch + 5 })), 'OFFSET_OUT_OF_RANGE')
   for (const replicaId of [1, 5]) {
     t.equal(
@@ -137,9 +138,9 @@ test('Fetch works at every version, with topic names up to 12 and topic ids from
     const id = version >= 13 ? topicId : ZERO_UUID
     for (const isolationLevel of [0, 1]) {
       const response = await client.send(fetch, version, wanting([at(0, 0)], { isolationLevel }, id))
-      t.match(response, { throttleTimeMs: 0, errorCode: 0, nodeEndpoints: [] }, `${version}`)
-      t.match(response.responses, [{ topic: version >= 13 ? '' : 't', topicId: id }])
-      t.match(response.responses[0]?.partitions, [
+      shows(t, response, { throttleTimeMs: 0, errorCode: 0, nodeEndpoints: [] }, `${version}`)
+      shows(t, response.responses, [{ topic: version >= 13 ? '' : 't', topicId: id }])
+      shows(t, response.responses[0]?.partitions, [
         {
           partitionIndex: 0,
           errorCode: 0,
@@ -155,10 +156,10 @@ test('Fetch works at every version, with topic names up to 12 and topic ids from
     const nowhere = { topic: 'nowhere', topicId: 'zzzzzzzzzzzzzzzzzzzzzw', partitions: [at(0, 0)] }
     const response = await client.send(fetch, version, { ...wanting([]), topics: [nowhere] })
     const missing = version >= 13 ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    t.match(response.responses, [{ partitions: [{ errorCode: missing, highWatermark: -1, abortedTransactions: [] }] }])
+    shows(t, response.responses, [{ partitions: [{ errorCode: missing, highWatermark: -1, abortedTransactions: [] }] }])
     if (version < 13) continue
     const zero = await client.send(fetch, version, wanting([at(0, 0)]))
-    t.match(zero.responses, [{ partitions: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_ID }] }], 'the id of zeros')
+    shows(t, zero.responses, [{ partitions: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_ID }] }], 'the id of zeros')
   }
 })
 
@@ -173,7 +174,7 @@ test('a fetch session returns only changed partitions, and the longest-waiting p
   let sessionEpoch = 1
   const next = async (partitions: Wanted[] = [], more: More = {}) => {
     const response = await client.send(fetch, 13, wanting(partitions, { sessionId, sessionEpoch, ...more }, topicId))
-    t.match(response, { errorCode: 0, sessionId })
+    shows(t, response, { errorCode: 0, sessionId })
     sessionEpoch++
     return summary(response)
   }

@@ -24,6 +24,7 @@ import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import type { Api, RequestDraft } from '../../../protocol/schema.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { shows } from '../../harness/shows.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 const LEVEL = 30
@@ -33,7 +34,7 @@ test('a broker without security refuses requests about ACLs, delegation tokens a
   const client = await (await worldOf(t)).client()
   const everywhere = async <A extends Api>(api: A, request: RequestDraft<A>, expected: object) => {
     for (let version = api.versions[0]; version <= api.versions[1]; version++) {
-      t.match(await client.send(api, version, request), expected, `${api.name} ${version}`)
+      shows(t, await client.send(api, version, request), expected, `${api.name} ${version}`)
     }
   }
   const disabled = { errorCode: ErrorCode.SECURITY_DISABLED, errorMessage: /no authorizer/ }
@@ -56,14 +57,14 @@ test('a broker that has never had a transaction lists no transactions, and canno
   const client = await world.client()
   for (const version of [0, 1, 2]) {
     const response = await client.send(listTransactions, version, { stateFilters: ['Ongoing', 'Lost'] })
-    t.match(response, { errorCode: 0, unknownStateFilters: ['Lost'], transactionStates: [] })
+    shows(t, response, { errorCode: 0, unknownStateFilters: ['Lost'], transactionStates: [] })
   }
   const list = (transactionalIdPattern: string) => client.send(listTransactions, 2, { transactionalIdPattern })
   t.equal((await list('(?i)shop-(?P<part>\\d+)')).errorCode, 0)
   t.equal((await list('shop-(')).errorCode, ErrorCode.INVALID_REGULAR_EXPRESSION)
   const { transactionStates } = await client.send(describeTransactions, 0, { transactionalIds: ['a', ''] })
   const unknown = { errorCode: ErrorCode.NOT_COORDINATOR }
-  t.match(transactionStates, [
+  shows(t, transactionStates, [
     { ...unknown, transactionalId: 'a' },
     { errorCode: ErrorCode.INVALID_REQUEST, transactionalId: '' }
   ])
@@ -132,7 +133,7 @@ test('DescribeClientQuotas returns the stored quotas that match the filter', asy
   const world = await worldOf(t)
   const client = await world.client()
   for (const version of [0, 1])
-    t.match(await client.send(describeClientQuotas, version, {}), { errorCode: 0, entries: [] })
+    shows(t, await client.send(describeClientQuotas, version, {}), { errorCode: 0, entries: [] })
 
   const services = movedIn()
   const find = async (components: [string, number, string | null][], strict = false) => {
@@ -167,7 +168,7 @@ test('DescribeClientQuotas returns the stored quotas that match the filter', asy
 
 test('DescribeUserScramCredentials lists the stored credentials, but does not return their secrets', async t => {
   const world = await worldOf(t)
-  t.match(await (await world.client()).send(describeUserScramCredentials, 0, { users: null }), {
+  shows(t, await (await world.client()).send(describeUserScramCredentials, 0, { users: null }), {
     errorCode: 0,
     results: []
   })
@@ -187,7 +188,7 @@ test('DescribeUserScramCredentials lists the stored credentials, but does not re
   const ann = { user: 'ann', errorCode: 0, credentialInfos }
   t.strictSame(await describe(null), [ann])
   t.strictSame(await describe([]), [ann])
-  t.match(await describe(['bob', 'ann', 'carl', 'carl']), [
+  shows(t, await describe(['bob', 'ann', 'carl', 'carl']), [
     { user: 'bob', errorCode: ErrorCode.RESOURCE_NOT_FOUND },
     ann,
     { user: 'carl', errorCode: ErrorCode.DUPLICATE_RESOURCE }

@@ -12,6 +12,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { batchesOf, checkBatch } from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const TIME = 1_700_000_000_000
@@ -63,13 +64,13 @@ test('Produce responds after the sync with acks=-1, after the write with acks=1,
   const release = world.holdSyncs()
   const all = send(first, 9, askFor('t', [{ index: 0, records: batchOf(2) }]))
   const one = await send(second, 9, askFor('t', [{ index: 0, records: batchOf(3) }], 1))
-  t.match(one, [{ errorCode: 0, baseOffset: 2, logStartOffset: 0, logAppendTimeMs: -1, errorMessage: null }])
+  shows(t, one, [{ errorCode: 0, baseOffset: 2, logStartOffset: 0, logAppendTimeMs: -1, errorMessage: null }])
   second.sendOneWay(produce, 9, askFor('t', [{ index: 0, records: batchOf(4) }], 0))
   const end = endOf(await world.connect(), 't')
   t.ok(await isPending(end), 'the end offset waits until acknowledged records are committed')
   t.ok(await isPending(all), 'acks=-1 waits for the sync')
   release()
-  t.match(await all, [{ errorCode: 0, baseOffset: 0 }])
+  shows(t, await all, [{ errorCode: 0, baseOffset: 0 }])
   t.ok((await end) >= 5)
   await until(async () => (await endOf(second, 't')) === 9, 'everything is committed')
 })
@@ -78,7 +79,7 @@ test('with the flush policy page-cache, the response to acks=-1 waits for the wr
   const world = await worldOf(t, 'moldau.log.flush.policy=page-cache')
   await world.create('t')
   const release = world.holdSyncs()
-  t.match(await world.produce('t', [{ value: 'v' }]), { errorCode: 0, baseOffset: 0 })
+  shows(t, await world.produce('t', [{ value: 'v' }]), { errorCode: 0, baseOffset: 0 })
   release()
 })
 
@@ -92,7 +93,7 @@ test('a produce request that times out gets REQUEST_TIMED_OUT, and its record ma
   await until(() => partitions.locate('t', null, 0).partition?.logEndOffset === 1, 'the batch is appended')
   world.clock.advance(900)
   t.ok(await isPending(waiting), "a short timeout does not end the wait for the leader's own sync")
-  t.match(await world.passing(waiting, 5), [{ errorCode: ErrorCode.REQUEST_TIMED_OUT, baseOffset: -1 }])
+  shows(t, await world.passing(waiting, 5), [{ errorCode: ErrorCode.REQUEST_TIMED_OUT, baseOffset: -1 }])
   release()
   await until(async () => (await endOf(client, 't')) === 1, 'the record is there')
 })
@@ -106,8 +107,8 @@ test('Produce works at every version, with topic names up to 12 and topic ids fr
     const byId = version >= 13
     const request = askFor(byId ? '' : 't', [{ index: 0, records }], -1, byId ? topicId : ZERO_UUID)
     const response = await client.send(produce, version, request)
-    t.match(response, { throttleTimeMs: 0, nodeEndpoints: [] })
-    t.match(response.responses, [{ name: byId ? '' : 't', topicId: byId ? topicId : ZERO_UUID }], `${version}`)
+    shows(t, response, { throttleTimeMs: 0, nodeEndpoints: [] })
+    shows(t, response.responses, [{ name: byId ? '' : 't', topicId: byId ? topicId : ZERO_UUID }], `${version}`)
     t.strictSame(response.responses[0]?.partitionResponses, [
       {
         index: 0,
@@ -122,7 +123,7 @@ test('Produce works at every version, with topic names up to 12 and topic ids fr
     ])
     const nowhere = askFor('nowhere', [{ index: 0, records }], -1, 'zzzzzzzzzzzzzzzzzzzzzw')
     const missing = byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    t.match(await send(client, version, nowhere), [{ errorCode: missing, baseOffset: -1, logStartOffset: -1 }])
+    shows(t, await send(client, version, nowhere), [{ errorCode: missing, baseOffset: -1, logStartOffset: -1 }])
   }
 })
 
@@ -191,13 +192,13 @@ test('produce requests with acks=0 are appended in order without a response; an 
   await world.create('t')
   const client = await world.connect()
   for (let n = 0; n < 20; n++) client.sendOneWay(produce, 9, askFor('t', [{ index: 0, records: batchOf(1) }], 0))
-  t.match(await send(client, 9, askFor('t', [{ index: 0, records: batchOf(1) }])), [{ errorCode: 0, baseOffset: 20 }])
+  shows(t, await send(client, 9, askFor('t', [{ index: 0, records: batchOf(1) }])), [{ errorCode: 0, baseOffset: 20 }])
   client.sendOneWay(produce, 9, { acks: 0, timeoutMs: 1, topicData: [] })
-  t.match(await send(client, 9, askFor('t', [{ index: 0, records: batchOf(1) }])), [{ errorCode: 0, baseOffset: 21 }])
+  shows(t, await send(client, 9, askFor('t', [{ index: 0, records: batchOf(1) }])), [{ errorCode: 0, baseOffset: 21 }])
   client.sendOneWay(produce, 9, askFor('t', [{ index: 7, records: batchOf(1) }], 0))
-  t.match(await client.closed, { code: 'ERR_DISCONNECTED' })
+  shows(t, await client.closed, { code: 'ERR_DISCONNECTED' })
   await until(() => world.lines.some(each => each.msg === 'connection-ended'), 'a line')
-  t.match(world.lines.at(-1), { level: 'warn', msg: 'connection-ended', reason: /acks=0 failed/ })
+  shows(t, world.lines.at(-1), { level: 'warn', msg: 'connection-ended', reason: /acks=0 failed/ })
 })
 
 test('a retried idempotent batch is answered with its original offset once the original is committed', async t => {
@@ -216,7 +217,7 @@ test('a retried idempotent batch is answered with its original offset once the o
   const again = send(await world.connect(), 9, from(2))
   t.ok(await isPending(Promise.race([first, again])), 'neither request is answered before the record is committed')
   release()
-  t.match(await Promise.all([first, again]), [[{ errorCode: 0, baseOffset: 2 }], [{ errorCode: 0, baseOffset: 2 }]])
+  shows(t, await Promise.all([first, again]), [[{ errorCode: 0, baseOffset: 2 }], [{ errorCode: 0, baseOffset: 2 }]])
   t.strictSame(await ask(0), ['NONE', 0])
   t.strictSame(await ask(6), ['OUT_OF_ORDER_SEQUENCE_NUMBER', -1])
   t.strictSame(await ask(0, 1), ['NONE', 4])

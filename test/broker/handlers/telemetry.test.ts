@@ -8,6 +8,7 @@ import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { shows } from '../../harness/shows.ts'
 
 test('clients get an empty telemetry subscription, and PushTelemetry for that subscription is accepted', async t => {
   const { config } = loadConfig({ set: ['telemetry.max.bytes=10'] })
@@ -18,7 +19,7 @@ test('clients get an empty telemetry subscription, and PushTelemetry for that su
     context,
     services
   )
-  t.match(subscription, { errorCode: 0, requestedMetrics: [], telemetryMaxBytes: 10, pushIntervalMs: 300000 })
+  shows(t, subscription, { errorCode: 0, requestedMetrics: [], telemetryMaxBytes: 10, pushIntervalMs: 300000 })
   t.not(subscription!.clientInstanceId, ZERO_UUID)
   const clientInstanceId = subscription!.clientInstanceId as string
   t.equal(

@@ -12,6 +12,7 @@ import { systemClock } from '../../../broker/runtime/clock.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
 import { createAuthority, issue } from '../../../clients/admin/secure/authority.ts'
 import { ADMIN, securedSettings, send } from '../../clients/console/secured-console.ts'
+import { shows } from '../../harness/shows.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 async function serve(t: Test, ...more: string[]) {
@@ -46,11 +47,11 @@ async function serve(t: Test, ...more: string[]) {
 
 test('with an SSL listener, HTTPS accepts a trusted client certificate, and health probes need no login', async t => {
   const { get, certified, renew, outside, lookout, port, ca } = await serve(t, 'moldau.http.tls.listener=broker')
-  t.match(await get(await certified('CN=broker')), { status: 200, text: 'store="key",subject="CN=broker"}' })
-  t.match(await get(await certified('CN=other')), { status: 403, text: 'User:CN=other needs Describe' })
-  t.match(await get(await certified('CN=broker', await createAuthority('unknown'))), { status: 401 })
-  t.match(await get(ADMIN), { status: 401, text: 'client certificate' })
-  t.match(await get({}, '/readyz'), { status: 200 })
+  shows(t, await get(await certified('CN=broker')), { status: 200, text: 'store="key",subject="CN=broker"}' })
+  shows(t, await get(await certified('CN=other')), { status: 403, text: 'User:CN=other needs Describe' })
+  shows(t, await get(await certified('CN=broker', await createAuthority('unknown'))), { status: 401 })
+  shows(t, await get(ADMIN), { status: 401, text: 'client certificate' })
+  shows(t, await get({}, '/readyz'), { status: 200 })
 
   const servedSerial = async (): Promise<string> => {
     const socket = connect({ host: '127.0.0.1', port, ca })
@@ -64,7 +65,7 @@ test('with an SSL listener, HTTPS accepts a trusted client certificate, and heal
   await renew(100)
   await outside.security.refresh()
   t.not(await servedSerial(), before, 'the renewed certificate is served')
-  t.match(await get(await certified('CN=broker')), { status: 200 })
+  shows(t, await get(await certified('CN=broker')), { status: 200 })
   await Promise.all([lookout.close(), once(silent, 'close')])
 })
 
@@ -83,22 +84,22 @@ test('with a SASL_SSL listener, HTTP accepts passwords and tokens, but not while
     )
     return { headers: { authorization: `Bearer ${parts.join('.')}.` } }
   }
-  t.match(await get(ADMIN), { status: 200, text: 'moldau_http_logins_total{result="succeeded"} 1' })
-  t.match(await get({ auth: 'bob:b' }), { status: 403, text: 'User:bob' })
-  t.match(await get(bearer(2 ** 32)), { status: 200 })
-  t.match(await get(bearer(1)), { status: 401 })
-  t.match(await get(await certified('CN=broker')), { status: 401 })
+  shows(t, await get(ADMIN), { status: 200, text: 'moldau_http_logins_total{result="succeeded"} 1' })
+  shows(t, await get({ auth: 'bob:b' }), { status: 403, text: 'User:bob' })
+  shows(t, await get(bearer(2 ** 32)), { status: 200 })
+  shows(t, await get(bearer(1)), { status: 401 })
+  shows(t, await get(await certified('CN=broker')), { status: 401 })
   Object.assign(outside, { readiness: 'starting', assembled: null })
-  t.match(await get({}), { status: 401 })
-  t.match(await get(ADMIN), { status: 503 })
+  shows(t, await get({}), { status: 401 })
+  shows(t, await get(ADMIN), { status: 503 })
 })
 
 test('if a client listener needs no login, an HTTP caller without credentials has the rights of ANONYMOUS', async t => {
   const { get, outside } = await serve(t, 'listener.security.protocol.map=CLIENT:PLAINTEXT,BROKER:SSL')
-  t.match(await get({}), { status: 403, text: 'User:ANONYMOUS' })
-  t.match(await get({ auth: 'admin:wrong' }), { status: 401 })
+  shows(t, await get({}), { status: 403, text: 'User:ANONYMOUS' })
+  shows(t, await get({ auth: 'admin:wrong' }), { status: 401 })
   Object.assign(outside, { readiness: 'starting', assembled: null })
-  t.match(await get({}), { status: 503 })
+  shows(t, await get({}), { status: 503 })
 })
 
 test('moldau.http.tls.listener must name a TLS listener, and passwords over plain HTTP cause a warning', async t => {

@@ -12,6 +12,7 @@ import {
   Logins,
   REMEMBERED_MS
 } from '../../../broker/security/http/logins.ts'
+import { shows } from '../../harness/shows.ts'
 import { SimulatedClock } from '../groups/world.ts'
 
 const DELAY_MS = 100
@@ -72,7 +73,7 @@ test('the Authorization header is parsed for any Basic password, and a malformed
 test('a correct password is verified once, and cached until it changes or the cache entry expires', async t => {
   const { clock, state, logins, afterDelay } = fixture()
   await Promise.all(Array.from({ length: 20 }, () => logins.check(ALICE, 'a')))
-  t.match(await logins.check(ALICE, 'a'), { principal: 'User:alice' })
+  shows(t, await logins.check(ALICE, 'a'), { principal: 'User:alice' })
   t.equal(state.checks, 1)
   await clock.advance(REMEMBERED_MS)
   await logins.check(ALICE, 'a')
@@ -113,7 +114,7 @@ test('password checks run one at a time, and pending checks are limited per addr
   t.equal(await afterDelay(logins.check(ALICE, 'a')), 'busy', 'a remembered password is not confirmed either')
   for (let i = CHECKS_OF_ADDRESS_MAX; i < CHECKS_MAX; i++) void guess(i, `b${i}`)
   t.equal(await afterDelay(guess(0, 'c')), 'busy')
-  t.match(await logins.check(ALICE, 'scraper'), { principal: 'User:alice' })
+  shows(t, await logins.check(ALICE, 'scraper'), { principal: 'User:alice' })
   t.equal(state.checks, 3)
 })
 

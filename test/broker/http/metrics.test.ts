@@ -14,6 +14,7 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 import { GROUP, queueOf } from '../shares/fixture.ts'
 import { producerOn, worldWithTopics } from '../transactions/fixture.ts'
@@ -136,7 +137,7 @@ test('metrics count open and finished transactions, and a transaction marker add
   await producer.finish(true)
   await producer.write('b', 'x')
   world.clock.advance(2000)
-  t.has(Object.fromEntries(await metricsOf(world)), {
+  shows(t, Object.fromEntries(await metricsOf(world)), {
     moldau_transactions_open: 1,
     moldau_transaction_oldest_seconds: 2,
     moldau_transactions_committed_total: 1,

@@ -13,6 +13,7 @@ import type { Readiness } from '../../../broker/startup/progress.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { shows } from '../../harness/shows.ts'
 import { worldOf } from '../broker-fixture.ts'
 
 function logged() {
@@ -166,7 +167,7 @@ test('if the HTTP port is in use, the broker takes the next free port, unless a 
   t.teardown(() => second.close())
   t.ok(second.port > first.port)
   t.equal(await openHttp({ listener, nextFree: false, broker, measured, limits, logger }), null)
-  t.match(lines, [{ level: 'warn', msg: 'no-http', reason: 'the port is in use' }])
+  shows(t, lines, [{ level: 'warn', msg: 'no-http', reason: 'the port is in use' }])
   t.equal(
     await openHttp({ listener: '256.0.0.1:0', nextFree: true, broker, measured, limits, logger }),
     null,

@@ -7,6 +7,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const int16 = (value: number): Buffer => {
@@ -86,7 +87,7 @@ test('an invalid frame closes only its own connection, with one log line', async
     t.equal((await untilEnd(world, bytes)).length, 0, `${what}: no response`)
     await until(() => ends(world).length > before, 'a line')
     t.equal(ends(world).length, before + 1, `${what}: one log line`)
-    t.match(ends(world).at(-1), { level: 'warn', reason: line, client: /^127\.0\.0\.1:\d+$/ })
+    shows(t, ends(world).at(-1), { level: 'warn', reason: line, client: /^127\.0\.0\.1:\d+$/ })
     t.ok(await isServed(other), 'another connection is served')
   }
   t.equal(world.lines.filter(each => each.level === 'error').length, 0)
@@ -99,7 +100,7 @@ test('requests that arrived before an invalid frame on the same connection are a
     const answer = await untilEnd(world, Buffer.concat([good, good, bytes]))
     const size = answer.readInt32BE(0)
     t.equal(answer.length, 2 * (4 + size), `${what}: two responses`)
-    t.match(decodeResponse(metadata, 12, answer.subarray(4, 4 + size)), { correlationId: 7, body: { errorCode: 0 } })
+    shows(t, decodeResponse(metadata, 12, answer.subarray(4, 4 + size)), { correlationId: 7, body: { errorCode: 0 } })
   }
 })
 

@@ -12,6 +12,7 @@ import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { describeQuorum } from '../../../protocol/messages/describe-quorum.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const portOf = (world: World, name: string): number =>
@@ -106,13 +107,13 @@ test('a controller listener accepts only the APIs of controllers', async t => {
   )
   const endPoint = world.broker.services.metadata.image.controllers.get(1)?.endPoints[0]
   const port = endPoint?.port ?? 0
-  t.match(endPoint, { name: 'CONTROLLER', host: '127.0.0.1' })
+  shows(t, endPoint, { name: 'CONTROLLER', host: '127.0.0.1' })
   const client = await connect('127.0.0.1', port)
   const { apiKeys } = await client.send(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
   const keys = new Set(apiKeys.map(each => each.apiKey))
   t.ok(keys.has(describeQuorum.key) && keys.has(describeCluster.key))
   t.notOk(keys.has(metadata.key) || keys.has(findCoordinator.key))
-  t.match(await client.send(describeCluster, 1, { endpointType: 2 }), {
+  shows(t, await client.send(describeCluster, 1, { endpointType: 2 }), {
     errorCode: 0,
     endpointType: 2,
     clusterId: world.broker.clusterId,
@@ -125,7 +126,7 @@ test('a controller listener accepts only the APIs of controllers', async t => {
   t.equal(other.errorCode, ErrorCode.MISMATCHED_ENDPOINT_TYPE, 'a broker listener does not describe controllers')
   await t.rejects(client.send(metadata, 12, { topics: [] }), { code: 'ERR_DISCONNECTED' })
   await until(() => world.lines.at(-1)?.msg === 'connection-ended', 'a line')
-  t.match(world.lines.at(-1), { reason: 'API key 3 is not supported' })
+  shows(t, world.lines.at(-1), { reason: 'API key 3 is not supported' })
 })
 
 test('DescribeCluster returns the advertised address of a controller', async t => {
@@ -139,10 +140,10 @@ test('DescribeCluster returns the advertised address of a controller', async t =
   const port = world.broker.services.metadata.image.controllers.get(1)?.endPoints[0]?.port ?? 0
   const client = await connect('127.0.0.1', port)
   const cluster = await client.send(describeCluster, 1, { endpointType: 2 })
-  t.match(cluster.brokers, [{ brokerId: 1, host: 'one.example.org', port }])
+  shows(t, cluster.brokers, [{ brokerId: 1, host: 'one.example.org', port }])
   const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
   const quorum = await client.send(describeQuorum, 2, { topics })
-  t.match(quorum.nodes, [{ nodeId: 1, listeners: [{ name: 'CONTROLLER', host: 'one.example.org', port }] }])
+  shows(t, quorum.nodes, [{ nodeId: 1, listeners: [{ name: 'CONTROLLER', host: 'one.example.org', port }] }])
   await client.close()
   t.strictSame(
     await told('127.0.0.1', portOf(world, 'PLAINTEXT')),

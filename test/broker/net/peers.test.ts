@@ -10,6 +10,7 @@ import { type LinkEnd, PeerLink, probe, probeProcess } from '../../../broker/net
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { decodeRequest, encodeResponse, parseRequestHeader } from '../../../protocol/frame.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
+import { shows } from '../../harness/shows.ts'
 
 /** Listens on a real port. Answers each Heartbeat request with the request's generation id as the error code. If the
  *  generation id is 1000 or higher, `onOdd` handles the request instead. */
@@ -103,8 +104,8 @@ test('requests fail if the other node closes the connection, and the next reques
   const server = await peer((generation, socket) => (generation === 1000 ? socket.end() : socket.resetAndDestroy()))
   const { link, ends, ask } = linkTo(t, () => server.address)
   const [answered, ...failed] = await Promise.allSettled([ask(7), ask(1000), ask(8)])
-  t.match(answered, { value: { errorCode: 7 } })
-  t.match(failed, [{ reason: { code: 'ERR_DISCONNECTED' } }, { reason: { code: 'ERR_DISCONNECTED' } }])
+  shows(t, answered, { value: { errorCode: 7 } })
+  shows(t, failed, [{ reason: { code: 'ERR_DISCONNECTED' } }, { reason: { code: 'ERR_DISCONNECTED' } }])
   t.strictSame(ends, ['lost'])
   t.notOk(link.isConnected)
   await t.rejects(ask(1001), { code: 'ERR_DISCONNECTED' })

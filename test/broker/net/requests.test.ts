@@ -16,6 +16,7 @@ import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const batchOf = (bytes: number): Buffer =>
@@ -227,7 +228,7 @@ test('consumers that do not read their responses delay neither other consumers, 
   const controllers = await connectRaw('127.0.0.1', cache.image.controllers.get(1)?.endPoints[0]?.port ?? 0)
   t.teardown(() => controllers.close())
   const { brokerEpoch, topicId } = await followedBy2(world, controllers)
-  t.match(await world.produce('t', [{ value: Buffer.alloc(3_000_000) }], {}, 1), { errorCode: 0 })
+  shows(t, await world.produce('t', [{ value: Buffer.alloc(3_000_000) }], {}, 1), { errorCode: 0 })
   const [consumer, follower, stranger] = [await world.connect(), await world.connect(), await world.connect()]
   const fetchAs = (client: Connection, replicaEpoch: number, replicaId = 2, more = {}) =>
     client.send(fetch, 17, {
@@ -260,7 +261,7 @@ test('consumers that do not read their responses delay neither other consumers, 
   }
   for (let round = 0; round < 3; round++) {
     const metadataResponse = await soon(controllers.send(fetch, 17, quorumFetch))
-    t.match(metadataResponse.responses[0]?.partitions[0], { errorCode: 0 })
+    shows(t, metadataResponse.responses[0]?.partitions[0], { errorCode: 0 })
     t.ok(metadataResponse.responses[0]?.partitions[0]?.records?.length)
     const response = await soon(fetchAs(follower, brokerEpoch))
     t.ok(response.responses[0]?.partitions[0]?.records?.length, 'a follower is served')

@@ -17,6 +17,7 @@ import { alterClientQuotas } from '../../../protocol/messages/alter-client-quota
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 import { CatalogClock } from '../../storage/catalog/fixture.ts'
 import { until, type World } from '../broker-fixture.ts'
 import {
@@ -113,7 +114,7 @@ for (const clientAuth of ['required', 'requested']) {
       await t.rejects(userWith(await issue(authority, { subject: 'CN=without a rule', hosts: [] })))
       if (clientAuth === 'required') await t.rejects(connectWith(world, CLIENT), { code: 'ERR_AUTHENTICATION' })
       else t.equal(await userOf(connectWith(world, CLIENT)), 'ANONYMOUS')
-      t.match(linesOf(world, 'authentication-failed'), { length: 1, 0: { reason: /certificate is not trusted/ } })
+      shows(t, linesOf(world, 'authentication-failed'), { length: 1, 0: { reason: /certificate is not trusted/ } })
 
       const first = connect({
         port: world.portOf('SECURE'),
@@ -163,7 +164,7 @@ test('TLS on a plaintext port, or plaintext on a TLS port, is logged once a minu
     await world.metadata([])
   }
   for (let round = 0; round < 3; round++) await tryBoth()
-  t.match(linesOf(world, 'wrong-security-protocol'), {
+  shows(t, linesOf(world, 'wrong-security-protocol'), {
     length: 2,
     0: { listener: 'SECURE', address: '127.0.0.1', advice: /security.protocol=SSL/ },
     1: { listener: 'PLAINTEXT', advice: /security.protocol=PLAINTEXT/ }
@@ -200,7 +201,7 @@ test('the certificate is reloaded after a file change or AlterConfigs; a bad cer
   save('a.pem', second)
   await poll('certificates-replaced')
   t.equal(await shownCertificate(world), second.certificate)
-  t.match(linesOf(world, 'certificate-expires'), { length: 1, 0: { subject: 'CN=broker', daysLeft: 28 } })
+  shows(t, linesOf(world, 'certificate-expires'), { length: 1, 0: { subject: 'CN=broker', daysLeft: 28 } })
 
   const change = (path: string, broker = '1') =>
     world.set(BROKER, broker, 'listener.name.secure.ssl.keystore.location', path)

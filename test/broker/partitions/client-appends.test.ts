@@ -8,6 +8,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 await prepareCompression()
@@ -43,7 +44,8 @@ test("a producer's large and small batches are appended in order, and do not del
   t.equal((await world.produceBatch('b', batchOf(world, 10))).errorCode, 0)
   order.push('b')
   const offsets = (await all).map(response => response.responses[0]?.partitionResponses[0])
-  t.match(
+  shows(
+    t,
     offsets,
     sizes.map((_, baseOffset) => ({ errorCode: 0, baseOffset }))
   )
@@ -59,7 +61,7 @@ test('a large invalid batch is refused with the same error as a small invalid ba
   t.equal((await world.produceBatch('a', batchOf(world, 5 * MIB))).errorCode, ErrorCode.INVALID_RECORD)
   const late = batchOf(world, 3 * MIB, { records: [{ timestamp: 2 ** 50, key: null, value: Buffer.alloc(3 * MIB) }] })
   const response = await world.produceBatch('a', late)
-  t.match(response, { errorCode: ErrorCode.INVALID_TIMESTAMP, recordErrors: [{ batchIndex: 0 }] })
+  shows(t, response, { errorCode: ErrorCode.INVALID_TIMESTAMP, recordErrors: [{ batchIndex: 0 }] })
   t.equal(await world.offset('a', LATEST), await world.offset('a', EARLIEST))
 })
 
@@ -77,7 +79,7 @@ test('a batch with acks=0 is appended without a response, and a refused batch cl
 test('large uncompressed batches for a topic with compression.type=zstd are stored compressed', async t => {
   const world = await worldOf(t)
   await world.create('a', { 'compression.type': 'zstd', 'max.message.bytes': String(8 * MIB) })
-  t.match(await world.produceBatch('a', batchOf(world, 4 * MIB, { compression: 'none' })), {
+  shows(t, await world.produceBatch('a', batchOf(world, 4 * MIB, { compression: 'none' })), {
     errorCode: 0,
     baseOffset: 0
   })

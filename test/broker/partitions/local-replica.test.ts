@@ -9,6 +9,7 @@ import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { baseOffset, batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 import type { Node } from './replication-fixture.ts'
 import { clusterOf } from './replication-story.ts'
 
@@ -98,8 +99,8 @@ test('DescribeProducers uses the local replica, and so does ListOffsets with the
     return (response as { topics: { partitions: object[] }[] }).topics[0]?.partitions[0]
   }
   for (const node of cluster.nodes) {
-    t.match(await describe(node, 0), { errorCode: 0, activeProducers: [{ producerId: 42, producerEpoch: 3 }] })
-    t.match(await describe(node, 1), { errorCode: 3 })
+    shows(t, await describe(node, 0), { errorCode: 0, activeProducers: [{ producerId: 42, producerEpoch: 3 }] })
+    shows(t, await describe(node, 1), { errorCode: 3 })
   }
 })
 
@@ -111,7 +112,7 @@ test('a follower answers old request versions with an error code that old client
   await cluster.until(() => two.partition().log.state.durableEndOffset === 1)
   cluster.fence(1)
   await cluster.settled()
-  t.match(await refused, { errorCode: 6 })
+  shows(t, await refused, { errorCode: 6 })
   t.ok(two.partition().isLeader)
   t.equal(two.partition().highWatermark, 0, 'the epoch of this leader began at offset 1, which is not committed')
   for (let version = 1; version <= 11; version++) {

@@ -6,6 +6,7 @@ import { onDeleteRecords } from '../../../broker/handlers/records/delete-records
 import { onFetch } from '../../../broker/handlers/records/fetch.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, type Node, RESERVE_BYTES } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
 
@@ -22,7 +23,7 @@ test('a slow sync of one log delays only its own partition', async t => {
       acked = true
     })
     await cluster.until(() => acked, 'partition 1 commits while partition 0 syncs', 200)
-    t.match(await response, { errorCode: 0, baseOffset: i })
+    shows(t, await response, { errorCode: 0, baseOffset: i })
   }
   t.equal(one.partition(0).highWatermark, 0)
   two.held.release()
@@ -33,7 +34,7 @@ test('a follower that is low on disk space fetches no client records, and catche
   const cluster = await clusterOf(t, { set: ['replica.lag.time.max.ms=5000'] })
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   await cluster.create('__consumer_offsets', [[1, 2, 3]])
-  t.match(await one.produce('before'), { errorCode: 0 })
+  shows(t, await one.produce('before'), { errorCode: 0 })
   const wholeBytes = two.disk.totalBytes
   two.disk.totalBytes = RESERVE_BYTES
   await two.catalog.ofMetadata.diskSpace.check()
@@ -52,7 +53,7 @@ test('a follower that is low on disk space fetches no client records, and catche
       response = answer
     })
     await cluster.until(() => response !== null, 'records can be deleted')
-    t.match(response, { topics: [{ partitions: [{ errorCode: 0, lowWatermark: offset }] }] })
+    shows(t, response, { topics: [{ partitions: [{ errorCode: 0, lowWatermark: offset }] }] })
     t.equal(two.partition().logStartOffset, offset)
   }
   await upto(1)
@@ -143,7 +144,7 @@ test('a follower fetches a batch again if the batch was damaged on the network',
   }
   const waiting = one.produce('whole')
   await cluster.until(() => one.partition().highWatermark === 1)
-  t.match(await waiting, { errorCode: 0 })
+  shows(t, await waiting, { errorCode: 0 })
   t.equal(spoilt, 3)
   await isOne(t, cluster.nodes, 'the same bytes')
   t.ok(cluster.nodes.some(node => node.lines.some(line => line.msg === 'fetched-records-refused')))
@@ -168,7 +169,7 @@ test("a follower that was down longer than the retention time continues at the l
     timeoutMs: 5_000
   })
   await cluster.until(() => cluster.node(2).partition().logStartOffset === 3)
-  t.match((await deleted).topics[0]?.partitions[0], { errorCode: 0, lowWatermark: 3 })
+  shows(t, (await deleted).topics[0]?.partitions[0], { errorCode: 0, lowWatermark: 3 })
   for (const { id, isUp, disk } of cluster.nodes) {
     const written = disk.readFileSync('/data/log-start-offset-checkpoint')?.toString() ?? ''
     if (isUp) t.match(written, /^a 0 3$/m, `node ${id} has stored the new log start offset`)
@@ -231,6 +232,6 @@ test('a follower fetches from a new leader at once, even if it has a pending fet
     acked = true
   })
   await cluster.until(() => acked, 'the record is acknowledged without waiting for the other fetch', 300)
-  t.match(await response, { errorCode: 0 })
+  shows(t, await response, { errorCode: 0 })
   t.equal(three.partition().log.state.durableEndOffset, 1)
 })

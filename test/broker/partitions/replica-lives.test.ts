@@ -9,6 +9,7 @@ import { decideAlterPartitionReassignments } from '../../../replication/controll
 import { decideDeleteTopics } from '../../../replication/controller/topics.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
+import { shows } from '../../harness/shows.ts'
 import { chance, register } from '../../replication/controller/cluster.ts'
 import { Cluster, type Node } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
@@ -30,14 +31,14 @@ test('a broker creates and deletes its replicas as the metadata changes', async 
   t.equal(two.partitions.get(one.partition().topicId, 0), undefined)
   t.equal((await two.disk.readdir('/data')).filter(name => name === 'a-0').length, 0)
   await isOne(t, [one, three], 'the same bytes')
-  t.match(await one.produce('2'), { errorCode: 0, baseOffset: 1 })
+  shows(t, await one.produce('2'), { errorCode: 0, baseOffset: 1 })
 })
 
 test('a new leader accepts records while the files of deleted partitions still exist', async t => {
   const cluster = await clusterOf(t)
   const [one, two] = cluster.nodes as [Node, Node, Node]
   await cluster.create('b', [[2], [2]])
-  for (const index of [0, 1]) t.match(await two.produce('old', { topic: 'b', index }), { errorCode: 0 })
+  for (const index of [0, 1]) shows(t, await two.produce('old', { topic: 'b', index }), { errorCode: 0 })
   two.held.path = '/data'
   const { image, rules } = cluster.on
   cluster.decide(decideDeleteTopics(image, [{ name: 'b', topicId: ZERO_UUID }], rules))
@@ -55,7 +56,7 @@ test('a new leader accepts records while the files of deleted partitions still e
   two.held.release()
   await Promise.all([settled, created])
   for (const index of [0, 1]) {
-    t.match(await two.produce('new', { topic: 'b', index }), { errorCode: 0, baseOffset: 0 })
+    shows(t, await two.produce('new', { topic: 'b', index }), { errorCode: 0, baseOffset: 0 })
   }
   const names = await two.disk.readdir('/data')
   t.equal(names.filter(name => name.endsWith('-delete')).length, 2)
@@ -81,7 +82,7 @@ test('a restarted broker does not act as leader in a leader epoch from before th
   t.notOk(one.partition().isLeader)
   t.equal(cluster.registered().leader, 2)
   await cluster.until(() => cluster.registered().isr.length === 3)
-  t.match(await two.produce('2'), { errorCode: 0, baseOffset: 1 })
+  shows(t, await two.produce('2'), { errorCode: 0, baseOffset: 1 })
 })
 
 test('a broker that restarts from a metadata snapshot does not lead in an epoch from before the restart', async t => {
@@ -126,12 +127,12 @@ test('when a log directory fails, all its logs go offline, for leader and follow
   const cluster = await clusterOf(t)
   await cluster.create('b', [[1, 2, 3]])
   const one = cluster.nodes[0]!
-  t.match(await one.produce('1', { topic: 'b' }), { errorCode: 0 })
+  shows(t, await one.produce('1', { topic: 'b' }), { errorCode: 0 })
   one.disk.inject({ operation: 'sync', path: '/a-0/', code: 'EIO' })
-  t.match(await one.produce('1'), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
+  shows(t, await one.produce('1'), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
   t.notOk(one.partition(0, 'b').log.isOffline)
   for (const topic of ['a', 'b']) {
-    t.match(await one.produce('2', { topic }), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, topic)
+    shows(t, await one.produce('2', { topic }), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, topic)
   }
 })
 

@@ -7,6 +7,7 @@ import { onOffsetForLeaderEpoch } from '../../../broker/handlers/records/offset-
 import { onDescribeTopicPartitions } from '../../../broker/handlers/topics/describe-topic-partitions.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { shows } from '../../harness/shows.ts'
 import type { Node } from './replication-fixture.ts'
 import { clusterOf } from './replication-story.ts'
 
@@ -27,14 +28,14 @@ test('DeleteRecords waits until every live replica has deleted the records', asy
   t.equal(answer, null)
   cluster.cuts.clear()
   await cluster.until(() => answer !== null)
-  t.match(answer, { topics: [{ partitions: [{ errorCode: 0, lowWatermark: 2 }] }] })
+  shows(t, answer, { topics: [{ partitions: [{ errorCode: 0, lowWatermark: 2 }] }] })
   cluster.cuts.add('3>1')
   for (const link of three.links) link.drop()
   topics[0] = { name: 'a', partitions: [{ partitionIndex: 0, offset: 3 }] }
   const late = one.ask(onDeleteRecords.api, 2, { topics, timeoutMs: 500 })
   await cluster.pass(100)
   await cluster.pass(600)
-  t.match(await late, { topics: [{ partitions: [{ errorCode: ErrorCode.REQUEST_TIMED_OUT }] }] })
+  shows(t, await late, { topics: [{ partitions: [{ errorCode: ErrorCode.REQUEST_TIMED_OUT }] }] })
 })
 
 test('a new leader returns no latest offset before the start offset of its epoch is committed', async t => {
@@ -54,13 +55,13 @@ test('a new leader returns no latest offset before the start offset of its epoch
     const response = await two.ask(onListOffsets.api, 9, { replicaId, topics: [{ name: 'a', partitions }] })
     return response.topics[0]?.partitions[0]
   }
-  t.match(await latest(-1), { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE })
-  t.match(await latest(2_000_000_000_000), { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE })
-  t.match(await latest(-2), { errorCode: 0, offset: 0 })
-  t.match(await latest(-1, 3), { errorCode: 0, offset: 1 }, 'followers get the end of the log')
+  shows(t, await latest(-1), { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE })
+  shows(t, await latest(2_000_000_000_000), { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE })
+  shows(t, await latest(-2), { errorCode: 0, offset: 0 })
+  shows(t, await latest(-1, 3), { errorCode: 0, offset: 1 }, 'followers get the end of the log')
   cluster.cuts.clear()
   await cluster.until(() => two.partition().highWatermark === 1)
-  t.match(await latest(-1), { errorCode: 0, offset: 1 })
+  shows(t, await latest(-1), { errorCode: 0, offset: 1 })
 })
 
 test('a follower checks the leader epoch of a request before it returns NOT_LEADER_OR_FOLLOWER', async t => {
@@ -104,8 +105,8 @@ test('DescribeTopicPartitions reports no error for a partition that has no leade
     const response = await cluster.node(1).ask(onDescribeTopicPartitions.api, 0, { topics: [{ name: 'a' }] })
     return response.topics[0]?.partitions
   }
-  t.match(await describe(), [{ errorCode: 0, leaderId: 1, isrNodes: [1, 2, 3], offlineReplicas: [] }])
+  shows(t, await describe(), [{ errorCode: 0, leaderId: 1, isrNodes: [1, 2, 3], offlineReplicas: [] }])
   for (const { id } of cluster.nodes) cluster.fence(id)
   await cluster.settled()
-  t.match(await describe(), [{ errorCode: 0, leaderId: -1, eligibleLeaderReplicas: [3], offlineReplicas: [1, 2, 3] }])
+  shows(t, await describe(), [{ errorCode: 0, leaderId: -1, eligibleLeaderReplicas: [3], offlineReplicas: [1, 2, 3] }])
 })

@@ -7,13 +7,14 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { shows } from '../../harness/shows.ts'
 import type { Node } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
 
 test('an acknowledged record is synced on every in-sync replica', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
-  t.match(await one.produce('x'), { errorCode: 0, baseOffset: 0 })
+  shows(t, await one.produce('x'), { errorCode: 0, baseOffset: 0 })
   for (const node of cluster.nodes) t.equal(node.partition().log.state.durableEndOffset, 1)
   two.held.path = '/a-0/'
   let acked = false
@@ -28,7 +29,7 @@ test('an acknowledged record is synced on every in-sync replica', async t => {
   t.equal(one.partition().highWatermark, 1)
   two.held.release()
   await cluster.until(() => acked)
-  t.match(await waiting, { errorCode: 0, baseOffset: 1 })
+  shows(t, await waiting, { errorCode: 0, baseOffset: 1 })
   await cluster.until(() => two.partition().highWatermark === 2 && three.partition().highWatermark === 2)
   await isOne(t, cluster.nodes, 'the same bytes')
   t.notOk(two.partition().isLeader)
@@ -77,8 +78,8 @@ test('consumers read committed records only, and diverging followers do not adva
   t.equal(consumer?.highWatermark, 1)
   t.equal(consumer?.records?.length ?? 0, 0, 'consumers do not get uncommitted records')
   t.ok((await fetchAs(3, 1))?.records?.length, 'a follower gets uncommitted records')
-  t.match(await fetchAs(4, 1), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }, 'broker 4 has no replica')
-  t.match(await fetchAs(1, 2, 0), { divergingEpoch: { epoch: 0, endOffset: 1 } })
+  shows(t, await fetchAs(4, 1), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }, 'broker 4 has no replica')
+  shows(t, await fetchAs(1, 2, 0), { divergingEpoch: { epoch: 0, endOffset: 1 } })
   for (let i = 0; i < 50; i++) await cluster.pass(20)
   t.equal(two.partition().highWatermark, 1, 'the log of broker 1 diverges, so its offset does not count')
   one.held.release()
@@ -111,7 +112,7 @@ test('the high watermark does not advance before the leader has synced its own l
   await cluster.pass(1_000)
   t.equal(one.partition().highWatermark, 0)
   one.held.release()
-  t.match(await waiting, { errorCode: 0 })
+  shows(t, await waiting, { errorCode: 0 })
 })
 
 test("the new leader's records replace those that the dead leader had not synced, at the same offsets", async t => {
@@ -132,7 +133,7 @@ test("the new leader's records replace those that the dead leader had not synced
   await cluster.settled()
   const waiting = three.produce('new')
   await cluster.until(() => three.partition().highWatermark === 2)
-  t.match(await waiting, { errorCode: 0, baseOffset: 1 })
+  shows(t, await waiting, { errorCode: 0, baseOffset: 1 })
   await cluster.until(
     () => two.partition().log.state.durableEndOffset === 2,
     'broker 2 has truncated its log and fetched the new records'
@@ -157,18 +158,18 @@ test("waiting produce requests get an error with the new leader's id as soon as 
   const waiting = one.produce('x')
   const idle = one.produce('y', { acks: 1 })
   await cluster.until(() => one.partition().logEndOffset === 2)
-  t.match(await idle, { errorCode: 0 }, 'acks=1 does not wait for followers')
+  shows(t, await idle, { errorCode: 0 }, 'acks=1 does not wait for followers')
   cluster.fence(1)
   await cluster.settled()
   const { leader, leaderEpoch } = cluster.registered()
   t.equal(leader, 2)
-  t.match(await waiting, {
+  shows(t, await waiting, {
     errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
     baseOffset: -1,
     currentLeader: { leaderId: 2, leaderEpoch },
     nodeEndpoints: [{ nodeId: 2, host: 'host-2' }]
   })
-  t.match(await one.produce('z'), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2 } })
+  shows(t, await one.produce('z'), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2 } })
   two.held.release()
 })
 
@@ -194,7 +195,7 @@ test('a pending produce request is still acknowledged if the same broker stays l
   t.equal(one.partition().highWatermark, 0)
   two.held.release()
   await cluster.until(() => response !== null)
-  t.match(response, { errorCode: 0, baseOffset: 0 })
+  shows(t, response, { errorCode: 0, baseOffset: 0 })
 })
 
 test('a slow follower leaves and rejoins the ISR; produce requests fail below min.insync.replicas', async t => {
@@ -209,9 +210,10 @@ test('a slow follower leaves and rejoins the ISR; produce requests fail below mi
   cluster.cuts.add('2>1')
   const waiting = one.produce('z', { timeoutMs: 5_000 })
   await cluster.until(() => cluster.registered().isr.length === 1)
-  t.match(await one.produce('refused'), { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS })
+  shows(t, await one.produce('refused'), { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS })
   await cluster.pass(6_000)
-  t.match(
+  shows(
+    t,
     await waiting,
     { errorCode: ErrorCode.REQUEST_TIMED_OUT },
     'the record is in the log, and may be committed later'
@@ -293,7 +295,7 @@ test('no acknowledged record is lost or changed during random changes of leaders
   await cluster.until(() => cluster.registered().isr.length === 3, 'all in sync')
   const leader = cluster.node(cluster.registered().leader)
   await cluster.until(() => leader.partition().highWatermark === leader.partition().logEndOffset)
-  t.match(await leader.produce('the last one'), { errorCode: 0 })
+  shows(t, await leader.produce('the last one'), { errorCode: 0 })
   await isOne(t, cluster.nodes, 'the same bytes')
   const values = new Map<number, string>()
   for await (const batch of wholeBatches(leader.partition().log, 0, leader.partition().logEndOffset)) {

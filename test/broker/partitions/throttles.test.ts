@@ -4,6 +4,7 @@ import { type Test, test } from 'tap'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
+import { shows } from '../../harness/shows.ts'
 import { Cluster } from './replication-fixture.ts'
 import { isOne } from './replication-story.ts'
 
@@ -77,7 +78,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     await pass(cluster, 1000)
     t.ok(cluster.requests.length - before < 10)
     // The clock stands still from here on.
-    for (const index of [2, 0, 2, 2]) t.match(await cluster.node(1).produce(RECORD, { index }), { errorCode: 0 })
+    for (const index of [2, 0, 2, 2]) shows(t, await cluster.node(1).produce(RECORD, { index }), { errorCode: 0 })
     t.equal(cluster.node(2).partition().logEndOffset, 0)
   })
 
@@ -99,7 +100,8 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     await reassign(cluster, [1, 2])
     for (const node of cluster.nodes) node.isDeaf = true
     await cluster.until(() => cluster.registered().isr.length === 2)
-    for (let round = 0; round < 4; round++) t.match(await cluster.node(1).produce(RECORD.repeat(600)), { errorCode: 0 })
+    for (let round = 0; round < 4; round++)
+      shows(t, await cluster.node(1).produce(RECORD.repeat(600)), { errorCode: 0 })
   })
 }
 
@@ -112,7 +114,7 @@ test('without a fetch session, a follower lists recently served partitions last,
   for (const index of [2, 1, 2]) {
     await cluster.node(1).produce(RECORD, { index })
     await cluster.pass(10)
-    t.match(cluster.requests.at(-1), { request: { topics: [{ partitions: [{}, { partition: index }] }] } })
+    shows(t, cluster.requests.at(-1), { request: { topics: [{ partitions: [{}, { partition: index }] }] } })
   }
 })
 
@@ -135,5 +137,5 @@ test('during a reassignment, no record is committed that an eligible leader repl
   cluster.fence(3)
   await cluster.settled()
   t.strictSame(cluster.registered().elr, [3])
-  t.match(await cluster.node(1).produce(RECORD), { errorCode: 19 })
+  shows(t, await cluster.node(1).produce(RECORD), { errorCode: 19 })
 })

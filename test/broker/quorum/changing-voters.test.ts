@@ -6,6 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { isSelfVoter } from '../../../replication/quorum/state.ts'
 import { PLACEHOLDER_DIRECTORY } from '../../../replication/quorum/voters.ts'
+import { shows } from '../../harness/shows.ts'
 import {
   DIRECTORY,
   formed,
@@ -68,7 +69,7 @@ test('the voter set survives snapshots and power loss, and a node with an outdat
   const world = await grown(t, [], SMALL)
   world.node(4).kill()
   for (const id of [2, 3]) await add(world, id)
-  t.match(await remove(world, 1), { errorCode: ErrorCode.NONE }, 'the leader removes itself')
+  shows(t, await remove(world, 1), { errorCode: ErrorCode.NONE }, 'the leader removes itself')
   await world.waitFor(() => (world.leader?.id ?? 1) !== 1)
   const { endOffset } = logOf(leaderOf(world)).voterSet
   for (let index = 0; world.running.some(node => logOf(node).logStartOffset <= endOffset); index++) {
@@ -156,8 +157,8 @@ test('a request to add an unusable voter is refused with a reason, and the voter
     [{ voterId: 1 }, ErrorCode.DUPLICATE_VOTER, /voter already/]
   ]
   for (const [more, errorCode, errorMessage] of refusals)
-    t.match(await add(world, 2, more), { errorCode, errorMessage })
-  t.match(await remove(world, 1), { errorMessage: /only voter/ })
+    shows(t, await add(world, 2, more), { errorCode, errorMessage })
+  shows(t, await remove(world, 1), { errorMessage: /only voter/ })
   t.ok(await agreeOn(world, [1]))
 })
 
@@ -168,7 +169,7 @@ test('an observer stops if its directory belongs to another cluster', async t =>
   await node.format('another-cluster')
   await world.until(node.start())
   await world.waitFor(() => node.failure !== null)
-  t.match(node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /reports another one/ })
+  shows(t, node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /reports another one/ })
 })
 
 test('a broker-only node with the id of a static voter fetches no metadata, and reports the reason', async t => {
@@ -181,7 +182,7 @@ test('a broker-only node with the id of a static voter fetches no metadata, and 
   await world.until(node.start())
   await world.run(1000)
   t.equal(logOf(node).logEndOffset, 0)
-  t.match([...(logOf(node).quorumFacts.searched?.values() ?? [])], [/a voter with this node's id/])
+  shows(t, [...(logOf(node).quorumFacts.searched?.values() ?? [])], [/a voter with this node's id/])
 })
 
 test("a cluster's first voter does not lead alone after losing its metadata log, even while catching up", async t => {
@@ -189,7 +190,7 @@ test("a cluster's first voter does not lead alone after losing its metadata log,
   const node = world.node(1)
   await loseMetadataLog(node)
   await world.until(node.start())
-  t.match(node.failure, { message: /has had other voters/ })
+  shows(t, node.failure, { message: /has had other voters/ })
   node.set.push(BOOTSTRAP)
   await world.until(node.start())
   t.ok(
@@ -199,7 +200,7 @@ test("a cluster's first voter does not lead alone after losing its metadata log,
   )
   node.kill()
   await world.until(node.start())
-  t.match(logOf(node), { isOnlyVoter: true, isLeader: false })
+  shows(t, logOf(node), { isOnlyVoter: true, isLeader: false })
   t.ok(await agreeOn(world, [1, 2, 3]))
 })
 
@@ -211,7 +212,7 @@ test('a voter that restarts without the controller role does not count as live f
   node.set.push('process.roles=broker', 'listeners=PLAINTEXT://:9092')
   await world.until(node.start())
   await world.run(100)
-  t.match(await remove(world, 2), { errorMessage: /do not respond: 3/ })
+  shows(t, await remove(world, 2), { errorMessage: /do not respond: 3/ })
 })
 
 test('a voter keeps its stored address if its new address is unreachable or just the default host name', async t => {

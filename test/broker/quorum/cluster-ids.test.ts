@@ -1,6 +1,7 @@
 // Tests which nodes belong to a cluster. The cluster id may be in their directories or their settings, and the
 // configuration of a voter may differ from that of the others.
 import { test } from 'tap'
+import { shows } from '../../harness/shows.ts'
 import { formed, leaderOf, PORT, type QuorumNode, QuorumWorld } from './quorum-world.ts'
 
 test("a node with another cluster's directory exits with a one-line error, and the other nodes continue", async t => {
@@ -10,7 +11,7 @@ test("a node with another cluster's directory exits with a one-line error, and t
   await foreign.format('AAAAAAAAAAAAAAAAAAfoRQ')
   await world.until(foreign.start())
   t.ok(await world.waitFor(() => foreign.failure !== null, 10_000))
-  t.match(foreign.failure, { code: 'ERR_WRONG_DIRECTORY', message: /belongs to cluster AAAAAAAAAAAAAAAAAAfoRQ/ })
+  shows(t, foreign.failure, { code: 'ERR_WRONG_DIRECTORY', message: /belongs to cluster AAAAAAAAAAAAAAAAAAfoRQ/ })
   t.notMatch(foreign.failure?.message, /\n/)
   leaderOf(world).append('still')
   t.ok(await world.waitFor(() => world.running.every(node => node.topics.includes('still')), 3000))

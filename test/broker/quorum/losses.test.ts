@@ -6,6 +6,7 @@ import type { MetadataSnapshots } from '../../../broker/quorum/metadata-snapshot
 import { QuorumLog } from '../../../broker/quorum/quorum-log.ts'
 import { staticVoters, VoterHistory } from '../../../replication/quorum/voters.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { shows } from '../../harness/shows.ts'
 import { formed, leaderOf, METADATA, type QuorumNode, type QuorumWorld, SMALL } from './quorum-world.ts'
 
 const EPOCH_FILE = '/disk/data/moldau-broker-epoch'
@@ -63,7 +64,7 @@ test('a node that has refetched only some of its lost records does not vote, eve
   t.ok(node.log?.quorumFacts.isFresh)
   for (const each of [node, leaderOf(world)]) each.kill()
   await world.until(node.start())
-  t.match(node.log?.quorumFacts, { isFresh: true })
+  shows(t, node.log?.quorumFacts, { isFresh: true })
   t.ok((node.log?.logEndOffset ?? 0) > 5 && (node.log?.logEndOffset ?? 0) < (other.log?.logEndOffset ?? 0))
   world.end()
 })

@@ -4,6 +4,7 @@
 import { test } from 'tap'
 import { deltaBetween } from '../../../replication/metadata/difference.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import { shows } from '../../harness/shows.ts'
 import { formed, leaderOf, METADATA, type QuorumNode, QuorumWorld, SMALL } from './quorum-world.ts'
 
 test('three empty nodes form a cluster with one id, even after a power failure', async t => {
@@ -14,7 +15,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   t.equal(world.node(1).log?.clusterId, null)
   const facts = (id: number) => world.node(id).log?.quorumFacts
   const troubles = [[3, 'connection refused']]
-  t.match(facts(1), { isFresh: true, leader: null, voters: [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }] })
+  shows(t, facts(1), { isFresh: true, leader: null, voters: [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }] })
   t.strictSame([...(facts(1)?.troubles ?? [])], troubles, 'the status contains the unreachable voter and the reason')
   await world.until(world.node(3).start())
   t.ok(
@@ -23,7 +24,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   )
   const clusterId = world.node(1).catalog?.clusterId ?? ''
   t.match(clusterId, /^[\w-]{22}$/)
-  t.match(facts(1), { isFresh: false, leader: { nodeId: leaderOf(world).id } })
+  shows(t, facts(1), { isFresh: false, leader: { nodeId: leaderOf(world).id } })
   t.equal(facts(leaderOf(world).id)?.troubles.size, 0, 'no voter is unreachable')
   leaderOf(world).append('orders')
   t.ok(await world.waitFor(() => world.nodes.every(node => node.topics.includes('orders')), 1000))
@@ -32,7 +33,7 @@ test('three empty nodes form a cluster with one id, even after a power failure',
   await world.until(world.node(1).start())
   world.network.cut('node-1', 'node-2')
   await world.run(6000)
-  t.match(facts(1), { isFresh: false, leader: null })
+  shows(t, facts(1), { isFresh: false, leader: null })
   t.strictSame(
     [...(facts(1)?.troubles ?? [])],
     [[2, 'no response to Vote within 2000 ms'], ...troubles],
@@ -309,7 +310,7 @@ test("a node stops and keeps its records if the leader's committed records diffe
   }
   world.network.healAll()
   t.ok(await world.waitFor(() => keeper.failure !== null, 20_000))
-  t.match(keeper.failure, { code: 'ERR_LOG_CORRUPT', message: /committed: one of the two logs has lost records/ })
+  shows(t, keeper.failure, { code: 'ERR_LOG_CORRUPT', message: /committed: one of the two logs has lost records/ })
   const bytes = await keeper.read(`${METADATA}/00000000000000000000.log`)
   t.ok(bytes?.includes('topic-4'), 'the committed records are still in the file')
   world.end()

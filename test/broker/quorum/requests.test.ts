@@ -15,6 +15,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { fetchSnapshot } from '../../../protocol/messages/fetch-snapshot.ts'
 import { vote } from '../../../protocol/messages/vote.ts'
 import { metadataBatches, parseSnapshotName, snapshotRecords } from '../../../replication/metadata/batches.ts'
+import { shows } from '../../harness/shows.ts'
 import { METADATA, PORT, type QuorumNode, QuorumWorld } from './quorum-world.ts'
 
 const SMALL = ['metadata.log.max.record.bytes.between.snapshots=1000', 'internal.metadata.log.segment.bytes=1000']
@@ -133,18 +134,18 @@ test('a metadata Fetch with a wrong cluster id, topic, epoch or node gets the sa
   const { world, leader, follower, tool } = await formed({ seed: 21 })
   const { epoch } = leader
   const current = { leaderId: leader.id, leaderEpoch: epoch }
-  t.match(await tool.fetch(leader, { clusterId: 'elsewhere' }), { topLevel: 'INCONSISTENT_CLUSTER_ID' })
-  t.match(await tool.fetch(leader, { clusterId: leader.log?.clusterId ?? '' }), { topLevel: 'NONE', error: 'NONE' })
-  t.match(await tool.fetch(leader, { topicId: 'AAAAAAAAAAAAAAAAAAfoRQ' }), { topLevel: 'INVALID_REQUEST' })
+  shows(t, await tool.fetch(leader, { clusterId: 'elsewhere' }), { topLevel: 'INCONSISTENT_CLUSTER_ID' })
+  shows(t, await tool.fetch(leader, { clusterId: leader.log?.clusterId ?? '' }), { topLevel: 'NONE', error: 'NONE' })
+  shows(t, await tool.fetch(leader, { topicId: 'AAAAAAAAAAAAAAAAAAfoRQ' }), { topLevel: 'INVALID_REQUEST' })
   for (const [node, o, error] of [
     [leader, { currentLeaderEpoch: epoch - 1 }, 'FENCED_LEADER_EPOCH'],
     [leader, { currentLeaderEpoch: epoch + 1 }, 'UNKNOWN_LEADER_EPOCH'],
     [follower, {}, 'NOT_LEADER_OR_FOLLOWER']
   ] as const) {
-    t.match(await tool.fetch(node, o), { topLevel: 'NONE', error, currentLeader: current, highWatermark: -1 }, error)
+    shows(t, await tool.fetch(node, o), { topLevel: 'NONE', error, currentLeader: current, highWatermark: -1 }, error)
   }
   for (const o of [{ fetchOffset: -1 }, { lastFetchedEpoch: -1 }, { lastFetchedEpoch: epoch + 1 }, { maxWaitMs: -1 }]) {
-    t.match(await tool.fetch(leader, o), { error: 'INVALID_REQUEST' })
+    shows(t, await tool.fetch(leader, o), { error: 'INVALID_REQUEST' })
   }
   world.end()
 })
@@ -155,21 +156,22 @@ test('a metadata Fetch returns records or a diverging epoch, or waits at the end
   await world.waitFor(() => world.isInStep())
   const { epoch } = leader
   const all = await tool.fetch(leader)
-  t.match(all, { error: 'NONE', highWatermark: end, logStartOffset: 0, currentLeader: { leaderId: leader.id } })
+  shows(t, all, { error: 'NONE', highWatermark: end, logStartOffset: 0, currentLeader: { leaderId: leader.id } })
   t.equal([...metadataBatches(all.records as Buffer)].at(-1)?.endOffset, end)
   const beyond = { fetchOffset: end + 5, lastFetchedEpoch: epoch }
-  t.match(await tool.fetch(leader, beyond), { error: 'NONE', divergingEpoch: { epoch, endOffset: end } })
+  shows(t, await tool.fetch(leader, beyond), { error: 'NONE', divergingEpoch: { epoch, endOffset: end } })
   const other = await tool.fetch(leader, { fetchOffset: 1, lastFetchedEpoch: 0 })
-  t.match(other, { error: 'NONE', divergingEpoch: { epoch: 0 } }, 'the log has no record of that epoch')
+  shows(t, other, { error: 'NONE', divergingEpoch: { epoch: 0 } }, 'the log has no record of that epoch')
   const tail = { fetchOffset: end, lastFetchedEpoch: epoch, maxWaitMs: 60_000 }
   const before = world.agenda.nowUs
-  t.match(
+  shows(
+    t,
     await tool.fetch(leader, tail),
     { error: 'NONE' },
     'a request without the current high watermark is answered at once'
   )
   t.ok(world.agenda.nowUs - before < 10_000)
-  t.match(await tool.fetch(leader, { ...tail, highWatermark: BigInt(end) }), { error: 'NONE', highWatermark: end })
+  shows(t, await tool.fetch(leader, { ...tail, highWatermark: BigInt(end) }), { error: 'NONE', highWatermark: end })
   const waitedMs = (world.agenda.nowUs - before) / 1000
   t.ok(waitedMs > 490 && waitedMs < 520, `${waitedMs} ms; the limit is half a second`)
   const link = await tool.to(leader)
@@ -193,7 +195,8 @@ test('a metadata Fetch returns records or a diverging epoch, or waits at the end
   const last = tool.asking(link, leader, { ...tail, fetchOffset: end + 1, highWatermark: BigInt(end) })
   await world.run(10)
   const handedOver = leader.log?.handOver()
-  t.match(
+  shows(
+    t,
     await world.until(last),
     { error: 'NOT_LEADER_OR_FOLLOWER' },
     'a waiting fetch is answered when the leader resigns'
@@ -213,25 +216,25 @@ test('FetchSnapshot returns parts of an existing snapshot, and an error for a wr
   const behind = await tool.fetch(leader)
   const { endOffset, epoch: snapshotEpoch } = behind.snapshotId ?? { endOffset: -1, epoch: -1 }
   t.ok(endOffset > 0, 'a fetch from the start is referred to the snapshot')
-  t.match(await tool.fetch(leader, { fetchOffset: 3, lastFetchedEpoch: snapshotEpoch }), { snapshotId: { endOffset } })
+  shows(t, await tool.fetch(leader, { fetchOffset: 3, lastFetchedEpoch: snapshotEpoch }), { snapshotId: { endOffset } })
   const pieces: Buffer[] = []
   let size = 1
   for (let position = 0; position < size; position += pieces.at(-1)?.length ?? 1) {
     const piece = await tool.snapshot(leader, endOffset, snapshotEpoch, { position, maxBytes: 100 })
-    t.match(piece, { error: 'NONE', position, snapshotId: { endOffset, epoch: snapshotEpoch } })
+    shows(t, piece, { error: 'NONE', position, snapshotId: { endOffset, epoch: snapshotEpoch } })
     size = piece.size ?? 0
     pieces.push(piece.unalignedRecords as Buffer)
   }
   t.ok(snapshotRecords(Buffer.concat(pieces), 'fetched').length > 10)
   const refused = (o: SnapshotDraft, at = endOffset) => tool.snapshot(leader, at, snapshotEpoch, o)
-  t.match(await refused({ position: size }), { error: 'POSITION_OUT_OF_RANGE' })
-  t.match(await refused({ position: -1 }), { error: 'POSITION_OUT_OF_RANGE' })
-  t.match(await refused({}, endOffset + 1), { error: 'SNAPSHOT_NOT_FOUND', currentLeader: { leaderId: leader.id } })
-  t.match(await refused({ currentLeaderEpoch: epoch - 1 }), { error: 'FENCED_LEADER_EPOCH' })
-  t.match(await refused({ currentLeaderEpoch: epoch + 1 }), { error: 'UNKNOWN_LEADER_EPOCH' })
-  t.match(await refused({ name: 'orders' }), { error: 'UNKNOWN_TOPIC_OR_PARTITION' })
-  t.match(await refused({ clusterId: 'elsewhere' }), { topLevel: 'INCONSISTENT_CLUSTER_ID' })
-  t.match(await tool.snapshot(follower, endOffset, snapshotEpoch), { error: 'NOT_LEADER_OR_FOLLOWER' })
+  shows(t, await refused({ position: size }), { error: 'POSITION_OUT_OF_RANGE' })
+  shows(t, await refused({ position: -1 }), { error: 'POSITION_OUT_OF_RANGE' })
+  shows(t, await refused({}, endOffset + 1), { error: 'SNAPSHOT_NOT_FOUND', currentLeader: { leaderId: leader.id } })
+  shows(t, await refused({ currentLeaderEpoch: epoch - 1 }), { error: 'FENCED_LEADER_EPOCH' })
+  shows(t, await refused({ currentLeaderEpoch: epoch + 1 }), { error: 'UNKNOWN_LEADER_EPOCH' })
+  shows(t, await refused({ name: 'orders' }), { error: 'UNKNOWN_TOPIC_OR_PARTITION' })
+  shows(t, await refused({ clusterId: 'elsewhere' }), { topLevel: 'INCONSISTENT_CLUSTER_ID' })
+  shows(t, await tool.snapshot(follower, endOffset, snapshotEpoch), { error: 'NOT_LEADER_OR_FOLLOWER' })
   follower.kill()
   const kept = (await follower.names(METADATA)).map(parseSnapshotName).filter(id => id !== null)
   t.equal(kept.length, 2, 'a follower keeps two snapshots')
@@ -279,17 +282,18 @@ test('metadata fetches of one node use a limited amount of memory', async t => {
 test("invalid Vote, BeginQuorumEpoch and EndQuorumEpoch requests get Kafka's errors", async t => {
   const { world, leader, follower, tool } = await formed({ seed: 24 })
   const { epoch } = leader
-  t.match(await tool.vote(follower, { clusterId: 'elsewhere' }), { topLevel: 'INCONSISTENT_CLUSTER_ID' })
-  t.match(await tool.vote(follower, { topicName: 'orders' }), { topLevel: 'INVALID_REQUEST' })
+  shows(t, await tool.vote(follower, { clusterId: 'elsewhere' }), { topLevel: 'INCONSISTENT_CLUSTER_ID' })
+  shows(t, await tool.vote(follower, { topicName: 'orders' }), { topLevel: 'INVALID_REQUEST' })
   const known = { leaderId: leader.id, leaderEpoch: epoch, voteGranted: false }
-  t.match(await tool.vote(follower, { epoch: epoch + 1, lastOffset: -1 }), { error: 'INVALID_REQUEST', ...known })
-  t.match(await tool.vote(follower, { epoch, lastOffsetEpoch: epoch }), { error: 'INVALID_REQUEST', ...known })
-  t.match(await tool.vote(follower, { epoch: epoch + 1, voterId: 9 }), { error: 'INVALID_VOTER_KEY', ...known })
+  shows(t, await tool.vote(follower, { epoch: epoch + 1, lastOffset: -1 }), { error: 'INVALID_REQUEST', ...known })
+  shows(t, await tool.vote(follower, { epoch, lastOffsetEpoch: epoch }), { error: 'INVALID_REQUEST', ...known })
+  shows(t, await tool.vote(follower, { epoch: epoch + 1, voterId: 9 }), { error: 'INVALID_VOTER_KEY', ...known })
   // In this request, the candidate's epoch and the epoch of its last record are both 0. A vote request with equal
   // epochs gets INVALID_REQUEST, but a pre-vote request may have equal epochs. So the test sends a pre-vote request.
-  t.match(await tool.vote(follower, { epoch: epoch - 1, preVote: true }), { error: 'FENCED_LEADER_EPOCH', ...known })
+  shows(t, await tool.vote(follower, { epoch: epoch - 1, preVote: true }), { error: 'FENCED_LEADER_EPOCH', ...known })
   const pre = { epoch, lastOffset: 1000, lastOffsetEpoch: epoch, preVote: true }
-  t.match(
+  shows(
+    t,
     await tool.vote(follower, pre),
     { error: 'NONE', voteGranted: false },
     'no pre-vote while the leader is alive'
@@ -331,7 +335,7 @@ test('DescribeQuorum returns the progress of all nodes, and waits briefly for no
     const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
     return (await world.until(link.send(describeQuorum, 2, { topics }))).topics[0]?.partitions[0]
   }
-  t.match(await ask(follower), { errorCode: 6 }, 'NOT_LEADER_OR_FOLLOWER')
+  shows(t, await ask(follower), { errorCode: 6 }, 'NOT_LEADER_OR_FOLLOWER')
   await world.run(2000)
   const silent = world.followers[1]!
   world.network.isolate(`node-${silent.id}`)
@@ -347,7 +351,7 @@ test('DescribeQuorum returns the progress of all nodes, and waits briefly for no
   await tool.fetch(leader, { replicaId: 9, fetchOffset: 0 })
   await world.run(1000)
   const described = await ask(leader)
-  t.match(described, { errorCode: 0, leaderId: leader.id, leaderEpoch: leader.epoch, highWatermark: end + 1 })
+  shows(t, described, { errorCode: 0, leaderId: leader.id, leaderEpoch: leader.epoch, highWatermark: end + 1 })
   const voters = new Map(described?.currentVoters.map(each => [each.replicaId, each]))
   t.strictSame([...voters.keys()], [1, 2, 3])
   const nowMs = leader.process?.clock.nowMs() ?? 0

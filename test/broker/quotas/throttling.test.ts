@@ -14,6 +14,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, worldOf } from '../broker-fixture.ts'
 import { creating, fetching, producing, setQuotas, type Values } from './fixture.ts'
 
@@ -165,7 +166,7 @@ test('request_percentage counts processing time but not waiting, and throttles f
 test('above controller_mutation_rate, new request versions are refused and old versions only throttled', async t => {
   const { world, greedy, open } = await limited(t, { controller_mutation_rate: 1 })
   await greedy.send(createTopics, 6, { ...creating(100, 'checked'), validateOnly: true })
-  t.match(await greedy.send(createTopics, 6, creating(12, 'events', 'a')), {
+  shows(t, await greedy.send(createTopics, 6, creating(12, 'events', 'a')), {
     throttleTimeMs: 0,
     topics: [{ errorCode: ErrorCode.TOPIC_ALREADY_EXISTS }, { errorCode: 0 }]
   })
@@ -174,12 +175,12 @@ test('above controller_mutation_rate, new request versions are refused and old v
   const growing = { topics: [{ name: 'events', count: 3, assignments: null }] }
   const deleting = { topicNames: ['events'] }
   const send: Connection['send'] = async (api, version, request) => (await open()).send(api, version, request)
-  t.match(await send(createTopics, 6, creating(1, 'b')), { throttleTimeMs: 1000, topics: refused })
-  t.match(await send(createPartitions, 3, growing), { throttleTimeMs: 1000, results: refused })
-  t.match(await send(deleteTopics, 5, deleting), { throttleTimeMs: 1000, responses: refused })
-  t.match(await send(createTopics, 5, creating(1, 'b')), { throttleTimeMs: 2000, topics: done })
-  t.match(await send(createPartitions, 2, growing), { throttleTimeMs: 4000, results: done })
-  t.match(await send(deleteTopics, 4, deleting), { throttleTimeMs: 7000, responses: done })
+  shows(t, await send(createTopics, 6, creating(1, 'b')), { throttleTimeMs: 1000, topics: refused })
+  shows(t, await send(createPartitions, 3, growing), { throttleTimeMs: 1000, results: refused })
+  shows(t, await send(deleteTopics, 5, deleting), { throttleTimeMs: 1000, responses: refused })
+  shows(t, await send(createTopics, 5, creating(1, 'b')), { throttleTimeMs: 2000, topics: done })
+  shows(t, await send(createPartitions, 2, growing), { throttleTimeMs: 4000, results: done })
+  shows(t, await send(deleteTopics, 4, deleting), { throttleTimeMs: 7000, responses: done })
   const autoCreate = async () => (await world.metadata(['automatic'], greedy)).topics[0]?.errorCode
   t.equal(await autoCreate(), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   world.clock.advance(7000)

@@ -8,6 +8,7 @@ import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../../protocol/messages/describe-acls.ts'
 import { creationSteps, decideCreateAcls } from '../../../replication/controller/acls.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { shows } from '../../harness/shows.ts'
 import { FILTERS, INVALID_ACLS, STORED_ACLS } from './acl-cases.ts'
 import { securedCluster } from './fixture.ts'
 import { aclOf, addAcls, DENY, EVERY_ACL, errorsIn, setAcls } from './users.ts'
@@ -26,7 +27,7 @@ test('DescribeAcls and DeleteAcls filters match the same ACLs, and all brokers s
     await setAcls(admin, STORED_ACLS)
     for (const each of admins) t.strictSame(await described(each, filter), matching, JSON.stringify(fields))
     const { filterResults } = await admin.send(deleteAcls, 3, { filters: [filter, filter] })
-    t.has(filterResults, [{ matchingAcls: matching }, { matchingAcls: matching }])
+    shows(t, filterResults, [{ matchingAcls: matching }, { matchingAcls: matching }])
     for (const each of admins)
       t.strictSame(
         await described(each),

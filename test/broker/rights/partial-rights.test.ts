@@ -21,6 +21,7 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../broker-fixture.ts'
 import { securedCluster } from './fixture.ts'
 import type { Need } from './sample.ts'
@@ -126,8 +127,8 @@ test('the authorized operations in a response include the implied operations', a
   const { alice } = await withOpen(t, 'WRITE TOPIC', 'READ GROUP', 'CREATE CLUSTER')
   const asked = { includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true }
   const topics = [{ topicAuthorizedOperations: bitOf('WRITE') | bitOf('DESCRIBE') }]
-  t.has(await alice.send(metadata, 10, { topics: null, ...asked }), { topics, clusterAuthorizedOperations: 0 })
-  t.has(await alice.send(describeTopicPartitions, 0, {}), { topics })
+  shows(t, await alice.send(metadata, 10, { topics: null, ...asked }), { topics, clusterAuthorizedOperations: 0 })
+  shows(t, await alice.send(describeTopicPartitions, 0, {}), { topics })
   const { groups } = await alice.send(describeGroups, 5, { groups: ['open'], includeAuthorizedOperations: true })
   t.equal(groups[0]?.authorizedOperations, bitOf('READ') | bitOf('DESCRIBE'))
 })

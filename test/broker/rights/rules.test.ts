@@ -27,6 +27,7 @@ import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { shows } from '../../harness/shows.ts'
 import { CatalogClock } from '../../storage/catalog/fixture.ts'
 import { AUTHORIZER, aclOf, DENY } from './users.ts'
 
@@ -190,7 +191,7 @@ test('before the ACLs are loaded, only super users have rights, and a log line s
   const mayVote = (caller: Requester): boolean => authorizer.allows(caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
   t.strictSame([ROOT, ALICE, ALICE].map(mayVote), [true, false, false])
   t.notOk(authorizer.allowsSome(ALICE, 'WRITE', 'TOPIC'))
-  t.match(lines, [{ msg: 'access-denied-at-start', advice: /User:alice .* super\.users/ }])
+  shows(t, lines, [{ msg: 'access-denied-at-start', advice: /User:alice .* super\.users/ }])
   t.equal(lines.length, 1)
   authorizer.loaded()
   t.ok(mayVote(ALICE))
@@ -204,7 +205,7 @@ test('every denial is counted, and similar denials are logged once a minute', as
   clock.advance(60_000)
   authorizer.allows(ALICE, 'READ', 'TOPIC', 'later', 'Fetch')
   t.equal(authorizer.denials, NAMES.length + 1)
-  t.has(lines, [{ msg: 'access-denied', ...ALICE, api: 'Fetch', resourceName: 'z' }, { resourceName: 'later' }])
+  shows(t, lines, [{ msg: 'access-denied', ...ALICE, api: 'Fetch', resourceName: 'z' }, { resourceName: 'later' }])
 })
 
 test('the authorizer caches the results of checks, and clears the cache when it is full', async t => {

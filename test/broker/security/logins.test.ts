@@ -17,6 +17,7 @@ import { renewDelegationToken } from '../../../protocol/messages/renew-delegatio
 import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { saltPassword } from '../../../protocol/scram.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World } from '../broker-fixture.ts'
 import {
   connectWith,
@@ -61,7 +62,7 @@ test('each SASL mechanism accepts the right password, and treats a wrong passwor
     t.match(wrong, /Authentication failed/)
     t.equal(await result('mallory', 'right'), wrong)
   }
-  t.match(security.logins.get('SECURE'), { succeeded: 3, failed: 6 })
+  shows(t, security.logins.get('SECURE'), { succeeded: 3, failed: 6 })
   t.equal(await security.userOfPassword('bob', 'his'), 'User:bob')
   t.equal(await security.userOfPassword('mallory', ''), null)
 })
@@ -97,7 +98,7 @@ test('the response to a failed login is delayed, and requests sent after the log
   t.equal(client.inFlight, 3)
   world.clock.advance(1)
   t.equal((await wrong).errorCode, ErrorCode.SASL_AUTHENTICATION_FAILED)
-  t.match(await behind, [{ status: 'rejected' }, { status: 'rejected' }])
+  shows(t, await behind, [{ status: 'rejected' }, { status: 'rejected' }])
   t.equal(world.broker.services.metadata.image.topicsByName.size, 0)
 })
 
@@ -107,9 +108,9 @@ test('before authentication, any request that is not part of the login closes th
     const client = await world.connect('SECURE')
     await t.rejects(client.send(api, api.versions[1], {}), { code: 'ERR_DISCONNECTED' }, api.name)
   }
-  t.match(linesOf(world, 'wrong-security-protocol'), { length: 1, 0: { advice: /SASL_PLAINTEXT/ } })
+  shows(t, linesOf(world, 'wrong-security-protocol'), { length: 1, 0: { advice: /SASL_PLAINTEXT/ } })
   const kerberos = await (await world.connect('SECURE')).send(saslHandshake, 1, { mechanism: 'GSSAPI' })
-  t.match(kerberos, { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: MECHANISMS })
+  shows(t, kerberos, { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: MECHANISMS })
 })
 
 test('a request in the middle of a login gets ILLEGAL_SASL_STATE, and closes the connection', async t => {
@@ -157,7 +158,7 @@ test('a session ends after connections.max.reauth.ms unless the same user logs i
   world.clock.advance(1)
   await t.rejects(userOf(lazy), 'a login that was only begun does not prolong the session')
   t.strictSame(await Promise.all([userOf(renewing), userOf(renewing)]), ['alice', 'alice'])
-  t.match(world.broker.services.security.logins.get('SECURE'), { reauthenticated: 1, expired: 1 })
+  shows(t, world.broker.services.security.logins.get('SECURE'), { reauthenticated: 1, expired: 1 })
 
   t.equal(await world.set(4, '1', PLAIN_JAAS, `${PLAIN_MODULE} user_bob="his"`), ErrorCode.INVALID_REQUEST)
   t.equal(await world.set(4, '1', PLAIN_JAAS, `${PLAIN_MODULE} user_bob="his";`), ErrorCode.NONE)

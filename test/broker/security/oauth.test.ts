@@ -11,6 +11,7 @@ import { oauthClient } from '../../../broker/security/sasl/oauthbearer.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
+import { shows } from '../../harness/shows.ts'
 import { until, type World } from '../broker-fixture.ts'
 import {
   connectWith,
@@ -149,5 +150,5 @@ test('a client that overlooks the refusal of its token learns of it from its nex
     t.strictSame(brokers, [])
     await client.closed
   }
-  t.match(linesOf(world, 'authentication-failed'), { length: 1, 0: { reason: /invalid token/ } })
+  shows(t, linesOf(world, 'authentication-failed'), { length: 1, 0: { reason: /invalid token/ } })
 })

@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { format } from '../../../broker/startup/format.ts'
+import { shows } from '../../harness/shows.ts'
 import { withSlashes } from '../../systems.ts'
 import {
   connectWith,
@@ -64,7 +65,7 @@ test('a listener.name.* setting causes a warning if the listener name is unknown
   const { warnings } = loadConfig({
     set: ['plaintext', 'PLAINTEXT', 'other'].map(name => `listener.name.${name}.ssl.client.auth=required`)
   })
-  t.match(warnings, {
+  shows(t, warnings, {
     length: 2,
     0: /without effect: listener.name.PLAINTEXT/,
     1: /without effect: listener.name.other/
@@ -117,6 +118,6 @@ test('format --add-scram creates the first users, and moldau.first.users does no
       'moldau.first.users': 'SCRAM-SHA-256=[name=a,password=3];SCRAM-SHA-256=[name=b,password=4]'
     })
     t.equal(await userOf(connectWith(world, passwordLogin('SCRAM-SHA-256', 'a', '1,];2'))), 'a')
-    t.match(linesOf(world, 'settings'), [{ warning: /does not create b,/ }])
+    shows(t, linesOf(world, 'settings'), [{ warning: /does not create b,/ }])
   })
 })

@@ -8,6 +8,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../broker-fixture.ts'
 import { ACKNOWLEDGED, batch, writeOf } from '../shares/state/fixture.ts'
 import { RawShareGroup, shareGroupOn } from './fixture.ts'
@@ -120,7 +121,7 @@ test('share group offsets can be set, described with their lag, and deleted', as
   const named = ['jobs', 'missing'].map(topicName => ({ topicName, partitions: [0, 1, 2] }))
   t.equal(await group.offsets(named), 'jobs 3+5 -1 UNKNOWN_TOPIC_OR_PARTITION missing -1 -1 -1')
   t.equal(await group.alter('jobs', 1, 0), 'NONE')
-  t.has(await persister.write(key, write), { errorCode: ErrorCode.FENCED_STATE_EPOCH })
+  shows(t, await persister.write(key, write), { errorCode: ErrorCode.FENCED_STATE_EPOCH })
   t.equal(await group.join('a'), '0,1')
   for (const response of [group.alter('jobs', 0), group.deleteOffsets('jobs'), group.delete()])
     t.equal(await response, 'NON_EMPTY_GROUP')
@@ -128,7 +129,7 @@ test('share group offsets can be set, described with their lag, and deleted', as
   await group.leave('a')
   t.equal(await group.deleteOffsets('jobs'), 'NONE')
   t.equal(await group.deleteOffsets('jobs'), 'UNKNOWN_TOPIC_OR_PARTITION')
-  t.has(await persister.summary(key), { startOffset: -1 })
+  shows(t, await persister.summary(key), { startOffset: -1 })
 })
 
 test('a member that joins during an offset reset gets its partitions after the reset, at the new offsets', async t => {
@@ -183,6 +184,6 @@ test('a share group survives a failed deletion, and the next join or deletion fi
   await group.leave('a')
   await failDeletion()
   t.equal(await group.delete(), 'NONE')
-  t.has(await persister.summary({ ...key, partition: 1 }), { startOffset: -1 })
-  t.has(await group.describe(), { errorCode: ErrorCode.GROUP_ID_NOT_FOUND })
+  shows(t, await persister.summary({ ...key, partition: 1 }), { startOffset: -1 })
+  shows(t, await group.describe(), { errorCode: ErrorCode.GROUP_ID_NOT_FOUND })
 })

@@ -8,6 +8,7 @@ import { alterPartitionReassignments } from '../../../protocol/messages/alter-pa
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { shows } from '../../harness/shows.ts'
 import { securedCluster } from '../rights/fixture.ts'
 import { aclOf, oneRecordTo, setAcls } from '../rights/users.ts'
 import { eventually } from '../transactions/raw-producer.ts'
@@ -62,12 +63,12 @@ test('share sessions obey ACL changes, and a new leader resumes retry pauses and
   await second.send(alterPartitionReassignments, 0, {
     topics: [{ name: 'jobs', partitions: [{ partitionIndex: 0, replicas: [2] }] }]
   })
-  t.match(await waiting, {
+  shows(t, await waiting, {
     responses: [{ partitions: [{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2 } }] }],
     nodeEndpoints: [{ nodeId: 2, port: cluster.node(2).port }]
   })
   const view = async () => (await listShare(second)).sharePartitions[0]
-  t.match(await eventually(view, each => each?.errorCode === 0), { delayed: 1, nextDueMs, archiving: 1, waiting: 1 })
+  shows(t, await eventually(view, each => each?.errorCode === 0), { delayed: 1, nextDueMs, archiving: 1, waiting: 1 })
   t.equal(await new RawWorker(second, 'b', topicId).take(LONG), '3-3#1')
   await second.send(createTopics, 7, creating('dlq.jobs', [3]))
   await eventually(view, each => each?.deadLettered === 1)

@@ -8,6 +8,7 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
+import { shows } from '../../harness/shows.ts'
 import type { World } from '../broker-fixture.ts'
 import { eventually } from '../transactions/raw-producer.ts'
 import { queueOf } from './fixture.ts'
@@ -34,7 +35,7 @@ test('records that are rejected or reach the delivery limit are copied to a new 
   await a.acknowledge(0, 0, REJECT)
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '1-1#2')
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '')
-  t.match(await eventually(view, each => each.startOffset === 2), { rejected: 1, exhausted: 1, deadLettered: 2 })
+  shows(t, await eventually(view, each => each.startOffset === 2), { rejected: 1, exhausted: 1, deadLettered: 2 })
   const letters = await lettersOf(world)
   t.strictSame(
     letters.map(({ key, value }) => `${key} ${value}`),
@@ -70,7 +71,7 @@ test('a record stays pending while its dead letter cannot be written, and later 
   t.equal(await a.take(), '0-99#1')
   await a.acknowledge(1, 99, ACCEPT)
   await a.acknowledge(0, 0, REJECT)
-  t.match(await untilFault(/must begin with "dlq.j"/), { startOffset: 0, ranges: [{ cause: 'rejected' }] })
+  shows(t, await untilFault(/must begin with "dlq.j"/), { startOffset: 0, ranges: [{ cause: 'rejected' }] })
   t.equal(await a.take(), '100-199#1')
   world.clock.advance(1000)
   const text = await eventually(metrics, each => /failures_total\{.*\} 2/.test(each))
@@ -81,7 +82,8 @@ test('a record stays pending while its dead letter cannot be written, and later 
   await world.create('dlq.jobs', { 'cleanup.policy': 'compact' })
   await untilFault(/needs errors/)
   await world.set(ResourceType.TOPIC, 'dlq.jobs', ENABLE, 'true')
-  t.match(
+  shows(
+    t,
     await eventually(view, each => !each.deadLetterFault.includes(ENABLE)),
     { archiving: 1, deadLetterFault: /key|record/i },
     'a compacted topic refuses a letter without a key'
@@ -105,7 +107,7 @@ test('an oversized dead letter blocks no others, and waits until it fits or dead
   )
   await a.take()
   await a.acknowledge(0, 3, REJECT)
-  t.match(await eventually(view, each => each.deadLettered === 2), {
+  shows(t, await eventually(view, each => each.deadLettered === 2), {
     archiving: 2,
     deadLetterFault: /offset 0 .* raise max.message.bytes/
   })

@@ -7,6 +7,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 import { eventually, RawProducer } from '../transactions/raw-producer.ts'
 import { LONG, queueOf } from './fixture.ts'
 import { Model, textOf } from './model.ts'
@@ -29,7 +30,7 @@ test('share.auto.offset.reset determines the start offset, which is stored at th
     await persister.initialize(key, { stateEpoch: 2 + index, startOffset: -1 })
     t.equal((await view()).startOffset, -1)
     t.equal(await (await worker(reset)).take(), acquired)
-    t.match(await persister.summary(key), { startOffset })
+    shows(t, await persister.summary(key), { startOffset })
   }
   await persister.initialize(key, { stateEpoch: 9, startOffset: -1 })
   persister.write = unavailable
@@ -67,7 +68,7 @@ test('while the share coordinator is down, acknowledgements fail retriably and n
   t.equal(await a.acknowledge(0, 1, ACCEPT), 'COORDINATOR_NOT_AVAILABLE')
   t.equal(await b.take(), '')
   Object.assign(persister, { read, write })
-  t.match(await view(), { acquired: 2, accepted: 0 })
+  shows(t, await view(), { acquired: 2, accepted: 0 })
   t.equal(await a.acknowledge(0, 1, ACCEPT), 'NONE')
   t.equal(await b.take(), '2-2#1')
 })
@@ -100,7 +101,7 @@ test('transaction markers are never delivered; read_committed also hides open an
   await producer.finish(true)
   t.equal(await a.take(), '2-2#1')
   await a.acknowledge(2, 2, ACCEPT)
-  t.match(await persister.summary(key), { startOffset: 4 })
+  shows(t, await persister.summary(key), { startOffset: 4 })
   await set('share.isolation.level', null)
   await persister.initialize(key, { stateEpoch: 2, startOffset: 0 })
   t.equal(await (await worker('b')).take(), '0-0#1 2-2#1')
@@ -143,7 +144,7 @@ test('deleted records are not delivered, but a deleted record that is locked can
   })
   t.equal(await a.acknowledge(1, 1, ACCEPT), 'NONE')
   t.equal(await a.take(a.acknowledging(2, 2, RELEASE)), '6-7#1')
-  t.match(await view(), { startOffset: 6, accepted: 1 })
+  shows(t, await view(), { startOffset: 6, accepted: 1 })
 })
 
 test('the not-before header delays a record with every compression codec; a malformed header is ignored', async t => {
@@ -169,7 +170,7 @@ test('the not-before header delays a record with every compression codec; a malf
     await world.produceBatch('jobs', buildBatch({ compression, records }))
     const first = index * values.length
     t.equal(await a.take(), `${first + 2}-${first + 6}#1`)
-    t.match(await view(), { delayed: 2, nextDueMs: dueMs })
+    shows(t, await view(), { delayed: 2, nextDueMs: dueMs })
     world.clock.advance(2999)
     t.equal(await a.take(), '')
     world.clock.advance(1)
@@ -210,7 +211,7 @@ test('broker and group settings limit record locks, lock renewals, retry pauses 
   world.clock.advance(1000)
   t.equal(await a.take({ shareAcquireMode: 1 }), '0-99#2')
   await a.acknowledge(0, 99, RELEASE)
-  t.match(await view(), { exhausted: 100, startOffset: 100 })
+  shows(t, await view(), { exhausted: 100, startOffset: 100 })
 })
 
 test('the leader logs a warning if the start offset of a share group is above the log end offset', async t => {
@@ -219,5 +220,5 @@ test('the leader logs a warning if the start offset of a share group is above th
   await persister.initialize(key, { stateEpoch: 2, startOffset: 10 })
   t.equal(await (await worker('a')).take(), '')
   const warnings = world.lines.filter(each => each.msg === 'share-offset-beyond-log')
-  t.match(warnings, [{ startOffset: 10, logEndOffset: 3 }])
+  shows(t, warnings, [{ startOffset: 10, logEndOffset: 3 }])
 })

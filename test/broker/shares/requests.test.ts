@@ -4,6 +4,7 @@ import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../broker-fixture.ts'
 import { setQuotas } from '../quotas/fixture.ts'
 import { eventually } from '../transactions/raw-producer.ts'
@@ -33,13 +34,13 @@ test('records can be acquired, acknowledged and renewed, and are redelivered whe
   t.equal(await a.take(a.acknowledging(0, 0, RELEASE)), '0-0#2 4-4#1')
   t.equal(await a.acknowledge(0, 1, ACCEPT), 'NONE')
   t.strictSame((await b.fetch()).responses, [])
-  t.match((await b.fetch(b.acknowledging(2, 2, ACCEPT))).responses[0]?.partitions, [
+  shows(t, (await b.fetch(b.acknowledging(2, 2, ACCEPT))).responses[0]?.partitions, [
     { errorCode: 0, acknowledgeErrorCode: ErrorCode.INVALID_RECORD_STATE }
   ])
   advance(15_000)
   t.equal(await a.acknowledge(2, 2, RENEW), 'INVALID_REQUEST')
   t.equal(await a.take({ ...a.acknowledging(2, 2, RENEW), isRenewAck: true, maxRecords: 0, maxBytes: 0 }), '')
-  t.match(await view(), {
+  shows(t, await view(), {
     startOffset: 2,
     acquired: 3,
     accepted: 2,
@@ -135,7 +136,7 @@ test('byte limits and the consumer quota apply before records are locked', async
   await setQuotas(admin, { 'client-id': null }, { consumer_byte_rate: 100 })
   t.ok((await a.fetch()).throttleTimeMs > 0)
   t.equal(await b.take(LONG), '')
-  t.match(await view(), { acquired: 200, waiting: 100 })
+  shows(t, await view(), { acquired: 200, waiting: 100 })
   t.equal(world.broker.memory.answers.consumer.usedBytes, 0)
   await setQuotas(admin, { 'client-id': null }, { consumer_byte_rate: null })
 })

@@ -5,6 +5,7 @@ import { AcknowledgeType, formFault } from '../../../broker/shares/window/acknow
 import { DELIVERED_MAX } from '../../../broker/shares/window/acquire.ts'
 import { RANGES_MAX } from '../../../broker/shares/window/delays.ts'
 import { releaseMember } from '../../../broker/shares/window/expiry.ts'
+import { shows } from '../../harness/shows.ts'
 import { Model, textOf } from './model.ts'
 
 const { GAP, ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
@@ -24,10 +25,10 @@ test('when the in-flight window is full, only released records are delivered unt
   model.acknowledge(1, 98, ACCEPT)
   model.acknowledge(99, 99, RELEASE)
   t.equal(model.take(500), '', 'the release is not stored yet')
-  t.match(model.write(), { startOffset: 0, deliveryCompleteCount: 98 })
+  shows(t, model.write(), { startOffset: 0, deliveryCompleteCount: 98 })
   t.equal(model.take(500), '99-99#2')
   model.acknowledge(0, 0, ACCEPT)
-  t.match(model.write(), { startOffset: 99, deliveryCompleteCount: 0 })
+  shows(t, model.write(), { startOffset: 99, deliveryCompleteCount: 0 })
   t.equal(model.take(500, { isStrict: true }), '100-198#1')
 })
 

@@ -16,6 +16,7 @@ import { metadataBatch } from '../../../replication/metadata/batches.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
+import { shows } from '../../harness/shows.ts'
 import { topicId } from '../../storage/catalog/fixture.ts'
 import { withSlashes } from '../../systems.ts'
 
@@ -69,7 +70,7 @@ for (const isUsed of [false, true]) {
       broker => broker.stop(),
       error => error.message
     )
-    t.match(`${message}`.split('\n'), [
+    shows(t, `${message}`.split('\n'), [
       '6 obstacles',
       'ZooKeeper',
       'unknown type 99',
@@ -95,5 +96,5 @@ test('the check names dynamic broker settings of Kafka that moldau ignores', asy
   writeFileSync(`${home}/a/__cluster_metadata-0/${fileName(0, 'log')}`, metadataBatch(records, 0, 0))
   const { notes } = await checkData(config, new NodeFiles())
   t.equal(notes.length, 2)
-  t.match(notes, ['message.max.bytes', 'listeners: the dynamic value is ignored'])
+  shows(t, notes, ['message.max.bytes', 'listeners: the dynamic value is ignored'])
 })

@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { type FirstVoterFlags, firstVotersOf } from '../../../broker/startup/first-voters.ts'
+import { shows } from '../../harness/shows.ts'
 
 const [ONE, TWO] = [systemRandom.uuid(), systemRandom.uuid()]
 const CONTROLLER = ['node.id=1', 'process.roles=controller', 'listeners=C://a:1', 'controller.listener.names=C']
@@ -12,8 +13,8 @@ const votersFor = (flags: Partial<FirstVoterFlags>, set = JOINING) =>
   firstVotersOf({ standalone: false, ...flags }, loadConfig({ set }).config, systemRandom)
 
 test('moldau format writes the initial voters only for an initial controller with a controller listener', async t => {
-  t.match(votersFor({ standalone: true }), [{ nodeId: 1, endpoints: [{ name: 'C', host: 'a', port: 1 }] }])
-  t.match(votersFor({ initialControllers: `1@a:1:${ONE}, 2@[::1]:2:${TWO}` }), [
+  shows(t, votersFor({ standalone: true }), [{ nodeId: 1, endpoints: [{ name: 'C', host: 'a', port: 1 }] }])
+  shows(t, votersFor({ initialControllers: `1@a:1:${ONE}, 2@[::1]:2:${TWO}` }), [
     { nodeId: 1, directoryId: ONE },
     { nodeId: 2, directoryId: TWO, endpoints: [{ host: '::1', port: 2 }] }
   ])

@@ -6,6 +6,7 @@ import type { QuorumFacts } from '../../../broker/quorum/facts.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Progress } from '../../../broker/startup/progress.ts'
 import { type Stage, tellWhileWaiting, waitingFor } from '../../../broker/startup/waiting.ts'
+import { shows } from '../../harness/shows.ts'
 import { CatalogClock } from '../../storage/catalog/fixture.ts'
 
 const voters = [
@@ -81,11 +82,11 @@ test('a broker that is waiting to start logs the reason after three seconds, the
   clock.advance(2900)
   t.strictSame(lines, [], 'no message in the first three seconds')
   clock.advance(100)
-  t.match(lines, [{ level: 'warn', msg: 'start-waits', why: 'waiting for somebody', seconds: 3 }])
+  shows(t, lines, [{ level: 'warn', msg: 'start-waits', why: 'waiting for somebody', seconds: 3 }])
   clock.advance(29_900)
   t.equal(lines.length, 1)
   clock.advance(100)
-  t.match(lines[1], { seconds: 33 })
+  shows(t, lines[1], { seconds: 33 })
   why = null
   clock.advance(60_000)
   t.equal(lines.length, 2)

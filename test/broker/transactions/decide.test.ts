@@ -19,6 +19,7 @@ import {
   type Transaction,
   type TransactionState
 } from '../../../broker/transactions/transaction.ts'
+import { shows } from '../../harness/shows.ts'
 
 const FACTS: Facts = { nowMs: 5000, level: 2, freshProducerId: 99 }
 const ORDERS = new Map([['orders', new Set([0])]])
@@ -97,7 +98,7 @@ test('in transaction version 2, EndTxn bumps the epoch, and a request with the p
 })
 
 test('InitProducerId first aborts an ongoing transaction, and a retry does not bump the epoch again', async t => {
-  t.match(nextOf(init(undefined, 3)), { producerId: 99, producerEpoch: 0 })
+  shows(t, nextOf(init(undefined, 3)), { producerId: 99, producerEpoch: 0 })
   const bumped = nextOf(init(inState('CompleteAbort'), 5))
   t.strictSame([init(bumped, 5), init(bumped, 6), init(bumped, 4), init(bumped, 6, 8)].map(told), [
     'Empty 6',
@@ -106,25 +107,25 @@ test('InitProducerId first aborts an ongoing transaction, and a retry does not b
     90
   ])
   t.equal(told(init(nextOf(init(bumped)), 6)), 90, 'a producer cannot take the epoch of its successor')
-  t.match(init(inState('Ongoing')), { kind: 'wait', next: { state: 'PrepareAbort', producerEpoch: 6 } })
+  shows(t, init(inState('Ongoing')), { kind: 'wait', next: { state: 'PrepareAbort', producerEpoch: 6 } })
   t.equal(told(init(inState('Ongoing'), 4)), 90, 'an old producer does not abort the transaction of its successor')
-  t.match(init(inState('PrepareCommit')), { kind: 'wait', next: { state: 'PrepareCommit', producerEpoch: 5 } })
+  shows(t, init(inState('PrepareCommit')), { kind: 'wait', next: { state: 'PrepareCommit', producerEpoch: 5 } })
 })
 
 test('a producer whose epoch is exhausted gets a new producer id, even if it retries the request', async t => {
   const last = { producerEpoch: LAST_EPOCH }
   const fresh = { producerId: 99, producerEpoch: 0 }
   const rotated = nextOf(init(inState('Empty', last), LAST_EPOCH))
-  t.match([rotated, nextOf(init(rotated, LAST_EPOCH))], [fresh, fresh])
+  shows(t, [rotated, nextOf(init(rotated, LAST_EPOCH))], [fresh, fresh])
   const prepared = nextOf(end(inState('Ongoing', last), LAST_EPOCH, true, 2))
-  t.match(prepared, { producerId: 7, producerEpoch: 32_767 }, 'the markers have the old id')
+  shows(t, prepared, { producerId: 7, producerEpoch: 32_767 }, 'the markers have the old id')
   t.strictSame(nextProducerOf(prepared), fresh)
   t.equal(told(decideAdd(prepared, { ...fresh, topics: [], clientVersion: 2 }, FACTS)), 'wait')
-  t.match(nextOf(end(completed(prepared, 0), LAST_EPOCH, true, 2)), fresh)
+  shows(t, nextOf(end(completed(prepared, 0), LAST_EPOCH, true, 2)), fresh)
   t.equal(told(decideFence(inState('Ongoing', last), { ...FACTS, freshProducerId: null })), 'needs-producer-id')
   const fenced = completed(nextOf(decideFence(inState('Ongoing', last), { ...FACTS, level: 0 })), 0)
   t.equal(told(end(fenced, 32_767, false, 2)), 90)
-  t.match(nextOf(init(fenced)), fresh)
+  shows(t, nextOf(init(fenced)), fresh)
 })
 
 test('re-adding a partition to a transaction writes no record; only the first addition starts the timeout', async t => {
@@ -138,7 +139,7 @@ test('re-adding a partition to a transaction writes no record; only the first ad
     partitions: new Map([['orders', new Set([0, 2])]])
   })
   t.equal(ORDERS.get('orders')?.size, 1, 'the previous state is unchanged, so it can be restored')
-  t.match(add(inState('CompleteCommit'), [1]), { state: 'Ongoing', startMs: 5000 })
+  shows(t, add(inState('CompleteCommit'), [1]), { state: 'Ongoing', startMs: 5000 })
 })
 
 test('transaction.version 0 writes state records in version 0, and unreadable records are skipped', async t => {

@@ -1,5 +1,6 @@
 // Tests the effect of each transaction setting and limit on a real broker.
 import { test } from 'tap'
+import { shows } from '../../harness/shows.ts'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
 import { eventually, RawProducer } from './raw-producer.ts'
 
@@ -18,7 +19,7 @@ test('the replication factor and minimum ISR of __transaction_state are lowered 
     [[1], [1], [1]]
   )
   const { partition } = world.broker.services.partitions.locate('__transaction_state', null, 0)
-  t.match(partition?.log.config, { compacts: true, deletes: false, minInsyncReplicas: 1, segmentBytes: 2_000_000 })
+  shows(t, partition?.log.config, { compacts: true, deletes: false, minInsyncReplicas: 1, segmentBytes: 2_000_000 })
 })
 
 test('a transaction is aborted after its timeout, and an unused transactional id expires', async t => {
@@ -46,7 +47,8 @@ test('a transaction is aborted after its timeout, and an unused transactional id
   await producer.reach('CompleteAbort')
   t.equal(await producer.end(true), 'PRODUCER_FENCED')
   t.strictSame(await committedIn(producer, 'a'), ['plain'])
-  t.match(
+  shows(
+    t,
     world.lines.filter(({ msg }) => msg === 'transaction-timed-out'),
     [{ transactionalId: 'billing' }]
   )
@@ -87,14 +89,14 @@ test('at the memory limit, existing transactional ids work, and new ids are refu
   const begin = (id: string) => new RawProducer(longest.client, id, 2).init()
   const lines = () => world.lines.filter(({ msg }) => msg === 'transaction-refused')
   t.strictSame([await begin('shop-0'), await begin('shop-0')], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
-  t.match(lines(), [{ level: 'warn', transactionalId: 'shop-0', reason: /moldau.transactions.memory.bytes/ }])
+  shows(t, lines(), [{ level: 'warn', transactionalId: 'shop-0', reason: /moldau.transactions.memory.bytes/ }])
   for (let n = 1; n < 30; n++) await begin(`shop-${n}`)
   t.equal(lines().length, 10)
   t.strictSame([await longest.init(), await longest.write('a', 'x')], ['NONE', 'NONE'])
   await longest.finish(true)
   world.clock.advance(60_000)
   await begin('shop-0')
-  t.match(lines().at(-1), { transactionalId: 'shop-0', linesOmitted: 20 })
+  shows(t, lines().at(-1), { transactionalId: 'shop-0', linesOmitted: 20 })
 })
 
 test('a transaction that has reached the partition limit cannot grow, but can still be committed', async t => {

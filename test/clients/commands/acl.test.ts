@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { type AccessRules, answerFrom } from '../../../clients/admin/access-check.ts'
 import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/acl-flags.ts'
 import { javaHost, type NamedAcl } from '../../../clients/remote/acls.ts'
+import { shows } from '../../harness/shows.ts'
 
 const QUESTION = {
   principal: 'User:alice',
@@ -34,17 +35,21 @@ test('flags for an ACL that would never apply are refused', async t => {
 test('moldau acl check names the deciding ACL, and lists what it could not take into account', async t => {
   const deny: NamedAcl = { ...ALLOW, permission: 'DENY', host: '10.0.0.0/8' }
   const rules = { ...NONE, acls: [ALLOW, deny] }
-  t.match(answerFrom(rules, { ...QUESTION, host: '10.1.2.3' }), { isAllowed: false, acl: deny, caveats: { length: 0 } })
-  t.match(answerFrom(rules, QUESTION), { isAllowed: true, acl: ALLOW, caveats: [/specific addresses/] })
+  shows(t, answerFrom(rules, { ...QUESTION, host: '10.1.2.3' }), {
+    isAllowed: false,
+    acl: deny,
+    caveats: { length: 0 }
+  })
+  shows(t, answerFrom(rules, QUESTION), { isAllowed: true, acl: ALLOW, caveats: [/specific addresses/] })
   t.match(answerFrom({ ...NONE, superUsers: 'User:alice' }, QUESTION).text, /may WRITE .* super.users/)
   t.match(answerFrom({ ...NONE, allowsIfNoAcl: true }, QUESTION).text, /may WRITE .* allow.everyone/)
   const hidden = answerFrom({ acls: [], superUsers: null, allowsIfNoAcl: null }, QUESTION)
-  t.match(hidden, { isAllowed: false, caveats: [/super.users/, /allow.everyone/] })
+  shows(t, hidden, { isAllowed: false, caveats: [/super.users/, /allow.everyone/] })
 })
 
 test('CREATE on the cluster allows the creation of any topic, and no other operation', async t => {
   const acl: NamedAcl = { ...ALLOW, operation: 'CREATE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }
-  t.match(answerFrom({ ...NONE, acls: [acl] }, { ...QUESTION, operation: 'CREATE' }), { isAllowed: true, acl })
+  shows(t, answerFrom({ ...NONE, acls: [acl] }, { ...QUESTION, operation: 'CREATE' }), { isAllowed: true, acl })
   t.equal(answerFrom({ ...NONE, acls: [acl] }, QUESTION).isAllowed, false)
 })
 

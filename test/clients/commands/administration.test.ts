@@ -4,6 +4,7 @@ import { execFile, spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { startBroker, startCluster } from '../../../clients/index.ts'
+import { shows } from '../../harness/shows.ts'
 import { UNHOOKED } from '../../process/broker-process.ts'
 import { needsUnix } from '../../systems.ts'
 
@@ -36,14 +37,14 @@ async function brokerFor(t: Test): Promise<Run> {
 
 test('moldau topic creates, describes, alters and deletes topics', async t => {
   const moldau = await brokerFor(t)
-  t.match(await moldau('topic', 'list'), { code: 0, out: /^There are no topics yet/ })
+  shows(t, await moldau('topic', 'list'), { code: 0, out: /^There are no topics yet/ })
   const made = await moldau('topic', 'create', 'orders', 'payments', '-p', '3', '--set', 'retention.ms=7d', '--compact')
   t.strictSame(made, {
     code: 0,
     out: 'created orders with 3 partitions\ncreated payments with 3 partitions\n',
     err: ''
   })
-  t.match(await moldau('topic', 'create', 'orders'), { code: 1, out: '', err: /^moldau: topic orders: .*exists.*\n$/ })
+  shows(t, await moldau('topic', 'create', 'orders'), { code: 1, out: '', err: /^moldau: topic orders: .*exists.*\n$/ })
   t.equal((await moldau('topic', 'create', 'orders', '--if-not-exists')).code, 0)
   t.match(
     (await moldau('topic', 'describe', 'orders')).out,
@@ -72,15 +73,15 @@ test('moldau config reads, sets and deletes settings of topics, brokers and grou
   t.match((await moldau('config', 'get', 'topic:orders', 'max.message.bytes')).out, /1048588 +default\n$/)
   t.equal((await moldau('config', 'set', 'broker', 'log.retention.ms=1h')).code, 0)
   t.match((await moldau('config', 'get', 'broker:1', 'log.retention.ms')).out, /3600000 +all brokers\n$/)
-  t.match(await moldau('config', 'get', 'topic:orders', 'retention'), { code: 1, err: /has no setting 'retention'/ })
-  t.match(await moldau('config', 'get', 'orders'), { code: 2, err: /It must be topic:NAME/ })
+  shows(t, await moldau('config', 'get', 'topic:orders', 'retention'), { code: 1, err: /has no setting 'retention'/ })
+  shows(t, await moldau('config', 'get', 'orders'), { code: 2, err: /It must be topic:NAME/ })
   const misspelled = await Promise.all([
     moldau('config', 'set', 'broker', 'num.partitons=3'),
     moldau('config', 'delete', 'topic:orders', 'retention.m'),
     moldau('topic', 'alter', 'orders', '--set', 'retention.m=1h'),
     moldau('config', 'get', 'broker:7')
   ])
-  t.match(misspelled, [
+  shows(t, misspelled, [
     { code: 1, err: "moldau: there is no broker setting 'num.partitons'; did you mean 'num.partitions'?\n" },
     { code: 1, err: "moldau: there is no topic setting 'retention.m'; did you mean 'retention.ms'?\n" },
     { code: 1, err: "moldau: there is no topic setting 'retention.m'; did you mean 'retention.ms'?\n" },
@@ -95,7 +96,7 @@ test('moldau cluster shows the cluster, and moldau doctor names the broker that 
   const moldau = runnerFor(cluster.bootstrap)
   t.equal((await moldau('topic', 'create', 'orders', '-r', '3')).code, 0)
   const healthy = await moldau('doctor')
-  t.match(healthy, { code: 0, out: /^ok +this machine reaches every broker/ })
+  shows(t, healthy, { code: 0, out: /^ok +this machine reaches every broker/ })
   t.notMatch(healthy.out, /problem/)
   await cluster.kill(2)
   let state = JSON.parse((await moldau('cluster', '-o', 'json')).out)
@@ -124,7 +125,7 @@ test('a command with an unusable broker address prints a one-line error', async 
     out: '',
     err: "moldau: no broker responds at localhost:1: no process listens there; name a broker with -b HOST:PORT, or run 'moldau start'\n"
   })
-  t.match(await moldau('cluster', '-b', 'http://localhost:80'), {
+  shows(t, await moldau('cluster', '-b', 'http://localhost:80'), {
     code: 2,
     err: /^moldau: --bootstrap: .* web address.*\n$/
   })
@@ -134,7 +135,7 @@ test('a command with an unusable broker address prints a one-line error', async 
   })
   const withFile = (name: string): Promise<Result> => runnerFor('')('cluster', '--config', `${directory}/${name}`)
   const refused = await Promise.all(['sasl.properties', 'misspelled.properties', 'missing', ''].map(withFile))
-  t.match(refused, [
+  shows(t, refused, [
     {
       code: 1,
       err: /^moldau: .*: a login with PLAIN needs username and password in sasl\.jaas\.config\n$/

@@ -5,6 +5,7 @@ import { daysUntilFull } from '../../../clients/admin/checks/disks.ts'
 import { type Generation, groupFindings } from '../../../clients/admin/checks/groups.ts'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 
 const GB = 1024 ** 3
@@ -34,12 +35,12 @@ test('moldau doctor reports a group that rebalances repeatedly, with the reason'
   const generations = (of: (index: number) => Generation['members']): Generation[] =>
     Array.from({ length: 9 }, (_, index) => ({ group: 'billing', generation: index, members: of(index) }))
   const [returning] = groupFindings(generations(index => [member('a', 'steady'), member(`b${index}`)]))
-  t.match(returning, { level: 'warning', text: /billing rebalanced 8 times .*: worker at 10\.0\.0\.3 \(8 times\)/ })
+  shows(t, returning, { level: 'warning', text: /billing rebalanced 8 times .*: worker at 10\.0\.0\.3 \(8 times\)/ })
   t.match(returning?.advice, /session\.timeout\.ms is 10000/)
   const [same] = groupFindings(generations(() => [member('a')]))
   t.match(same?.text, /the same members join again/)
   const calm = groupFindings([...generations(() => []).slice(0, 3), ...generations(() => []).slice(2, 3)])
-  t.match(calm, [{ level: 'ok' }], 'a stored generation that is stored again is not a rebalance')
+  shows(t, calm, [{ level: 'ok' }], 'a stored generation that is stored again is not a rebalance')
   t.end()
 })
 

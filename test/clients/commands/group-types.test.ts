@@ -7,6 +7,7 @@ import { groupInfo } from '../../../clients/remote/groups.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../interop/suite.ts'
 import { LIMIT_MS, numbers, QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
 import { brokerWith, run } from './command-process.ts'
@@ -83,14 +84,16 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
 test('moldau doctor reports a client that keeps rejoining a consumer group, but not a rolling restart', async t => {
   const changes = (clientOf: (memberId: string) => string) =>
     numbers(7).flatMap(memberId => [clientOf(memberId), null].map(client => ({ group: 'billing', memberId, client })))
-  t.match(
+  shows(
+    t,
     groupFindings(
       [],
       changes(() => 'app')
     ),
     [{ text: 'app left group billing and joined it again 6 times' }]
   )
-  t.match(
+  shows(
+    t,
     groupFindings(
       [],
       changes(memberId => `app ${memberId}`)

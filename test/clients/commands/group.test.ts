@@ -7,6 +7,7 @@ import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 
 const HOUR_MS = 3_600_000
@@ -53,10 +54,10 @@ async function prepared(t: Test) {
 
 test('moldau group lists, describes and deletes groups', async t => {
   const { remote, moldau } = await prepared(t)
-  t.match(await moldau('list'), { code: 0, out: /^There are no groups yet/ })
+  shows(t, await moldau('list'), { code: 0, out: /^There are no groups yet/ })
   await fill(remote)
   const member = await memberAt(remote, 7)
-  t.match(JSON.parse((await moldau('list', '-o', 'json')).out), [
+  shows(t, JSON.parse((await moldau('list', '-o', 'json')).out), [
     { group: 'billing', state: 'Stable', type: 'classic', members: 1, lag: 6 }
   ])
   const { out } = await moldau('describe', 'billing')
@@ -65,11 +66,11 @@ test('moldau group lists, describes and deletes groups', async t => {
   const running = 'moldau: group billing has 1 member; stop it first, then delete the group\n'
   t.strictSame(await moldau('delete', 'billing'), { code: 1, out: '', err: running })
   await member.leave()
-  t.match(JSON.parse((await moldau('describe', 'billing', '-o', 'json')).out), [
+  shows(t, JSON.parse((await moldau('describe', 'billing', '-o', 'json')).out), [
     { state: 'Empty', members: [], partitions: [{ committed: 7, end: 10, lag: 3, memberId: null }, { partition: 1 }] }
   ])
   t.equal((await moldau('delete', 'billing')).out, 'deleted billing\n')
-  t.match(await moldau('delete', 'billing'), {
+  shows(t, await moldau('delete', 'billing'), {
     code: 1,
     err: "moldau: there is no group 'billing'; start a consumer with this group id first\n"
   })
@@ -150,8 +151,8 @@ test('moldau group prints one line with the correct usage for invalid arguments'
   ]
   for (const [args, code, err] of refusals)
     t.strictSame(await moldau(...args), { code, out: '', err: `moldau: ${err}\n` })
-  t.match(await moldau('seek', 'billing'), { code: 2, err: /either --to PLACE or --by SHIFT/ })
-  t.match(await moldau('seek', 'billing', '--to', '4', '--by', '-4'), { code: 2 })
+  shows(t, await moldau('seek', 'billing'), { code: 2, err: /either --to PLACE or --by SHIFT/ })
+  shows(t, await moldau('seek', 'billing', '--to', '4', '--by', '-4'), { code: 2 })
 })
 
 test('moldau group seek parses distances such as -2h and topics such as orders:1, and refuses invalid ones', t => {

@@ -11,6 +11,7 @@ import type { Remote } from '../../../clients/remote/remote.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import type { RecordHeader } from '../../../protocol/records/records.ts'
+import { shows } from '../../harness/shows.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
 const bytes = fc.oneof(
@@ -58,9 +59,9 @@ test('consume -o json piped to produce --json copies all records; --same-partiti
   for (const [index, record] of sent.entries()) await writer.write({ topic: 'source', partition: index % 3, ...record })
   await writer.flush()
   const lines = await run(broker, ['consume', 'source', '--exit', '-o', 'json'])
-  t.match(lines, { code: 0, err: '' })
+  shows(t, lines, { code: 0, err: '' })
   const written = await run(broker, ['produce', 'copy', '--json', '--same-partitions'], `${lines.out}\n \t\r\n`)
-  t.match(written, { code: 0, err: '3,000 records acknowledged\n' })
+  shows(t, written, { code: 0, err: '3,000 records acknowledged\n' })
   const ends = [1000, 1000, 1000]
   const [before, after] = [await readAll(remote, 'source', ends), await readAll(remote, 'copy', ends)]
   t.equal(before.flat().length, 3000)
@@ -70,7 +71,7 @@ test('consume -o json piped to produce --json copies all records; --same-partiti
 
 test('moldau produce reads records from lines, with keys and headers, or from a file', async t => {
   const { broker } = await brokerWith(t, { lines: 1, keys: 1, file: 1 })
-  t.match(await run(broker, ['produce', 'lines', '-k', 'k', '-H', 'a=1', '-H', 'a=2=3'], 'one\r\n\ntwo'), {
+  shows(t, await run(broker, ['produce', 'lines', '-k', 'k', '-H', 'a=1', '-H', 'a=2=3'], 'one\r\n\ntwo'), {
     code: 0,
     err: '3 records acknowledged\n'
   })
@@ -81,12 +82,12 @@ test('moldau produce reads records from lines, with keys and headers, or from a 
     'lines 0 0 [k] [one] a=1,a=2=3 %\t\nlines 0 1 [k] [] a=1,a=2=3 %\t\nlines 0 2 [k] [two] a=1,a=2=3 %\t\n'
   )
   const wrong = await run(broker, ['produce', 'keys', '--key-separator', '::'], 'a::1\nb::2::3\nc\nd::4')
-  t.match(wrong, { code: 1, err: "moldau: line 3: it has no '::' after the key; 2 records acknowledged\n" })
+  shows(t, wrong, { code: 1, err: "moldau: line 3: it has no '::' after the key; 2 records acknowledged\n" })
   t.equal((await run(broker, ['consume', 'keys', '--exit', '--format', '%k=%v'])).out.toString(), 'a=1\nb=2::3\n')
   const content = Buffer.from([0, 10, 255, 13, 10])
   const directory = t.testdir()
   writeFileSync(`${directory}/binary`, content)
-  t.match(await run(broker, ['produce', 'file', '--file', `${directory}/binary`]), { code: 0 })
+  shows(t, await run(broker, ['produce', 'file', '--file', `${directory}/binary`]), { code: 0 })
   t.strictSame((await run(broker, ['consume', 'file', '--exit'])).out, Buffer.concat([content, Buffer.from('\n')]))
 })
 
@@ -150,7 +151,7 @@ test('moldau produce and consume print one line and exit with an error code for 
     ['produce orders --compression rar', 2, /^moldau: .*rar.*Allowed choices are none, gzip.*\n$/]
   ]
   const ended = await Promise.all(cases.map(([args]) => run(broker, args.split(' '))))
-  for (const [index, [args, code, err]] of cases.entries()) t.match(ended[index], { code, err }, args)
+  for (const [index, [args, code, err]] of cases.entries()) shows(t, ended[index], { code, err }, args)
   const lines: readonly [string, RegExp][] = [
     ['{"value":"1"}\n{', /^moldau: line 2: no valid JSON \(.*\); 1 record acknowledged\n$/],
     ['\n{"key":"1"}', /^moldau: line 2: the field "value" is missing.*; 0 records acknowledged\n$/],
@@ -158,14 +159,15 @@ test('moldau produce and consume print one line and exit with an error code for 
     ['{"value":{"a":1}}', /^moldau: line 1: "value" must be a text, null, or .*\n$/],
     ['{"value":{"base64":"?"}}', /^moldau: line 1: "value" is not valid base64.*\n$/]
   ]
-  for (const [input, err] of lines) t.match(await run(broker, ['produce', 'orders', '--json'], input), { code: 1, err })
+  for (const [input, err] of lines)
+    shows(t, await run(broker, ['produce', 'orders', '--json'], input), { code: 1, err })
 })
 
 test('moldau produce stops at a refused record, and prints its line and how many were acknowledged', async t => {
   const { broker } = await brokerWith(t, { orders: 1 }, { settings: { 'message.max.bytes': 2000 } })
   const input = `${'a\n'.repeat(700)}${'b'.repeat(3000)}\nc\n`
   const ended = await run(broker, ['produce', 'orders'], input)
-  t.match(ended, {
+  shows(t, ended, {
     code: 1,
     err: /^moldau: line 701: topic orders: .*MESSAGE_TOO_LARGE\); 700 records acknowledged\n$/
   })
@@ -179,7 +181,7 @@ test('moldau consume exits without an error when the process that reads its outp
   const consumer = start(broker, ['consume', 'orders', '--from', 'start'])
   await once(consumer.child.stdout, 'data')
   consumer.child.stdout.destroy()
-  t.match(await consumer.ended, { code: 0, err: '' })
+  shows(t, await consumer.ended, { code: 0, err: '' })
 })
 
 test('on Ctrl-C, moldau produce prints the number of acknowledged records, and drops an unfinished line', async t => {
@@ -189,9 +191,9 @@ test('on Ctrl-C, moldau produce prints the number of acknowledged records, and d
   producer.child.stdin.write('one\ntwo\nthr')
   t.strictSame(await live.lines(2), ['one', 'two'])
   producer.child.kill('SIGINT')
-  t.match(await producer.ended, { code: 130, err: '2 records acknowledged\n' })
+  shows(t, await producer.ended, { code: 130, err: '2 records acknowledged\n' })
   live.child.kill('SIGINT')
-  t.match(await live.ended, { code: 0, err: '' })
+  shows(t, await live.ended, { code: 0, err: '' })
 })
 
 test('consumers of a group share the partitions, commit what they have printed, and leave the group at Ctrl-C', async t => {
@@ -202,7 +204,7 @@ test('consumers of a group share the partitions, commit what they have printed, 
   await produce(input)
   const args = ['consume', 'orders', '--from', 'start', '-g', 'billing']
   const first = await run(broker, [...args, '-n', '15'])
-  t.match(first, { code: 0, err: '' })
+  shows(t, first, { code: 0, err: '' })
   const second = start(broker, args)
   await second.lines(25)
   const third = start(broker, args)
@@ -228,7 +230,7 @@ test('consumers of a group share the partitions, commit what they have printed, 
   second.child.kill('SIGINT')
   third.child.kill('SIGTERM')
   const ended = await Promise.all([second.ended, third.ended])
-  t.match(ended, [
+  shows(t, ended, [
     { code: 0, err: '' },
     { code: 0, err: '' }
   ])
@@ -239,6 +241,6 @@ test('consumers of a group share the partitions, commit what they have printed, 
     expected,
     'each record once'
   )
-  t.match(await group(), { groupState: 'Empty', members: [] })
+  shows(t, await group(), { groupState: 'Empty', members: [] })
   t.equal((await run(broker, [...args, '--exit'])).out.toString(), '', 'nothing is left')
 })

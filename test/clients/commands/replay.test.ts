@@ -8,6 +8,7 @@ import { ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { shows } from '../../harness/shows.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
 async function fill(remote: Remote, topic: string, records: number, partitions: number, bytes = 0): Promise<void> {
@@ -33,7 +34,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
   await run(broker, ['topic', 'create', 'orders', '-p', '2', '-s', 'segment.bytes=2000000'])
   await fill(remote, 'orders', 20, 2)
   const args = ['replay', 'orders', '--from', '3', '--to', '5', '--into', 'copy']
-  t.match(await run(broker, args), {
+  shows(t, await run(broker, args), {
     code: 1,
     err: "moldau: there is no topic 'copy'; add --create to create it with the settings of orders\n"
   })
@@ -45,7 +46,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
   ].join('\n')
   t.equal(plan.out.toString(), table)
   t.equal(plan.err, '4 records would be copied to copy, which does not exist yet (--create makes it)\n')
-  t.match(await run(broker, [...args, '--create']), {
+  shows(t, await run(broker, [...args, '--create']), {
     code: 0,
     err: `${table.replace('RECORDS', 'OFFSETS')}created copy with the partitions and settings of orders\n4 records copied\n`
   })
@@ -60,16 +61,17 @@ test("replay copies records to a new topic with the source's settings, and adds 
   ]
   t.strictSame((await read(t, broker, 'copy')).sort(), copied.sort())
   const [made = []] = await settingsOf(remote, [ofTopic('copy')])
-  t.match(
+  shows(
+    t,
     made.filter(each => each.isSetHere),
     [{ name: 'segment.bytes', value: '2000000' }]
   )
   t.equal((await topicsOf(remote, ['copy']))[0]?.partitions.length, 2)
 
   await run(broker, ['replay', 'copy', '--from', 'start', '--into', 'other', '--filter', 'value=8'])
-  t.match(await read(t, broker, 'other'), [new RegExp(`^\\d\\|k1\\|8\\|${origin(0, 4)}$`)], 'the first origin')
+  shows(t, await read(t, broker, 'other'), [new RegExp(`^\\d\\|k1\\|8\\|${origin(0, 4)}$`)], 'the first origin')
   const filtered = await run(broker, [...args, '--dry-run', '-o', 'json', '--filter', 'key=k1'])
-  t.match(JSON.parse(filtered.out.toString()).partitions, [
+  shows(t, JSON.parse(filtered.out.toString()).partitions, [
     { records: 1, first: 1008 },
     { records: 0, first: null }
   ])
@@ -78,7 +80,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
 test('replay of a topic into itself copies each record only once', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 1 }, { settings })
   await fill(remote, 'orders', 5000, 1, 1000)
-  t.match(await run(broker, ['replay', 'orders', '--from', 'start', '--into', 'orders']), {
+  shows(t, await run(broker, ['replay', 'orders', '--from', 'start', '--into', 'orders']), {
     code: 0,
     err: /^5,000 records copied$/m
   })
@@ -98,7 +100,7 @@ test('an interrupted replay prints the commands to resume it', async t => {
   copying.child.kill('SIGINT')
   const ended = await copying.ended
   watching.child.kill('SIGINT')
-  t.match(ended, { code: 130, err: /^\d+ records copied\nto copy the rest:$/m })
+  shows(t, ended, { code: 130, err: /^\d+ records copied\nto copy the rest:$/m })
   const commands = ended.err.split('\n').filter(each => each.startsWith('  moldau replay '))
   t.match(
     commands[0],
@@ -106,7 +108,7 @@ test('an interrupted replay prints the commands to resume it', async t => {
   )
   for (const command of commands) {
     const typed = command.replace(/['"]/g, '').trim().split(' ').slice(1)
-    t.match(await run(broker, [...typed, '--rate', '1GB/s']), { code: 0 })
+    shows(t, await run(broker, [...typed, '--rate', '1GB/s']), { code: 0 })
   }
   const found = (await read(t, broker, 'copy')).map(each => Number(each.split('|')[2])).sort((a, b) => a - b)
   const expected = Array.from({ length: 900 }, (_, index) => index).filter(each => each >= 3 && each % 7 !== 0)
@@ -123,7 +125,7 @@ test('replay stops at a record that the target topic refuses, and prints the com
   await writer.flush()
   await fill(remote, 'orders', 10, 1)
   const ended = await run(broker, ['replay', 'orders', '--from', 'start', '--into', 'small'])
-  t.match(ended, {
+  shows(t, ended, {
     code: 1,
     err: /moldau replay orders --into small -p 0 --from 10 --to 21\nmoldau: .*MESSAGE_TOO_LARGE\)\n$/
   })

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { test } from 'tap'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
+import { shows } from '../../harness/shows.ts'
 import { UNHOOKED } from '../../process/broker-process.ts'
 import { isPrivate, withSlashes } from '../../systems.ts'
 import { brokerWith, run, start } from './command-process.ts'
@@ -47,26 +48,26 @@ test('commands work against a broker that was set up by moldau secure', async t 
   })
 
   await t.test('a user has exactly the rights that its ACLs grant', async t => {
-    t.match(await withLogin(admin, 'user add alice --password-stdin --save', 'pä "ss\\\r\n', alice), { code: 0 })
+    shows(t, await withLogin(admin, 'user add alice --password-stdin --save', 'pä "ss\\\r\n', alice), { code: 0 })
     t.ok(isPrivate(alice))
     await withLogin(admin, 'acl allow alice --producer --topic ord --prefix')
-    t.match(await withLogin(alice, 'produce orders', 'x\n'), { code: 0 })
-    t.match(await withLogin(alice, 'consume orders --exit'), { code: 1, err: /^moldau: .*lacks the right READ.*\n$/ })
+    shows(t, await withLogin(alice, 'produce orders', 'x\n'), { code: 0 })
+    shows(t, await withLogin(alice, 'consume orders --exit'), { code: 1, err: /^moldau: .*lacks the right READ.*\n$/ })
     t.match((await withLogin(alice, 'doctor')).out, /warning this user may not describe the cluster/)
     await withLogin(admin, 'acl deny alice --producer --topic orders --host 10.0.0.7')
-    t.match(await withLogin(admin, 'acl check alice --producer --topic orders --host 10.0.0.7'), {
+    shows(t, await withLogin(admin, 'acl check alice --producer --topic orders --host 10.0.0.7'), {
       code: 1,
       out: /"DENY/
     })
-    t.match(await withLogin(admin, 'acl check admin --producer --topic orders'), { code: 0, out: /super.users/ })
+    shows(t, await withLogin(admin, 'acl check admin --producer --topic orders'), { code: 0, out: /super.users/ })
     await withLogin(admin, 'acl remove alice --all')
-    t.match(JSON.parse((await withLogin(admin, 'acl list -o json')).out), { length: 1, 0: { permission: 'DENY' } })
+    shows(t, JSON.parse((await withLogin(admin, 'acl list -o json')).out), { length: 1, 0: { permission: 'DENY' } })
   })
 
   await t.test('a password is replaced only on request, and the change applies to all SCRAM mechanisms', async t => {
-    t.match(await withLogin(admin, 'user add alice'), { code: 1, err: /exists; --replace/ })
+    shows(t, await withLogin(admin, 'user add alice'), { code: 1, err: /exists; --replace/ })
     t.match((await withLogin(admin, 'user add alice --replace --mechanism SCRAM-SHA-256')).out, /: \w{32}\n$/)
-    t.match(await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: the login at .* failed.*\n$/ })
+    shows(t, await withLogin(alice, 'cluster'), { code: 1, err: /^moldau: the login at .* failed.*\n$/ })
     await withLogin(admin, 'user delete alice')
     t.equal((await withLogin(admin, 'user list')).out, 'USER   MECHANISMS\nadmin  SCRAM-SHA-512\n')
   })
@@ -80,7 +81,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
 
   await t.test('config set does not print a password', async t => {
     const changed = await withLogin(admin, 'config set broker:1 listener.name.sasl_ssl.ssl.key.password=hunter2')
-    t.match(changed, { err: /^$/, out: /ssl.key.password has a new value\n$/ })
+    shows(t, changed, { err: /^$/, out: /ssl.key.password has a new value\n$/ })
   })
 
   await t.test('a command that uses the wrong security protocol prints a one-line error that says so', async t => {

@@ -5,6 +5,7 @@ import { openTransactions } from '../../../clients/admin/transactions.ts'
 import { connect } from '../../../clients/connection.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'
 import { producerOn } from '../../broker/transactions/fixture.ts'
+import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 
 test('moldau transaction lists and aborts open and hanging transactions, and moldau doctor reports them', async t => {
@@ -23,7 +24,7 @@ test('moldau transaction lists and aborts open and hanging transactions, and mol
   await slow.commitOffset('g', 'orders', 1)
   await faulty.produce('orders', 'hanging')
   await run(broker, ['produce', 'orders'], 'plain\n')
-  t.match(await committedOffsets(remote, 'g'), [{ offset: 0 }], 'a group shows its last committed offset meanwhile')
+  shows(t, await committedOffsets(remote, 'g'), [{ offset: 0 }], 'a group shows its last committed offset meanwhile')
 
   t.match(
     await said('transaction', 'list'),
@@ -35,8 +36,8 @@ test('moldau transaction lists and aborts open and hanging transactions, and mol
   )
   const ongoing = (await openTransactions(remote)).filter(({ state }) => state === 'Ongoing')
   const sinceMs = ongoing[0]?.sinceMs ?? 0
-  t.match(transactionFindings(ongoing, sinceMs + 1000), [{ level: 'ok' }])
-  t.match(transactionFindings(ongoing, sinceMs + 120_000), [
+  shows(t, transactionFindings(ongoing, sinceMs + 1000), [{ level: 'ok' }])
+  shows(t, transactionFindings(ongoing, sinceMs + 120_000), [
     { level: 'warning', text: /of slow .* open for 2m.*orders-0 at offset 0/, advice: /times out in 8m/ }
   ])
 

@@ -8,6 +8,7 @@ import * as contract from '../../../clients/console/contract/contract.ts'
 import * as groupContract from '../../../clients/console/contract/groups.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { shows } from '../../harness/shows.ts'
 import { startConsole } from './console-process.ts'
 
 async function ask(address: string, path: string, body?: object, method = body === undefined ? 'GET' : 'POST') {
@@ -80,7 +81,7 @@ test('a request to /api that cannot succeed gets a status and one line that says
     ['nothing', undefined, 404, /no such page/]
   ]
   for (const [path, body, status, error] of cases)
-    t.match(await ask(address, path, body), { status, data: { error } }, path)
+    shows(t, await ask(address, path, body), { status, data: { error } }, path)
   const text = await fetch(`${address}/api/topics`, { method: 'POST', body: '{"name":"x"}' })
   t.equal(text.status, 403, 'a form cannot send application/json')
   const foreign = await fetch(`${address}/api/topics`, { headers: { origin: 'http://evil.example' } })

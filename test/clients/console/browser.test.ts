@@ -6,6 +6,7 @@ import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { shows } from '../../harness/shows.ts'
 import { openPage, startConsole, WITHOUT_CHROMIUM } from './console-process.ts'
 import { foreignPage } from './foreign-page.ts'
 
@@ -142,7 +143,7 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   await page.getByText('Nothing has changed yet. 1 running member continues there.').waitFor()
   await page.getByRole('button', { name: 'Move the group' }).click()
   await page.getByText(/The group was moved/).waitFor()
-  t.match(await member.committed([{ topic: 'orders', partition: 0 }]), [{ offset: 0 }])
+  shows(t, await member.committed([{ topic: 'orders', partition: 0 }]), [{ offset: 0 }])
   // After the seek, the group waits for the removed member. The group cannot be deleted before that member is back and
   // has left.
   await member.join()

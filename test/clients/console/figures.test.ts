@@ -13,6 +13,7 @@ import { hexDump } from '../../../clients/console/page/hex.ts'
 import { commandLine } from '../../../clients/console/page/terminal.ts'
 import { parseFilter } from '../../../clients/records/filter.ts'
 import { keyOf } from '../../../clients/remote/topics.ts'
+import { shows } from '../../harness/shows.ts'
 
 const DAY_MS = 86_400_000
 
@@ -34,10 +35,10 @@ test('the console computes rates as counter growth per second, even across a bro
   traffic.add([measures(10_000, 1000)], 0)
   t.equal(traffic.ratesOfTopic('orders'), null, 'one measurement is not enough')
   traffic.add([measures(12_000, 1500, [10, 0, 0, 0, 0, 0, 0, 1])], 2000)
-  t.match(traffic.ratesOf(1), { recordsIn: 250, bytesIn: 25_000, cpu: 0.1 })
-  t.match(traffic.ratesOfTopic('other'), { recordsIn: 0 })
+  shows(t, traffic.ratesOf(1), { recordsIn: 250, bytesIn: 25_000, cpu: 0.1 })
+  shows(t, traffic.ratesOfTopic('other'), { recordsIn: 0 })
   traffic.add([measures(1000, 40)], 4000)
-  t.match(traffic.ratesOfTopic('orders'), { recordsIn: 20 }, 'the counters began at 0 again')
+  shows(t, traffic.ratesOfTopic('orders'), { recordsIn: 20 }, 'the counters began at 0 again')
   traffic.add([measures(99_000, 40)], 100_000)
   traffic.add([measures(101_000, 42)], 102_000)
   const { atMs, recordsIn, produceMedianMs } = traffic.series()
@@ -67,9 +68,9 @@ test('the overview reports groups that are behind and do not catch up', t => {
   const group = { group: 'a', state: 'Stable', type: 'classic', members: 1, lag: 5, topics: new Map() }
   const found = (behindMs: number, trend: number | null, members = 1) =>
     groupFindings({ groups: [{ ...group, behindMs, members }], trendOf: () => trend }).map(each => each.text)
-  t.match(found(3_600_000, 2), ['group a is 1h behind, 5 records, and does not catch up'])
-  t.match(found(3_600_000, null, 0), [/has no running member/])
-  t.match(found(3_600_000, -2), [/and is catching up/])
+  shows(t, found(3_600_000, 2), ['group a is 1h behind, 5 records, and does not catch up'])
+  shows(t, found(3_600_000, null, 0), [/has no running member/])
+  shows(t, found(3_600_000, -2), [/and is catching up/])
   t.strictSame(found(30_000, 2), [], 'it is only a little behind')
   t.end()
 })
@@ -77,16 +78,16 @@ test('the overview reports groups that are behind and do not catch up', t => {
 test('the console predicts when a topic next deletes records, from its cleanup policy, age and size', t => {
   const segment = { partitionBytes: 5000, segmentBytes: 1000, newestTimestamp: 10 * DAY_MS }
   const at = (policy: string, ms: number, bytes: number) => deletionOf({ policy, ms, bytes }, [segment], 12 * DAY_MS)
-  t.match(at('delete', 7 * DAY_MS, -1), {
+  shows(t, at('delete', 7 * DAY_MS, -1), {
     atMs: 17 * DAY_MS,
     why: '7 days (retention.ms) after the newest record of their segment'
   })
-  t.match(at('delete', DAY_MS, -1), { atMs: 12 * DAY_MS }, 'never in the past')
-  t.match(at('delete', -1, -1), { atMs: null, why: /no record is deleted/ })
-  t.match(at('delete', -1, 4000), { atMs: 12 * DAY_MS, why: /retention\.bytes/ })
-  t.match(at('delete', -1, 4001), { atMs: null, why: /records are deleted when a partition grows/ })
-  t.match(at('compact', DAY_MS, 10), { atMs: null, why: /last record of each key/ })
-  t.match(deletionOf({ policy: 'delete', ms: 1, bytes: -1 }, [], 0), { atMs: null, why: /no records/ })
+  shows(t, at('delete', DAY_MS, -1), { atMs: 12 * DAY_MS }, 'never in the past')
+  shows(t, at('delete', -1, -1), { atMs: null, why: /no record is deleted/ })
+  shows(t, at('delete', -1, 4000), { atMs: 12 * DAY_MS, why: /retention\.bytes/ })
+  shows(t, at('delete', -1, 4001), { atMs: null, why: /records are deleted when a partition grows/ })
+  shows(t, at('compact', DAY_MS, 10), { atMs: null, why: /last record of each key/ })
+  shows(t, deletionOf({ policy: 'delete', ms: 1, bytes: -1 }, [], 0), { atMs: null, why: /no records/ })
   t.end()
 })
 
@@ -102,7 +103,7 @@ test('a rebalance is shown with its cause, its duration and the members that rej
     change(500, 1, 'PreparingRebalance', 'left the group: b (consumer poll timeout has expired.)'),
     change(900, 2, 'CompletingRebalance', 'generation 2 begins; did not rejoin in time: c')
   ]
-  t.match(rebalancesOf([...history].reverse()), [
+  shows(t, rebalancesOf([...history].reverse()), [
     { atMs: 500, cause: /longer than max\.poll\.interval/, generation: 2, tookMs: null, note: /did not rejoin .*c/ },
     { atMs: 400, tookMs: 100, note: 'then the next one began' },
     { atMs: 100, cause: 'new member a', generation: 1, tookMs: 60, note: null }

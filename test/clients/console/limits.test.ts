@@ -5,6 +5,7 @@ import { type Test, test } from 'tap'
 import { PIPELINED_MAX } from '../../../broker/http/connections.ts'
 import { JSON_VALUES_MAX } from '../../../clients/console/api/json-size.ts'
 import { eventually } from '../../broker/transactions/raw-producer.ts'
+import { shows } from '../../harness/shows.ts'
 import { startProcess } from './console-process.ts'
 import { ADMIN, allow, send, startSecured } from './secured-console.ts'
 
@@ -49,7 +50,7 @@ test('uploads stay within their memory, and frozen ones give it up', async t => 
   t.equal(many.find(each => each.status === 429)?.headers['retry-after'], '1')
   t.equal((await send(address, chunked, RECORDS, { value: 'x'.repeat(3 * MIB) })).status, 413)
   const values = { value: 'x', more: Array.from({ length: JSON_VALUES_MAX }, () => 0) }
-  t.match(await send(address, {}, RECORDS, values), { status: 413, text: /values/ })
+  shows(t, await send(address, {}, RECORDS, values), { status: 413, text: /values/ })
   t.equal((await send(address, {}, RECORDS, { value: '\\",'.repeat(JSON_VALUES_MAX) })).status, 200)
   await eventually(used, bytes => bytes === 0)
 })

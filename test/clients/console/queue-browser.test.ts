@@ -1,5 +1,6 @@
 // The page of a queue in Chromium.
 import { test } from 'tap'
+import { shows } from '../../harness/shows.ts'
 import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
 import { openPage, startProcess, WITHOUT_CHROMIUM } from './console-process.ts'
 
@@ -29,6 +30,6 @@ test('the queue page can enable dead letters and redrive them', { skip: WITHOUT_
     await page.getByText('<b>first</b>').waitFor()
     await page.getByRole('button', { name: 'Send 1 record back' }).click()
     await page.getByText('Sent 1 record back.').waitFor()
-    t.has(await next(), { offset: 1, text: job.text })
+    shows(t, await next(), { offset: 1, text: job.text })
   })
 })

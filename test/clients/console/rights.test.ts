@@ -9,6 +9,7 @@ import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { eventually } from '../../broker/transactions/raw-producer.ts'
+import { shows } from '../../harness/shows.ts'
 import { ADMIN, allow, startSecured } from './secured-console.ts'
 
 type Secured = Awaited<ReturnType<typeof startSecured>>
@@ -98,8 +99,9 @@ async function everyRoute(t: Test, secured: Secured): Promise<void> {
   for (const route of [...routes, 'GET /metrics']) {
     const { body, query } = INPUTS[route] ?? {}
     const line = `${route.replace(/\{(\w+)\}/g, (_, name: string) => String(names[name]))}?${new URLSearchParams(query)}`
-    if (route.startsWith('GET')) t.match(await ask(ADMIN, line), { status: 200 }, `${route} as the administrator`)
-    t.match(
+    if (route.startsWith('GET')) shows(t, await ask(ADMIN, line), { status: 200 }, `${route} as the administrator`)
+    shows(
+      t,
       await ask({}, line, body),
       { status: 401, text: /^\{"error":"this broker needs a login/ },
       `${route} without a login`
@@ -117,10 +119,10 @@ async function everyRoute(t: Test, secured: Secured): Promise<void> {
     )
   }
   t.strictSame(await stateOf(secured), before, 'nothing has changed')
-  t.match(await ask(other, 'GET /api/session'), { status: 200 }, 'the password has not changed')
+  shows(t, await ask(other, 'GET /api/session'), { status: 200 }, 'the password has not changed')
   for (const path of ['/api/openapi.json', '/api/session', '/api/nothing', '/%61pi/topics'])
-    t.match(await ask({}, `GET ${path}`), { status: 401 }, path)
-  for (const path of ['/livez', '/readyz', '/']) t.match(await ask({}, `GET ${path}`), { status: 200 }, path)
+    shows(t, await ask({}, `GET ${path}`), { status: 401 }, path)
+  for (const path of ['/livez', '/readyz', '/']) shows(t, await ask({}, `GET ${path}`), { status: 200 }, path)
 }
 
 async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<void> {
@@ -148,18 +150,21 @@ async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<v
   t.match(metrics, /^moldau_authorization_denials_total [1-9]/m)
   t.notMatch(metrics, 'secret')
   const records = 'GET /api/topics/orders/records'
-  t.match(await ask(viewer, records), { status: 403, text: 'needs Read on topic orders' })
-  t.match(await ask(viewer, 'POST /api/topics/orders/records', { value: 'x' }), { status: 403, text: 'needs Write' })
-  t.match(await ask(viewer, 'POST /api/groups/billing/seek', { to: 'end' }), {
+  shows(t, await ask(viewer, records), { status: 403, text: 'needs Read on topic orders' })
+  shows(t, await ask(viewer, 'POST /api/topics/orders/records', { value: 'x' }), { status: 403, text: 'needs Write' })
+  shows(t, await ask(viewer, 'POST /api/groups/billing/seek', { to: 'end' }), {
     status: 403,
     text: 'needs Read on group'
   })
-  t.match(await ask(viewer, 'PATCH /api/users/admin', {}), { status: 403, text: 'needs Alter' })
+  shows(t, await ask(viewer, 'PATCH /api/users/admin', {}), { status: 403, text: 'needs Alter' })
   // Only Linux has loopback addresses other than 127.0.0.1 by default.
   if (process.platform !== 'linux') return
   await addAcls({ ...allow('viewer', 'READ', 'TOPIC', 'orders'), host: '127.0.0.2' })
-  t.match(await ask({ ...viewer, localAddress: '127.0.0.2' }, `${records}/live`), { status: 200, text: 'orders value' })
-  t.match(await ask({ ...viewer, headers: { 'x-forwarded-for': '127.0.0.2' } }, `${records}/live`), { status: 403 })
+  shows(t, await ask({ ...viewer, localAddress: '127.0.0.2' }, `${records}/live`), {
+    status: 200,
+    text: 'orders value'
+  })
+  shows(t, await ask({ ...viewer, headers: { 'x-forwarded-for': '127.0.0.2' } }, `${records}/live`), { status: 403 })
 }
 
 async function administration(t: Test, { ask }: Secured): Promise<void> {
@@ -200,7 +205,7 @@ async function administration(t: Test, { ask }: Secured): Promise<void> {
     ['PATCH /api/quotas', 200, /done/, quota(null)],
     ['GET /api/quotas', 200, /^(?!.*client-id)/]
   ]
-  for (const [line, status, text, body] of steps) t.match(await ask(ADMIN, line, body), { status, text }, line)
+  for (const [line, status, text, body] of steps) shows(t, await ask(ADMIN, line, body), { status, text }, line)
 }
 
 async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<void> {
@@ -208,32 +213,32 @@ async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<voi
     const [cookie = ''] = (await ask({}, 'POST /api/session', { name: 'carol', password })).headers['set-cookie'] ?? []
     t.match(cookie, /=[\w-]{43}; .*HttpOnly; SameSite=Strict$/)
     const session = { headers: { cookie: cookie.split(';')[0]! } }
-    t.match(await ask(session, 'GET /api/session'), { status: 200, text: 'User:carol' })
+    shows(t, await ask(session, 'GET /api/session'), { status: 200, text: 'User:carol' })
     return session
   }
   const basic = await addUser('carol')
   const password = basic.auth.slice('carol:'.length)
   const [first, second] = [await logIn(password), await logIn(password)]
   await ask(first, 'DELETE /api/session')
-  t.match(await ask(first, 'GET /api/topics'), { status: 401 }, 'after the logout')
-  t.match(await ask(second, 'GET /api/topics'), { status: 200 })
+  shows(t, await ask(first, 'GET /api/topics'), { status: 401 }, 'after the logout')
+  shows(t, await ask(second, 'GET /api/topics'), { status: 200 })
   const foreign = { headers: { ...second.headers, origin: 'http://other.example' } }
-  for (const line of ['GET /api/topics', 'POST /api/session']) t.match(await ask(foreign, line), { status: 403 })
-  t.match(await ask(ADMIN, 'PATCH /api/users/carol', { password: 'chosen-password' }), {
+  for (const line of ['GET /api/topics', 'POST /api/session']) shows(t, await ask(foreign, line), { status: 403 })
+  shows(t, await ask(ADMIN, 'PATCH /api/users/carol', { password: 'chosen-password' }), {
     text: /^\{"password":null,(?!.*chosen)/
   })
-  for (const caller of [second, basic]) t.match(await ask(caller, 'GET /api/topics'), { status: 401 }, 'old password')
+  for (const caller of [second, basic]) shows(t, await ask(caller, 'GET /api/topics'), { status: 401 }, 'old password')
   const third = await logIn('chosen-password')
   await ask(ADMIN, 'DELETE /api/users/carol')
-  t.match(await ask(third, 'GET /api/topics'), { status: 401 }, 'deleted user')
+  shows(t, await ask(third, 'GET /api/topics'), { status: 401 }, 'deleted user')
   const unknown = await ask({ auth: 'none:wrong-password' }, 'GET /metrics')
-  t.match(await ask({ auth: 'admin:wrong-password' }, 'GET /metrics'), {
+  shows(t, await ask({ auth: 'admin:wrong-password' }, 'GET /metrics'), {
     status: 401,
     text: unknown.text,
     headers: { 'www-authenticate': /^Basic/ }
   })
   for (const body of [null, [], { name: 'admin', password: 1 }])
-    t.match(await ask({}, 'POST /api/session', body), { status: 400 })
+    shows(t, await ask({}, 'POST /api/session', body), { status: 400 })
   t.match(output(), 'http-login-failed')
   t.notMatch(output(), new RegExp(`(admin|chosen|wrong)-password|${password}`))
 }

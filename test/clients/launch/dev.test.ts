@@ -19,6 +19,7 @@ import {
   reserveRange
 } from '../../../clients/launch/processes/layout.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { shows } from '../../harness/shows.ts'
 import { spawnNode } from '../../process/node-process.ts'
 import { needsUnix } from '../../systems.ts'
 import { run } from '../commands/command-process.ts'
@@ -300,7 +301,7 @@ test('moldau dev --secure runs three brokers; the administrator can log in to th
   const admin = `${cwd}/moldau-cluster/secrets/admin`
   const password = readFileSync(`${admin}.password`, 'utf8').trim()
   const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
-  t.match(written, { code: 0 })
+  shows(t, written, { code: 0 })
   const statusWith = async (headers = {}): Promise<number> => (await fetch(`${address}/api/topics`, { headers })).status
   // A broker opens its HTTP port after it has begun to serve Kafka clients.
   const isOpen = async (): Promise<boolean> => (await fetch(`${address}/livez`).catch(() => null)) !== null

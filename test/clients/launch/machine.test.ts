@@ -6,6 +6,7 @@ import { directoryOf } from '../../../clients/launch/machine/host.ts'
 import { layoutOf } from '../../../clients/launch/machine/layout.ts'
 import { mergedMetrics } from '../../../clients/launch/machine/merged-metrics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../interop/suite.ts'
 import { BrokerProcess } from '../../process/broker-process.ts'
 import { batchFor, readAll, send } from '../../process/load.ts'
@@ -19,7 +20,7 @@ function configsOf(count: number, ...set: string[]) {
 }
 
 test("a machine's first broker keeps the configured id, port and directory, and is the only controller", async t => {
-  t.match(configsOf(3, 'log.dirs=/a,/b'), [
+  shows(t, configsOf(3, 'log.dirs=/a,/b'), [
     { nodeId: 1, isController: true, logDirectories: ['/a', '/b'], listeners: [{ port: 9092 }, { host: '127.0.0.1' }] },
     {
       nodeId: 1001,
@@ -48,7 +49,7 @@ test('32 brokers on a machine get distinct ports and one rack; adding brokers ch
     [...new Set(configs.map(each => `${each.get('broker.rack')} ${each.get('moldau.machine')} ${each.voters.length}`))],
     ['east node-2 3']
   )
-  t.match(configs[1]?.advertisedListeners, [
+  shows(t, configs[1]?.advertisedListeners, [
     { host: 'two', port: 9095 },
     { host: 'public', port: 19_097 }
   ])
@@ -137,7 +138,7 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
   t.strictSame([...(await readAll(await machine.connect(), 'old', 0)).values()], ['kept:0'])
 
   const second = await spawnMachine(t, directory, { 'moldau.brokers': 2 }).ended
-  t.match(second, { code: 1, stderr: /^moldau: broker 1: .*another/m })
+  shows(t, second, { code: 1, stderr: /^moldau: broker 1: .*another/m })
   machine.child.kill('SIGTERM')
   const { code, stdout, stderr } = await machine.ended
   t.equal(code, 0)

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type Test, test } from 'tap'
 import { byMessages } from '../../../clients/launch/processes/process-control.ts'
+import { shows } from '../../harness/shows.ts'
 import { BrokerProcess, CLI, UNHOOKED } from '../../process/broker-process.ts'
 
 const MODULE = new URL('../../../clients/launch/processes/process-control.js', import.meta.url).href
@@ -33,7 +34,7 @@ test('a paused process handles nothing until it is resumed', async t => {
   await other.ended
   t.equal(paused.stdout, 'before pause\n', 'another process has stopped meanwhile')
   byMessages.resume(paused.child)
-  t.has(await paused.ended, { code: 0, stdout: 'before pause\nafter pause\nbefore stop\nafter stop\n' })
+  shows(t, await paused.ended, { code: 0, stdout: 'before pause\nafter pause\nbefore stop\nafter stop\n' })
 })
 
 test('a paused process continues and ends when its parent has ended', async t => {
@@ -56,5 +57,5 @@ test('a broker stops cleanly at the message, also if the message comes before it
   const ready = start()
   await ready.ready()
   byMessages.stop(ready.child)
-  t.match(await ready.ended, { code: 0, stderr: /"broker-stopped"/ })
+  shows(t, await ready.ended, { code: 0, stderr: /"broker-stopped"/ })
 })

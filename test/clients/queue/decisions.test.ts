@@ -9,6 +9,7 @@ import { Lock } from '../../../clients/queue/lock.ts'
 import { checkArguments } from '../../../clients/queue/options.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 
 const IDLE: LeaderState = { requested: 0, isBusy: false, hasLocks: false, emptyFetches: 1, fetchDueMs: 0 }
 const WRONG_STATE = { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: null }
@@ -70,7 +71,7 @@ test('markers and compacted offsets count as gaps; the records of a damaged batc
     parts.map(each => `${each.kind} ${each.firstOffset}-${each.lastOffset}`),
     ['record 1-1', 'gap 2-3', 'record 5-5', 'gap 6-6', 'unreadable 7-8', 'gap 9-9']
   )
-  t.match(parts[2], { deliveryCount: 2 })
+  shows(t, parts[2], { deliveryCount: 2 })
 })
 
 test('a lost lock does not fail the other acknowledgements in the same request', async t => {
@@ -98,7 +99,7 @@ test('an acknowledgement that the broker could not store is retried, unless the 
 test('if a renewal is refused, the worker keeps the lock until it expires or the record is redelivered', async t => {
   const held = new HeldLocks()
   const first = hold(held, 0)
-  t.match(held.due(10_000), { isRenewal: true })
+  shows(t, held.due(10_000), { isRenewal: true })
   held.refused([first], true, WRONG_STATE, 10_000)
   held.expire(29_999)
   t.strictSame([first.isOpen, held.due(29_999)], [true, null])

@@ -11,6 +11,7 @@ import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
 import { END, listedOffsets } from '../../../clients/remote/topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../interop/suite.ts'
 import { SCENARIOS, surviveFaults } from './scenarios.ts'
 import { LIMIT_MS, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
@@ -186,7 +187,7 @@ test("a worker's share session requests no records from a broker until that brok
     }
   )
   session.fetch(1, 0)
-  t.has(session, { isBusy: true, requested: 0 })
+  shows(t, session, { isBusy: true, requested: 0 })
   session.disconnect('the test has ended')
 })
 

@@ -7,6 +7,7 @@ import { type RunningBroker, startBroker } from '../../../clients/index.ts'
 import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { shows } from '../../harness/shows.ts'
 import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
 
 /** Runs `work` with a queue whose dead letters contain no copy of the original record. */
@@ -49,15 +50,15 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     await stage.take(2, 'reject')
     await stage.finished()
     await setShareOffsets(stage.remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
-    t.has(await redrive(stage.remote, 'orders', { dryRun: true }), {
+    shows(t, await redrive(stage.remote, 'orders', { dryRun: true }), {
       sent: 2,
       examples: [{ offset: 0, deliveries: 1, value: 'a' }],
       notes: ['Every other group that reads orders sees these records again: audit.']
     })
-    t.has(await redrive(stage.remote, 'orders', { signal: AbortSignal.abort() }), { sent: 0, remaining: 2 })
-    t.has(await redrive(stage.remote, 'orders', { max: 1 }), { sent: 1, remaining: 1 })
-    t.has(await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
-    t.has(await redrive(stage.remote, 'orders', {}), { sent: 0 })
+    shows(t, await redrive(stage.remote, 'orders', { signal: AbortSignal.abort() }), { sent: 0, remaining: 2 })
+    shows(t, await redrive(stage.remote, 'orders', { max: 1 }), { sent: 1, remaining: 1 })
+    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
+    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 0 })
     const contents = (await broker.records('orders')).map(({ key, value, headers }) => ({ key, value, headers }))
     t.strictSame(contents.slice(2), contents.slice(0, 2))
   }))
@@ -72,7 +73,7 @@ test('after a failed write, the next redrive continues with the failed step', t 
     broker.faults.delay('Produce', 0)
     broker.faults.fail('Produce', 'INVALID_RECORD')
     await t.rejects(redrive(stage.remote, 'orders', {}), /INVALID_RECORD/)
-    t.has(await redrive(stage.remote, 'orders', {}), { sent: 3 })
+    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 3 })
     t.strictSame(
       (await broker.records('orders')).map(each => each.text),
       [...values, ...values]
@@ -93,7 +94,7 @@ test("a redrive uses the dead letter's copy of a deleted record, and skips dupli
       { offset: 'none' },
       { offset: '0', topic: 'other', copy: 'foreign' }
     ])
-    t.has(await redrive(stage.remote, 'orders', {}), { sent: 3, fromCopies: 2, unavailable: 2, remaining: 0 })
+    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 3, fromCopies: 2, unavailable: 2, remaining: 0 })
     t.strictSame(
       (await broker.records('orders')).slice(2).map(each => each.text),
       ['2', 'deleted', 'of an earlier topic with this name']

@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { Value } from 'typebox/value'
 import { Group } from '../../../clients/console/contract/groups.ts'
 import { queue } from '../../../clients/index.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../interop/suite.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
 import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
@@ -41,7 +42,11 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
     JSON.parse((await ask(caller, 'GET /api/groups/billing')).text)
   await until('the dead letter', LIMIT_MS, async () => (await view(ADMIN)).queue?.deadLetters?.pending || undefined)
   t.ok(Value.Check(Group, await view(ADMIN)))
-  t.has(await view(bob), { type: 'share', settings: null, queue: { deadLetters: null, partitions: [{ failed: 1 }] } })
+  shows(t, await view(bob), {
+    type: 'share',
+    settings: null,
+    queue: { deadLetters: null, partitions: [{ failed: 1 }] }
+  })
   const rights = [
     allow('bob', 'DESCRIBE_CONFIGS', 'GROUP', 'billing'),
     allow('bob', 'READ', 'TOPIC', 'dlq.billing'),
@@ -50,9 +55,9 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
     allow('bob', 'READ', 'GROUP', 'billing.redrive')
   ]
   for (const right of rights) {
-    t.match(await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${right.operation}`)
+    shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${right.operation}`)
     await addAcls(right)
   }
-  t.match(await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: '"sent":1,' })
+  shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: '"sent":1,' })
   t.equal((await view(ADMIN)).partitions[0]?.end, 2)
 })

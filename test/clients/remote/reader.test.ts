@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { readSpans } from '../../../clients/remote/reader.ts'
 import type { Remote } from '../../../clients/remote/remote.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 
 test('the reader finishes even if compaction has removed the last offsets of the requested range', async t => {
   const records = buildBatch({ baseOffset: 9, records: [{ timestamp: 0, key: null, value: null }] })
@@ -17,5 +18,5 @@ test('the reader finishes even if compaction has removed the last offsets of the
       return { errorCode: 0, responses: [{ topic: 'orders', partitions }] }
     }
   } as unknown as Remote
-  t.has(await readSpans(remote, [{ topic: 'orders', partition: 0, from: 3, to: 4 }]).next(), { done: true })
+  shows(t, await readSpans(remote, [{ topic: 'orders', partition: 0, from: 3, to: 4 }]).next(), { done: true })
 })

@@ -12,6 +12,7 @@ import { crc32c, crc32cInJavaScript } from '../../../protocol/records/crc32c.ts'
 import * as lz4 from '../../../protocol/records/lz4.ts'
 import { decodeRecords, isBadBatch, type LogRecord } from '../../../protocol/records/records.ts'
 import { decompressBlockInJavaScript, decompressSnappy, literalBlock } from '../../../protocol/records/snappy.ts'
+import { shows } from '../../harness/shows.ts'
 
 interface GoldenRecord {
   offset: number
@@ -144,7 +145,7 @@ test('record batches of the Java client are decoded, and encoded to the same byt
       const expected = batches[index]!
       batch.checkBatch(bytes, at)
       const { records, lastOffset, nextOffset, control, ...fields } = { ...expected }
-      t.match(headerOf(bytes, at, expected), { ...fields, control }, `${name}: header`)
+      shows(t, headerOf(bytes, at, expected), { ...fields, control }, `${name}: header`)
       if (control && expected.records[0] && !('key' in expected.records[0])) return
       const decoded = [...decodeRecords(bytes, at)].map(plain)
       t.strictSame(decoded, records.map(golden), `${name}: records`)

@@ -8,6 +8,7 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { isBadBatch, RecordCursor } from '../../../protocol/records/records.ts'
 import { type RecordsSummary, summarizeRecords } from '../../../protocol/records/summary.ts'
+import { shows } from '../../harness/shows.ts'
 
 await prepareCompression()
 
@@ -86,6 +87,6 @@ test('the fast batch parser returns null for record encodings that it does not s
     buildBatch({ records: [0, ms].map(timestamp => ({ timestamp, key: null, value: null })) })
   t.equal(quickly(apart(30 * 86_400_000)), null, 'a month between two records')
   t.equal(quickly(apart(2 ** 52)), null)
-  t.match(quickly(apart(86_400_000)), { largestTimestampDelta: 86_400_000 }, 'a day between two records')
+  shows(t, quickly(apart(86_400_000)), { largestTimestampDelta: 86_400_000 }, 'a day between two records')
   t.equal(summarizeRecords(Buffer.alloc(0), 0, 0), null, 'no records')
 })

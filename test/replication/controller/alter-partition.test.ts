@@ -8,6 +8,7 @@ import { FEATURES } from '../../../replication/controller/features.ts'
 import { decideElectLeaders } from '../../../replication/controller/leaders.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { shows } from '../../harness/shows.ts'
 import { alter, epochOf } from './alter-fixture.ts'
 import {
   type Cluster,
@@ -19,14 +20,13 @@ import {
   register,
   registration,
   run,
-  shows,
   withTopic
 } from './cluster.ts'
 
 test("AlterPartition returns the new state, and checks for errors in Kafka's order", async t => {
   const on = withTopic([1, 2, 3, 4], [1, 2, 3], { 'min.insync.replicas': '2' })
-  t.match(alter(on, [1, 2]), { error: 'NONE', leaderId: 1, leaderEpoch: 0, isr: [1, 2], partitionEpoch: 1 })
-  t.match(alter(on, [1, 2]), { error: 'NONE', partitionEpoch: 1 }, 'an unchanged in-sync set changes nothing')
+  shows(t, alter(on, [1, 2]), { error: 'NONE', leaderId: 1, leaderEpoch: 0, isr: [1, 2], partitionEpoch: 1 })
+  shows(t, alter(on, [1, 2]), { error: 'NONE', partitionEpoch: 1 }, 'an unchanged in-sync set changes nothing')
   const before = partition(on)
   const cases: [string, ReturnType<typeof alter>][] = [
     ['NOT_CONTROLLER', alter(on, [9], { leaderEpoch: 7 }, 2)],
@@ -90,7 +90,7 @@ test('after an unclean election the leader is the only in-sync replica until it 
   shows(t, partition(on), { leader: 2, isr: [2], leaderRecoveryState: 1 })
   heartbeat(on, 1)
   t.equal(alter(on, [2, 1], { leaderRecoveryState: 1 }).error, 'INVALID_REQUEST')
-  t.match(alter(on, [2, 1]), { error: 'NONE', isr: [2, 1], leaderRecoveryState: 0 })
+  shows(t, alter(on, [2, 1]), { error: 'NONE', isr: [2, 1], leaderRecoveryState: 0 })
 })
 
 test('a replica in a failed log directory never leads, and a replica on a new disk starts out of sync', async t => {
@@ -154,7 +154,7 @@ test('a replica in a failed log directory never leads, and a replica on a new di
   shows(t, partition(on), { leader: 1, leaderRecoveryState: 1 }, 'an unclean election on request')
   beat([idOf('empty')])
   t.equal(on.image.brokers.get(1)?.fenced, true, 'a broker without any working directory is fenced')
-  t.match(beat([idOf('empty')]), { isFenced: true }, 'the next heartbeat does not unfence it')
+  shows(t, beat([idOf('empty')]), { isFenced: true }, 'the next heartbeat does not unfence it')
   shows(t, partition(on), { leader: -1 })
   beat([])
   shows(t, partition(on), { leader: 1 }, 'the directory works again')
@@ -197,9 +197,10 @@ test("a new controller allows a broker to shut down only after determining the b
     unreadableReplicas: []
   }
   const decision = decideHeartbeat(on.image, request, { othersOffset: 99, shutdownOffset: null }, on.rules)
-  t.match(decision, { records: [], response: { shouldShutDown: false, isInControlledShutdown: true } })
+  shows(t, decision, { records: [], response: { shouldShutDown: false, isInControlledShutdown: true } })
   const third = cluster([1, 2, 3])
-  t.match(
+  shows(
+    t,
     heartbeat(third, 3, { wantShutDown: true }),
     { shouldShutDown: true, isFenced: true },
     'a broker without leaderships may stop at once'
@@ -240,7 +241,8 @@ test('a request changes all its feature levels or none, and every node must supp
     ['never.heard', 1]
   ]
   for (const one of refusals) {
-    t.match(
+    shows(
+      t,
       update(on, [[ELR, 0, 2], one]),
       { error: 'INVALID_UPDATE_VERSION', errorMessage: new RegExp(one[0]) },
       `${one}`
@@ -250,7 +252,8 @@ test('a request changes all its feature levels or none, and every node must supp
   t.match(update(on, [[ELR, 0, 2]], false, [100, 101]).errorMessage, /controller 101 has not registered/)
   t.equal(update(on, [[ELR, 0, 2]], true).error, 'NONE')
   t.equal(on.image.features.get(ELR), 1, 'validateOnly changes nothing')
-  t.match(
+  shows(
+    t,
     update(on, [
       [ELR, 0, 2],
       ['metadata.version', 33]

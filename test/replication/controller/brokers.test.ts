@@ -8,6 +8,7 @@ import { errorName } from '../../../protocol/errors.ts'
 import { decideFence, decideRegisterBroker, decideUnregisterBroker } from '../../../replication/controller/brokers.ts'
 import { decideBalance, decideElectLeaders, decideUncleanElections } from '../../../replication/controller/leaders.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { shows } from '../../harness/shows.ts'
 import {
   type Cluster,
   cluster,
@@ -18,7 +19,6 @@ import {
   register,
   registration,
   run,
-  shows,
   withTopic
 } from './cluster.ts'
 
@@ -88,26 +88,26 @@ test('a repeated registration keeps the broker epoch, and a restarted broker get
 test('a broker is unfenced only after it has read its own registration', async t => {
   const on = cluster([])
   const { brokerEpoch } = register(on, 1)
-  t.match(heartbeat(on, 1, { offset: brokerEpoch - 1 }), { isCaughtUp: false, isFenced: true })
-  t.match(heartbeat(on, 1, { offset: brokerEpoch, wantFence: true }), { isCaughtUp: true, isFenced: true })
-  t.match(heartbeat(on, 1, { offset: brokerEpoch }), { isCaughtUp: true, isFenced: false })
+  shows(t, heartbeat(on, 1, { offset: brokerEpoch - 1 }), { isCaughtUp: false, isFenced: true })
+  shows(t, heartbeat(on, 1, { offset: brokerEpoch, wantFence: true }), { isCaughtUp: true, isFenced: true })
+  shows(t, heartbeat(on, 1, { offset: brokerEpoch }), { isCaughtUp: true, isFenced: false })
   t.equal(on.image.brokers.get(1)?.fenced, false)
-  t.match(heartbeat(on, 1), { isFenced: false, shouldShutDown: false })
+  shows(t, heartbeat(on, 1), { isFenced: false, shouldShutDown: false })
   t.equal(errorName(heartbeat(on, 9).errorCode), 'BROKER_ID_NOT_REGISTERED')
-  t.match(heartbeat(on, 1, { wantFence: true }), { isFenced: true })
+  shows(t, heartbeat(on, 1, { wantFence: true }), { isFenced: true })
 })
 
 test('a controlled shutdown moves the leaderships, waits for the other brokers, and fences the broker', async t => {
   const on = withTopic([1, 2], [1, 2])
-  t.match(heartbeat(on, 1, { wantShutDown: true }), { isInControlledShutdown: true, shouldShutDown: false })
+  shows(t, heartbeat(on, 1, { wantShutDown: true }), { isInControlledShutdown: true, shouldShutDown: false })
   shows(t, partition(on), { leader: 2, isr: [2] })
-  t.match(heartbeat(on, 1, { wantShutDown: true, othersOffset: 5, shutdownOffset: 9 }), { shouldShutDown: false })
-  t.match(heartbeat(on, 1, { wantShutDown: true, othersOffset: 9, shutdownOffset: 9 }), {
+  shows(t, heartbeat(on, 1, { wantShutDown: true, othersOffset: 5, shutdownOffset: 9 }), { shouldShutDown: false })
+  shows(t, heartbeat(on, 1, { wantShutDown: true, othersOffset: 9, shutdownOffset: 9 }), {
     shouldShutDown: true,
     isFenced: true
   })
   t.equal(on.image.brokers.get(1)?.fenced, true)
-  t.match(heartbeat(on, 1, { wantShutDown: true }), { shouldShutDown: true }, 'a fenced broker may stop at once')
+  shows(t, heartbeat(on, 1, { wantShutDown: true }), { shouldShutDown: true }, 'a fenced broker may stop at once')
 })
 
 test('when a leader is fenced, the new leader is an in-sync replica, never an out-of-sync replica', async t => {

@@ -1,7 +1,6 @@
 // A cluster in memory for the controller's tests. It consists of an image, settings that can be changed, and functions
 // that apply decisions.
 import assert from 'node:assert/strict'
-import type { Test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { decideActivation } from '../../../replication/controller/activation.ts'
 import { decideHeartbeat, decideRegisterBroker } from '../../../replication/controller/brokers.ts'
@@ -153,13 +152,6 @@ export function heartbeat(
   }
   const others = { othersOffset: o.othersOffset ?? Number.POSITIVE_INFINITY, shutdownOffset: o.shutdownOffset ?? null }
   return run(on, decideHeartbeat(on.image, request, others, on.rules))
-}
-
-/** Compares the values of the keys in `expected`, and ignores all other keys. The values must be equal (t.match would
- *  accept [] for any list). */
-export function shows<T extends object>(t: Test, actual: T | undefined, expected: Partial<T>, name = 'shown'): void {
-  const part = Object.fromEntries(Object.keys(expected).map(key => [key, actual?.[key as keyof T]]))
-  t.strictSame(part, expected, name)
 }
 
 /** A cluster with a topic `a` that has one partition on these replicas. */

@@ -10,17 +10,18 @@ import { Sessions } from '../../../replication/controller/sessions.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
-import { cluster, heartbeat, idOf, partition, register, run, shows, withTopic } from './cluster.ts'
+import { shows } from '../../harness/shows.ts'
+import { cluster, heartbeat, idOf, partition, register, run, withTopic } from './cluster.ts'
 
 test('the controller allocates blocks of producer ids that never overlap', async t => {
   const on = cluster([1])
   const epoch = on.image.brokers.get(1)?.brokerEpoch as number
-  t.match(run(on, decideAllocateProducerIds(on.image, 1, epoch)), {
+  shows(t, run(on, decideAllocateProducerIds(on.image, 1, epoch)), {
     errorCode: 0,
     producerIdStart: 0,
     producerIdLen: 1000
   })
-  t.match(run(on, decideAllocateProducerIds(on.image, 1, epoch)), {
+  shows(t, run(on, decideAllocateProducerIds(on.image, 1, epoch)), {
     errorCode: 0,
     producerIdStart: 1000,
     producerIdLen: 1000

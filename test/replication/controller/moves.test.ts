@@ -6,8 +6,9 @@ import {
   decideAlterPartitionReassignments,
   decideListPartitionReassignments
 } from '../../../replication/controller/reassignments.ts'
+import { shows } from '../../harness/shows.ts'
 import { alter } from './alter-fixture.ts'
-import { type Cluster, directoryOf, partition, run, shows, withTopic } from './cluster.ts'
+import { type Cluster, directoryOf, partition, run, withTopic } from './cluster.ts'
 
 function reassign(on: Cluster, replicas: number[] | null, allowReplicationFactorChange = true, name = 'a', index = 0) {
   const topics = [{ name, partitions: [{ partitionIndex: index, replicas }] }]

@@ -5,6 +5,7 @@ import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { machineOf, Placement, type UsableBroker } from '../../../replication/controller/placement.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
+import { shows } from '../../harness/shows.ts'
 import { chance, cluster, register, run } from './cluster.ts'
 
 function brokersOf(list: readonly Partial<UsableBroker>[]): UsableBroker[] {
@@ -106,7 +107,7 @@ test('CreateTopics does not put two replicas on one machine while the broker of 
     const topics = [{ name, numPartitions: 1, replicationFactor, assignments: [], configs: [] }]
     return run(on, decideCreateTopics(on.image, { topics, validateOnly: false }, on.rules))[0]
   }
-  t.match(create('a', 3), {
+  shows(t, create('a', 3), {
     errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
     errorMessage: /voter 3 is not registered/
   })

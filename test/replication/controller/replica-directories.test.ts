@@ -4,7 +4,8 @@ import { test } from 'tap'
 import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../protocol/constants.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
-import { type Cluster, directoryOf, heartbeat, idOf, partition, run, shows, withTopic } from './cluster.ts'
+import { shows } from '../../harness/shows.ts'
+import { type Cluster, directoryOf, heartbeat, idOf, partition, run, withTopic } from './cluster.ts'
 
 function assign(
   on: Cluster,

@@ -7,7 +7,8 @@ import { decideFence } from '../../../replication/controller/brokers.ts'
 import { isLastLiveIsrMember } from '../../../replication/controller/delayed-registration.ts'
 import { decideBalance } from '../../../replication/controller/leaders.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
-import { type Cluster, heartbeat, partition, run, shows, withTopic } from './cluster.ts'
+import { shows } from '../../harness/shows.ts'
+import { type Cluster, heartbeat, partition, run, withTopic } from './cluster.ts'
 
 const topicIdOf = (on: Cluster): string => on.image.topicsByName.get('a')?.topicId ?? ''
 

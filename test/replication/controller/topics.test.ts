@@ -10,7 +10,8 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../replication/controller/topics.ts'
-import { cluster, directoryOf, heartbeat, register, run, shows } from './cluster.ts'
+import { shows } from '../../harness/shows.ts'
+import { cluster, directoryOf, heartbeat, register, run } from './cluster.ts'
 
 type Asked = Partial<Parameters<typeof decideCreateTopics>[1]['topics'][number]>
 
@@ -43,7 +44,7 @@ test('a topic is created with its settings, and its partitions have live leaders
       on.rules
     )
   )
-  t.match(made, { errorCode: 0, errorMessage: null, partitionCount: 3, replicationFactor: 2 })
+  shows(t, made, { errorCode: 0, errorMessage: null, partitionCount: 3, replicationFactor: 2 })
   const orders = on.image.topicsByName.get('orders')
   t.equal(orders?.topicId, made?.topicId)
   t.equal(orders?.partitions.length, 3)
@@ -125,7 +126,7 @@ test('while a broker is shutting down, new topics still get the usual number of 
     t.ok([1, 2].includes(made?.leader ?? -1))
   }
   isMade('meanwhile')
-  t.match(heartbeat(on, 3, { wantShutDown: true, shutdownOffset: 0 }), { isFenced: true })
+  shows(t, heartbeat(on, 3, { wantShutDown: true, shutdownOffset: 0 }), { isFenced: true })
   isMade('after')
 })
 
@@ -271,5 +272,5 @@ test("the broker's internal topics are created with as many replicas as a small 
   t.equal(meant?.replicationFactor, 3, 'replicas are planned for brokers that have not started yet')
   const twoMachines = cluster([1, 2, 3, 4])
   for (const id of [1, 2, 3]) register(twoMachines, id, { machine: 'large' })
-  t.match(autoTopics(twoMachines.image, ['__consumer_offsets'], settings), [{ replicationFactor: 2 }])
+  shows(t, autoTopics(twoMachines.image, ['__consumer_offsets'], settings), [{ replicationFactor: 2 }])
 })

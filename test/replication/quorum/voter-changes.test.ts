@@ -4,6 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { decideVoterChange, type VoterChange } from '../../../replication/quorum/voter-changes.ts'
 import { dynamicVoters, PLACEHOLDER_DIRECTORY, staticVoters, voterOf } from '../../../replication/quorum/voters.ts'
+import { shows } from '../../harness/shows.ts'
 import { advance, kinds, Node } from './driver.ts'
 
 const voter = (id: number, directoryId = `d${id}`) => voterOf(id, directoryId, [])
@@ -38,11 +39,11 @@ function elected(voterSet = setOf([1, 2, 3], 5)): Node {
 test("a voter change waits for the commit of the previous change and of a record in the leader's epoch", async t => {
   const node = elected()
   node.fetched(2, 5, 'd2')
-  t.match(decide(node, REMOVE_3), { kind: 'wait', why: /in its epoch/ })
+  shows(t, decide(node, REMOVE_3), { kind: 'wait', why: /in its epoch/ })
   node.fetched(2, 6, 'd2')
   t.strictSame(decide(node, REMOVE_3), { kind: 'append', voters: [voter(1), voter(2)] })
   append(node, [1, 2])
-  t.match(decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /previous change/ })
+  shows(t, decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /previous change/ })
   t.strictSame(node.fetched(3, 7, 'd3'), [], 'the removed voter does not count from the append on')
   t.strictSame(node.fetched(2, 7, 'new'), [], 'the id of a voter does not count with another directory')
   t.strictSame(node.fetched(2, 7, 'd2'), [advance(7)])
@@ -52,14 +53,14 @@ test('a voter change waits until the new voter has caught up and a majority of t
   const node = elected()
   const add = { kind: 'add', voter: voter(4) } as const
   node.fetched(2, 6, 'd2')
-  t.match(decide(node, add), { why: /does not fetch/ })
+  shows(t, decide(node, add), { why: /does not fetch/ })
   node.fetched(4, 2, 'd4')
-  t.match(decide(node, add), { why: /has not caught up/ })
+  shows(t, decide(node, add), { why: /has not caught up/ })
   node.fetched(4, 6, 'd4')
-  t.match(decide(node, add), { kind: 'append' })
-  t.match(decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /do not respond: 3$/ })
-  t.match(decide(node, { kind: 'add', voter: voter(3, 'new') }), { errorCode: ErrorCode.DUPLICATE_VOTER })
-  t.match(decide(node, { kind: 'remove', voter: voter(3, 'new') }), { errorCode: ErrorCode.VOTER_NOT_FOUND })
+  shows(t, decide(node, add), { kind: 'append' })
+  shows(t, decide(node, { kind: 'remove', voter: voter(2) }), { kind: 'wait', why: /do not respond: 3$/ })
+  shows(t, decide(node, { kind: 'add', voter: voter(3, 'new') }), { errorCode: ErrorCode.DUPLICATE_VOTER })
+  shows(t, decide(node, { kind: 'remove', voter: voter(3, 'new') }), { errorCode: ErrorCode.VOTER_NOT_FOUND })
 })
 
 test('a leader that removes itself is not counted for the majority, and resigns once the removal commits', async t => {
@@ -91,9 +92,9 @@ test('an observer votes only if the request names its directory id, and for only
   const ask = (voterDirectoryId: string, candidateDirectoryId: string) =>
     node.take({ kind: 'vote-requested', ...request, voterDirectoryId, candidateDirectoryId }).at(-1)
   t.notOk(node.grants(2, 1, false), 'a candidate at kraft.version 0')
-  t.match(ask('d1', 'd4'), { errorCode: ErrorCode.INVALID_VOTER_KEY, isGranted: false })
-  t.match(ask('new', 'd4'), { isGranted: true })
-  t.match(ask('new', 'other'), { isGranted: false })
+  shows(t, ask('d1', 'd4'), { errorCode: ErrorCode.INVALID_VOTER_KEY, isGranted: false })
+  shows(t, ask('new', 'd4'), { isGranted: true })
+  shows(t, ask('new', 'other'), { isGranted: false })
 })
 
 const listed = (id: number, directoryId = `d${id}`) =>
@@ -105,10 +106,10 @@ const UPGRADE = { kind: 'upgrade', registered: new Map(), allowsPlaceholders: tr
 test('an upgrade gives a silent voter a placeholder only on request, and only while a majority runs', async t => {
   const node = elected(STATIC)
   node.fetched(2, 6, 'd2')
-  t.match(decide(node, { ...UPGRADE, allowsPlaceholders: false }), { kind: 'wait', why: /moldau quorum remove 3/ })
+  shows(t, decide(node, { ...UPGRADE, allowsPlaceholders: false }), { kind: 'wait', why: /moldau quorum remove 3/ })
   t.strictSame(decide(node, UPGRADE), { kind: 'append', voters: WITH_PLACEHOLDER })
   node.nowMs++
-  t.match(decide(node, UPGRADE), { kind: 'wait', why: /do not respond: 2, 3$/ })
+  shows(t, decide(node, UPGRADE), { kind: 'wait', why: /do not respond: 2, 3$/ })
 })
 
 test('an upgrade uses no placeholder for a voter that fetches or whose directory id is registered', async t => {
@@ -117,7 +118,7 @@ test('an upgrade uses no placeholder for a voter that fetches or whose directory
   node.fetched(2, 6, 'd2')
   t.strictSame(decide(node, { ...UPGRADE, registered: new Map([[3, 'd3']]) }), complete)
   node.fetched(3, 6, ZERO_UUID)
-  t.match(decide(node, UPGRADE), { kind: 'wait', why: /voter 3 has not reported its directory id$/ })
+  shows(t, decide(node, UPGRADE), { kind: 'wait', why: /voter 3 has not reported its directory id$/ })
   node.fetched(3, 6, 'd3')
   t.strictSame(decide(node, UPGRADE), complete)
 })
@@ -130,7 +131,7 @@ test('no node commits or votes under a placeholder', async t => {
   const returned = new Node(3, { nodeId: 3, directoryId: 'd3', voterSet: STATIC })
   const request = { token: 0, candidateId: 2, epoch: 1, lastOffset: 0, lastOffsetEpoch: 0, isPreVote: false }
   const directories = { voterDirectoryId: PLACEHOLDER_DIRECTORY, candidateDirectoryId: 'd2' }
-  t.match(returned.take({ kind: 'vote-requested', ...request, ...directories }).at(-1), { isGranted: false })
+  shows(t, returned.take({ kind: 'vote-requested', ...request, ...directories }).at(-1), { isGranted: false })
 })
 
 test('an update replaces a placeholder, but neither a real directory id nor a removed voter', async t => {
@@ -138,10 +139,10 @@ test('an update replaces a placeholder, but neither a real directory id nor a re
   const update = (id: number) => decide(node, { kind: 'update', voter: listed(id, 'new') })
   node.fetched(2, 6, 'd2')
   t.strictSame(update(3), { kind: 'append', voters: [listed(1), listed(2), listed(3, 'new')] })
-  t.match(update(2), { errorCode: ErrorCode.VOTER_NOT_FOUND })
+  shows(t, update(2), { errorCode: ErrorCode.VOTER_NOT_FOUND })
   const removal = decide(node, { kind: 'remove', voter: voter(3, PLACEHOLDER_DIRECTORY) })
   t.strictSame(removal, { kind: 'append', voters: [listed(1), listed(2)] })
   append(node, [1, 2])
   node.fetched(2, 7, 'd2')
-  t.match(update(3), { errorCode: ErrorCode.VOTER_NOT_FOUND })
+  shows(t, update(3), { errorCode: ErrorCode.VOTER_NOT_FOUND })
 })

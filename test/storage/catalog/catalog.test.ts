@@ -15,6 +15,7 @@ import {
 import { join } from 'node:path'
 import { test } from 'tap'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { append, Life, orders, settle, topicId, until } from './fixture.ts'
 
@@ -43,7 +44,7 @@ test('after a clean shutdown, logs open with their offsets and high watermarks w
   t.strictSame(catalog.cleanShutdown, { brokerEpoch: 42 })
   t.notOk(existsSync(join(life.directory, '.kafka_cleanshutdown')), 'removed, to recognize a later crash')
   const again = await catalog.getOrCreate(orders(0), topicId(1), config)
-  t.match(again.state, { logStartOffset: 2, logEndOffset: 5, wasWalked: false })
+  shows(t, again.state, { logStartOffset: 2, logEndOffset: 5, wasWalked: false })
   t.equal(catalog.highWatermarkOf(orders(0)), 5)
   t.equal(catalog.highWatermarkOf(orders(7)), 0)
   t.strictSame([...catalog.all()], [again], 'unrequested logs are not opened')
@@ -73,7 +74,7 @@ test('after a kill, all synced records exist, and no checkpointed offset is beyo
   t.equal(catalog.cleanShutdown, null)
   const seen = life.files.log.length
   const back = await catalog.getOrCreate(orders(0), topicId(1), config)
-  t.match(back.state, { logEndOffset: 5, wasWalked: true })
+  shows(t, back.state, { logEndOffset: 5, wasWalked: true })
   await until(() => back.syncedEndOffset === 5)
   const syncs = life.files.log.slice(seen).filter(each => /sync/.test(each.operation))
   t.strictSame(syncs.map(each => each.path.slice(life.directory.length + 1)).sort(), [
@@ -203,7 +204,7 @@ test('a failed write takes the log directory offline once, and the next shutdown
   await until(() => life.offline.length > 0)
   t.equal(catalog.isOffline, true)
   t.equal(life.offline.length, 1)
-  t.match(life.events, [
+  shows(t, life.events, [
     { level: 'error', event: 'log-directory-offline', data: { operation: 'write', partition: 'orders-0' } }
   ])
   await t.rejects(catalog.getOrCreate(orders(2), topicId(1), config), { code: 'ERR_LOG_OFFLINE' })
@@ -236,8 +237,8 @@ test('after a failed sync, the next start rewrites the unsynced data of the log 
     'never retried'
   )
   const mark = join(elsewhere, `moldau-suspect-${directoryId}.json`)
-  t.match(JSON.parse(readFileSync(mark, 'utf8')), [{ topic: 'orders', partition: 0, durableEndOffset: 1 }])
-  t.match(life.events, [{ event: 'log-directory-offline', data: { operation: 'sync', isMarked: true } }])
+  shows(t, JSON.parse(readFileSync(mark, 'utf8')), [{ topic: 'orders', partition: 0, durableEndOffset: 1 }])
+  shows(t, life.events, [{ event: 'log-directory-offline', data: { operation: 'sync', isMarked: true } }])
   life.files.fault = null
   await life.kill(catalog)
 
@@ -350,8 +351,8 @@ test('after a kill, the next start removes bytes beyond the end of a log', async
   appendFileSync(join(life.directory, 'orders-0/00000000000000000000.log'), 'torn')
   catalog = await life.begin()
   const log = await catalog.getOrCreate(orders(0), topicId(1), config)
-  t.match(log.state, { logEndOffset: 7, truncatedBytes: 4 })
-  t.match(life.events[1], { level: 'warn', event: 'torn-tail-cut', data: { logEndOffset: 7, truncatedBytes: 4 } })
+  shows(t, log.state, { logEndOffset: 7, truncatedBytes: 4 })
+  shows(t, life.events[1], { level: 'warn', event: 'torn-tail-cut', data: { logEndOffset: 7, truncatedBytes: 4 } })
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -365,12 +366,12 @@ test('the catalog also manages the metadata log, and never treats it as a stray 
   catalog = await life.begin()
   await catalog.setAsideStrays()
   const again = await catalog.getOrCreate(metadata, topicId(1), config)
-  t.match(again.state, { logEndOffset: 3, wasWalked: false })
+  shows(t, again.state, { logEndOffset: 3, wasWalked: false })
   await append(again, 3)
   await life.kill(catalog)
   catalog = await life.begin()
   const walked = { logEndOffset: 6, wasWalked: true, syncedEndOffset: 6 }
-  t.match((await catalog.getOrCreate(metadata, topicId(1), config)).state, walked, 'synced at once')
+  shows(t, (await catalog.getOrCreate(metadata, topicId(1), config)).state, walked, 'synced at once')
   await catalog.close({ brokerEpoch: 1 })
 })
 

@@ -16,6 +16,7 @@ import {
 } from '../../../storage/catalog/checkpoints.ts'
 import { fateName, parseDirectoryName, partitionName } from '../../../storage/catalog/partition-names.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { shows } from '../../harness/shows.ts'
 
 interface Golden {
   readonly file: string
@@ -38,7 +39,7 @@ test('checkpoint files are parsed and formatted as by Kafka', async t => {
       t.equal(formatOffsets(holds), text, file)
     } else if (file === 'meta.properties') {
       const meta = parseMetaProperties(text, file)
-      t.match(meta, {
+      shows(t, meta, {
         version: 1,
         nodeId: 1,
         clusterId: holds['cluster.id'],
@@ -93,7 +94,7 @@ test('meta.properties is parsed as in Java; unknown keys are kept, and an invali
     '! a comment\r\n  node.id : 5\nversion 1\ncluster.id=a\\:b \ndirectory.id=ISIjJCUmJygxMjM0NTY3OA\nplug.in=x=y\n',
     'm'
   )
-  t.match(meta, { nodeId: 5, clusterId: 'a:b', directoryId: 'ISIjJCUmJygxMjM0NTY3OA' })
+  shows(t, meta, { nodeId: 5, clusterId: 'a:b', directoryId: 'ISIjJCUmJygxMjM0NTY3OA' })
   t.match(formatMetaProperties(meta, new Date(0)), /\nplug\.in=x=y\n$/, 'an unknown key is written back')
   const refused: [string, RegExp][] = [
     ['version=0\nbroker.id=1\n', /^m: it was written by a Kafka broker in ZooKeeper mode/],
@@ -130,7 +131,7 @@ test('names of partition directories are parsed and formatted as by Kafka', asyn
   t.equal(fateName({ topic: 'doomed', partition: 0 }, 'delete', uniqueHex), `doomed-0.${uniqueHex}-delete`)
   const long = fateName({ topic: 'x'.repeat(249), partition: 12 }, 'delete', uniqueHex)
   t.equal(long.length, 255, 'a long topic name is shortened to fit')
-  t.match(parseDirectoryName(long), { partition: 12, fate: 'delete' })
+  shows(t, parseDirectoryName(long), { partition: 12, fate: 'delete' })
   const parsed: [string, unknown][] = [
     ['orders-3', { topic: 'orders', partition: 3, fate: null }],
     ['a-b.c-1-10', { topic: 'a-b.c-1', partition: 10, fate: null }],

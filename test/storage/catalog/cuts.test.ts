@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
+import { shows } from '../../harness/shows.ts'
 import { config } from '../log/fixture.ts'
 import { append, Life, orders, settle, topicId, until } from './fixture.ts'
 
@@ -18,7 +19,7 @@ test('the checkpointed log end is correct after a log is truncated and grows bac
   await catalog.close({ brokerEpoch: 1 })
   t.match(read(life, 'recovery-point-offset-checkpoint'), /orders 0 6/)
   catalog = await life.begin()
-  t.match((await catalog.getOrCreate(orders(0), topicId(1), config)).state, { logEndOffset: 6, wasWalked: false })
+  shows(t, (await catalog.getOrCreate(orders(0), topicId(1), config)).state, { logEndOffset: 6, wasWalked: false })
   await catalog.close({ brokerEpoch: 1 })
 })
 

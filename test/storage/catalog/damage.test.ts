@@ -8,6 +8,7 @@ import { checkAges } from '../../../storage/cleaner/trusted-timestamp.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { append, Life, orders, topicId } from './fixture.ts'
 
@@ -47,7 +48,7 @@ test('a batch whose offsets lie outside its segment causes an error, but later r
   const catalog = await life.begin()
   const log: Log = await catalog.getOrCreate(orders(0), topicId(1), small)
   await t.rejects(Promise.resolve(log.read(2, { ...all, upto: 5 })), { code: 'ERR_LOG_CORRUPT' })
-  t.match(await log.read(3, { ...all, upto: 5 }), { endOffset: 4 })
+  shows(t, await log.read(3, { ...all, upto: 5 }), { endOffset: 4 })
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -85,13 +86,13 @@ test('if the last segment was modified after a clean shutdown, the log goes thro
     appendFileSync(join(directory, nameOf(4)), garbage)
     let catalog = await life.begin()
     let log = await catalog.getOrCreate(orders(0), topicId(1), small)
-    t.match(log.state, { logEndOffset: 5, truncatedBytes: garbage.length })
+    shows(t, log.state, { logEndOffset: 5, truncatedBytes: garbage.length })
     t.equal(await append(log), 6)
     await catalog.close({ brokerEpoch: 1 })
     catalog = await life.begin()
     log = await catalog.getOrCreate(orders(0), topicId(1), small)
     t.equal(log.state.wasWalked, false)
-    t.match(await log.read(5, all), { endOffset: 6 })
+    shows(t, await log.read(5, all), { endOffset: 6 })
     await catalog.close({ brokerEpoch: 1 })
   }
   const life = new Life(t)

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { shows } from '../../harness/shows.ts'
 import { Machine } from '../journal/fixture.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { append, Life, orders, settings, settle, topicId, until } from './fixture.ts'
@@ -121,7 +122,7 @@ test('one task compacts all logs, and the checkpoint file records how far each l
   await until(() => [...catalog.cleaner.status()].every(each => each.state === 'idle'))
   t.match(read(life, 'cleaner-offset-checkpoint'), /^0\n1\norders 0 \d+\n$/)
   t.ok(log.state.segments.sizeInBytes < size, 'superseded records are removed')
-  t.match([...catalog.cleaner.status()], [{ name: 'orders-0', state: 'idle', lastError: null }])
+  shows(t, [...catalog.cleaner.status()], [{ name: 'orders-0', state: 'idle', lastError: null }])
   const recorded = read(life, 'cleaner-offset-checkpoint')
   await catalog.close({ brokerEpoch: 1 })
   t.equal(read(life, 'cleaner-offset-checkpoint'), recorded)

@@ -25,6 +25,7 @@ import {
 } from '../../../storage/catalog/log-directory.ts'
 import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
 import { NodeFiles, shortPathTo } from '../../../storage/files/files-node.ts'
+import { shows } from '../../harness/shows.ts'
 import { isWindows, needsUnix } from '../../systems.ts'
 
 const files = new NodeFiles()
@@ -75,7 +76,7 @@ test('a log directory from Kafka before 3.7 gets a directory id, and keeps its o
     'orders-0': {}
   })
   const opened = await openAndClose(options(directory))
-  t.match(opened, { isNew: false, meta: { clusterId: 'c' }, directoryId: /^uuid-/ })
+  shows(t, opened, { isNew: false, meta: { clusterId: 'c' }, directoryId: /^uuid-/ })
   t.match(readFileSync(join(directory, 'meta.properties'), 'utf8'), /cluster\.id=c\nplug\.in=y\n/)
   t.notOk(existsSync(join(directory, BOOTSTRAP_SNAPSHOT)))
 })
@@ -97,12 +98,13 @@ test('the log directory of another node or cluster is refused with a one-line er
   ]
   for (const [name, o, code, message] of cases) {
     const failure = await openLogDirectory(options(join(directory, name), o)).catch(error => error)
-    t.match(failure, { code, message }, name)
+    shows(t, failure, { code, message }, name)
     t.match(failure.message, `log directory ${join(directory, name)}: `, 'the message names the directory')
     t.notMatch(failure.message, /\n/, 'one line')
   }
   t.equal(readFileSync(join(directory, 'other', 'meta.properties'), 'utf8'), owned)
-  t.match(
+  shows(
+    t,
     await openAndClose(options(join(directory, 'other'), { nodeId: 7 })),
     { isNew: false },
     'its owner can open it, since the lock is free'
@@ -122,7 +124,7 @@ test("only one process can lock a log directory; it uses Kafka's lock file, and 
   const directory = join(t.testdir(), 'data')
   const opened = await openLogDirectory(options(directory))
   const second = await openLogDirectory(options(directory)).catch(error => error)
-  t.match(second, { code: 'ERR_LOCKED', message: /\.lock is held by another process/ })
+  shows(t, second, { code: 'ERR_LOCKED', message: /\.lock is held by another process/ })
   t.equal(
     fcntlLock(directory, false),
     false,
@@ -135,14 +137,15 @@ test("only one process can lock a log directory; it uses Kafka's lock file, and 
     stdio: ['ignore', 'pipe', 'inherit']
   })
   await once(child.stdout, 'data')
-  t.match(
+  shows(
+    t,
     await openLogDirectory(options(directory)).catch(error => error),
     { code: 'ERR_LOCKED' },
     'another process holds the lock'
   )
   child.kill('SIGKILL')
   await once(child, 'exit')
-  t.match(await openAndClose(options(directory)), { isNew: false }, 'kill -9 releases it')
+  shows(t, await openAndClose(options(directory)), { isNew: false }, 'kill -9 releases it')
 
   rmSync(join(directory, STATE_DIRECTORY), { recursive: true })
   const again = await openLogDirectory(options(directory))
@@ -241,14 +244,14 @@ test('a log directory path that points to a regular file is refused with an erro
   const directory = t.testdir()
   mkdirSync(join(directory, 'a'))
   writeFileSync(join(directory, 'a', '__cluster_metadata-0'), 'a file where a directory must be')
-  t.match(await openLogDirectory(options(join(directory, 'a'))).catch(error => error), { code: 'ERR_STORAGE' })
+  shows(t, await openLogDirectory(options(join(directory, 'a'))).catch(error => error), { code: 'ERR_STORAGE' })
 })
 
 test('a node that starts without a cluster id learns the id from the cluster, and stores the id once', async t => {
   const directory = join(t.testdir(), 'data')
   const several = (o: Partial<LogDirectoryOptions> = {}) => options(directory, { isOneOfSeveral: true, ...o })
   const first = await openAndClose(several())
-  t.match(first, { isNew: true, meta: null })
+  shows(t, first, { isNew: true, meta: null })
   t.notOk(existsSync(join(directory, 'meta.properties')), 'not formatted yet')
   t.notOk(existsSync(join(directory, BOOTSTRAP_SNAPSHOT)))
   writeFileSync(join(directory, '__cluster_metadata-0', 'quorum-state'), '{}')
@@ -261,7 +264,7 @@ test('a node that starts without a cluster id learns the id from the cluster, an
   await second.adopt('the-cluster')
   await t.rejects(second.adopt('another'), { code: 'ERR_WRONG_DIRECTORY', message: /belongs to cluster the-cluster/ })
   const third = await openAndClose(several())
-  t.match(third, { isNew: false, directoryId: first.directoryId, meta: { clusterId: 'the-cluster' } })
+  shows(t, third, { isNew: false, directoryId: first.directoryId, meta: { clusterId: 'the-cluster' } })
   await third.adopt('the-cluster')
   await t.rejects(third.adopt('another'), { code: 'ERR_WRONG_DIRECTORY', message: /this is cluster another/ })
 })

@@ -1,6 +1,7 @@
 // If the same event happens to many partitions of a topic, it is logged only once.
 import { readdirSync } from 'node:fs'
 import { test } from 'tap'
+import { shows } from '../../harness/shows.ts'
 import { config } from '../log/fixture.ts'
 import { append, Life, orders, settle, topicId, until } from './fixture.ts'
 
@@ -24,6 +25,6 @@ test('if many partitions of a topic are deleted or renamed, one event is logged'
   catalog = await life.begin()
   await catalog.setAsideStrays()
   await catalog.close({ brokerEpoch: 1 })
-  t.match(linesOf('log-set-aside'), [{ topic: 'wide', partitions: 8, directory: /wide-\d+\.\w+-stray$/ }])
+  shows(t, linesOf('log-set-aside'), [{ topic: 'wide', partitions: 8, directory: /wide-\d+\.\w+-stray$/ }])
   t.equal(linesOf('log-set-aside').length, 1)
 })

@@ -3,6 +3,7 @@
 import { test } from 'tap'
 import { Suspects } from '../../../storage/catalog/suspects.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { shows } from '../../harness/shows.ts'
 
 const PLACES = ['/data', '/elsewhere']
 const DIRECTORY_ID = 'AAAAAAAAAAAAAAAAAAAAAw'
@@ -22,7 +23,7 @@ test('marking a log as suspect, and removing the mark, both survive a power fail
   t.ok(await suspects.mark(SUSPECT))
   const marked = files.crash(dice, 'drop')
   const found = await Suspects.load(marked, PLACES, DIRECTORY_ID)
-  t.match(found.all, [SUSPECT])
+  shows(t, found.all, [SUSPECT])
   await found.clear('orders-0')
   t.strictSame((await Suspects.load(marked, PLACES, DIRECTORY_ID)).all, [])
   const cleared = marked.crash(dice, 'drop')
@@ -34,7 +35,7 @@ test('if the list of suspect logs cannot be written to one location, it is still
   files.inject({ operation: 'open', path: '/data/', code: 'EIO' })
   const suspects = new Suspects(files, PLACES, DIRECTORY_ID)
   t.ok(await suspects.mark(SUSPECT))
-  t.match((await Suspects.load(files.crash(dice, 'drop'), PLACES, DIRECTORY_ID)).all, [SUSPECT])
+  shows(t, (await Suspects.load(files.crash(dice, 'drop'), PLACES, DIRECTORY_ID)).all, [SUSPECT])
 })
 
 test('on a full disk, one empty file marks all logs as suspect; with free space, marks are per log', async t => {

@@ -8,6 +8,7 @@ import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, config } from '../log/fixture.ts'
 import { append, Life, orders, settle, topicId, until } from './fixture.ts'
 
@@ -61,8 +62,8 @@ test('a new log has no files until its first batch, and writes that batch once t
 
   catalog = await life.begin()
   t.equal(catalog.begin(orders(3), topicId(1), config), null, 'it is on the disk')
-  t.match((await catalog.getOrCreate(orders(3), topicId(1), config)).state, { logEndOffset: 1, isUnmade: false })
-  t.match(catalog.begin(orders(0), topicId(1), config)?.state, { logEndOffset: 0, isUnmade: true })
+  shows(t, (await catalog.getOrCreate(orders(3), topicId(1), config)).state, { logEndOffset: 1, isUnmade: false })
+  shows(t, catalog.begin(orders(0), topicId(1), config)?.state, { logEndOffset: 0, isUnmade: true })
   await catalog.close({ brokerEpoch: 1 })
   t.notOk(existsSync(join(life.directory, 'orders-0')))
   t.equal(catalog.begin(orders(1), topicId(1), config), null, 'closed')

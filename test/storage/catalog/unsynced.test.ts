@@ -7,6 +7,7 @@ import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, surroundings } from '../log/fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
@@ -34,7 +35,7 @@ async function recoveredLater(changes: Partial<LogOptions> = {}) {
 
 test('recovered data counts as durable only after a sync, or if a checkpoint file shows that it is synced', async t => {
   const early = await recoveredLater()
-  t.match(early.found.state, { logEndOffset: 41, writtenEndOffset: 41, syncedEndOffset: 40, wasWalked: true })
+  shows(t, early.found.state, { logEndOffset: 41, writtenEndOffset: 41, syncedEndOffset: 40, wasWalked: true })
   t.equal(early.found.state.durableEndOffset, 40)
   t.equal(await early.endAfterPowerLoss(), 40, 'no later offset was published')
 
@@ -58,7 +59,7 @@ test('recovered data is synced on request or with the next batch, whatever the f
   t.equal(await appended.endAfterPowerLoss(), 42, 'one sync covers the recovered and the new data')
 
   const cached = await recoveredLater({ policy: 'page-cache' })
-  t.match(cached.found.state, { syncedEndOffset: 41, durableEndOffset: 40 }, 'under page-cache written data counts')
+  shows(t, cached.found.state, { syncedEndOffset: 41, durableEndOffset: 40 }, 'under page-cache written data counts')
   await cached.found.state.writer.syncRecovered()
   t.equal(await cached.endAfterPowerLoss(), 41, 'but it is synced too')
 
@@ -66,7 +67,7 @@ test('recovered data is synced on request or with the next batch, whatever the f
   failed.files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
   await failed.found.state.writer.syncRecovered()
   t.equal(failed.found.isOffline, true)
-  t.match(failed.failures, [{ operation: 'sync', durableEndOffset: 40 }])
+  shows(t, failed.failures, [{ operation: 'sync', durableEndOffset: 40 }])
 
   const suspect = await recoveredLater({ isSuspect: true })
   t.equal(suspect.found.syncedEndOffset, 41, 'copied data is synced before the log is open')
@@ -75,7 +76,7 @@ test('recovered data is synced on request or with the next batch, whatever the f
 
 test('if all recovered data is below the log start offset, the log starts empty and needs no sync', async t => {
   const { found, failures } = await recoveredLater({ logStartOffset: 45, syncedEnd: 0 })
-  t.match(found.state, { logStartOffset: 45, logEndOffset: 45, syncedEndOffset: 45, durableEndOffset: 45 })
+  shows(t, found.state, { logStartOffset: 45, logEndOffset: 45, syncedEndOffset: 45, durableEndOffset: 45 })
   await found.state.writer.syncRecovered()
   await found.flush()
   t.notOk(found.isOffline)

@@ -5,6 +5,7 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { Cleaner, type CleanerSettings } from '../../../storage/cleaner/cleaner.ts'
 import { Log } from '../../../storage/log/log.ts'
+import { shows } from '../../harness/shows.ts'
 import { type Clock, compacted, contents, DIRECTORY, fill, filled, model, START, settle } from './fixture.ts'
 
 await prepareCompression()
@@ -58,8 +59,8 @@ test('a log that cannot be compacted is reported, and the other logs are still c
   t.equal(recorded.get('accounts-0'), undefined)
   t.equal(recorded.get('others-3'), healthy.state.segments.active.baseOffset)
   const [bad, good] = [...cleaner.status()]
-  t.match(bad, { name: 'accounts-0', state: 'failed', lastError: { code: 'ERR_CORRUPT_BATCH' }, lastCleanedMs: null })
-  t.match(good, { name: 'others-3', state: 'idle', lastError: null, lastCleanedMs: START })
+  shows(t, bad, { name: 'accounts-0', state: 'failed', lastError: { code: 'ERR_CORRUPT_BATCH' }, lastCleanedMs: null })
+  shows(t, good, { name: 'others-3', state: 'idle', lastError: null, lastCleanedMs: START })
   t.strictSame(
     (await files.readdir(DIRECTORY)).filter(name => /cleaned|swap/.test(name)),
     []
@@ -119,7 +120,7 @@ test('the cleaner reads and writes at most the configured bytes per second', asy
     waited++
   }
   await done
-  t.match(events, [['log-cleaned', 'accounts-0']])
+  shows(t, events, [['log-cleaned', 'accounts-0']])
   t.ok(clock.ms > START + 10000, `${clock.ms - START} ms for ${log.state.segments.sizeInBytes} bytes`)
 })
 

@@ -15,6 +15,7 @@ import {
 } from '../../../storage/cleaner/compaction.ts'
 import { OffsetMap } from '../../../storage/cleaner/offset-map.ts'
 import { ProducerStates } from '../../../storage/log/producers/producers.ts'
+import { shows } from '../../harness/shows.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 await prepareCompression()
@@ -265,19 +266,19 @@ test('the range to compact starts at the last cleaned offset and ends before uns
   const config = sampleConfig({ compacts: true })
   const range = (log: LogView, recorded?: number, changes = {}) =>
     cleanableOf(log, recorded, { ...config, ...changes }, NOW)
-  t.match(range(view()), { firstDirtyOffset: 0, firstUncleanableOffset: 30, dirtyRatio: 1, isDue: true })
-  t.match(range(view(), 20), { firstDirtyOffset: 20, dirtyRatio: 0.2, isDue: false })
-  t.match(range(view(), 20, { minCleanableDirtyRatio: 0.1 }), { isDue: true })
-  t.match(range(view(), 10), { dirtyRatio: 0.8, cleanableBytes: 400, isDue: true })
-  t.match(range(view(), 99), { firstDirtyOffset: 0 }, 'recorded beyond the end: starts at the log start')
-  t.match(range(view({ logStartOffset: 5 }), 2), { firstDirtyOffset: 5 })
-  t.match(range(view({ stableOffset: 15 })), { firstUncleanableOffset: 15 })
-  t.match(range(view(), 0, { minCompactionLagMs: 15 }), { firstUncleanableOffset: 20 })
-  t.match(range(view(), 20, { minCompactionLagMs: 15 }), { firstUncleanableOffset: 20, isDue: false })
-  t.match(range(view(), 20, { maxCompactionLagMs: 9 }), { isDue: true }, 'overdue, whatever the ratio')
-  t.match(range(view(), 20, { maxCompactionLagMs: 11 }), { isDue: false })
-  t.match(range(view(), 30), { isDue: false, cleanableBytes: 0 })
-  t.match(range(view({ closed: [], activeBaseOffset: 0 })), { isDue: false, dirtyRatio: 0 })
+  shows(t, range(view()), { firstDirtyOffset: 0, firstUncleanableOffset: 30, dirtyRatio: 1, isDue: true })
+  shows(t, range(view(), 20), { firstDirtyOffset: 20, dirtyRatio: 0.2, isDue: false })
+  shows(t, range(view(), 20, { minCleanableDirtyRatio: 0.1 }), { isDue: true })
+  shows(t, range(view(), 10), { dirtyRatio: 0.8, cleanableBytes: 400, isDue: true })
+  shows(t, range(view(), 99), { firstDirtyOffset: 0 }, 'recorded beyond the end: starts at the log start')
+  shows(t, range(view({ logStartOffset: 5 }), 2), { firstDirtyOffset: 5 })
+  shows(t, range(view({ stableOffset: 15 })), { firstUncleanableOffset: 15 })
+  shows(t, range(view(), 0, { minCompactionLagMs: 15 }), { firstUncleanableOffset: 20 })
+  shows(t, range(view(), 20, { minCompactionLagMs: 15 }), { firstUncleanableOffset: 20, isDue: false })
+  shows(t, range(view(), 20, { maxCompactionLagMs: 9 }), { isDue: true }, 'overdue, whatever the ratio')
+  shows(t, range(view(), 20, { maxCompactionLagMs: 11 }), { isDue: false })
+  shows(t, range(view(), 30), { isDue: false, cleanableBytes: 0 })
+  shows(t, range(view({ closed: [], activeBaseOffset: 0 })), { isDue: false, dirtyRatio: 0 })
 })
 
 test('compaction merges small segments, up to the size limits for segments and indexes', async t => {

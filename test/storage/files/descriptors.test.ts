@@ -8,6 +8,7 @@ import { type OpenFile, OpenFiles } from '../../../storage/files/open-files.ts'
 import { openFilesLimit } from '../../../storage/files/spare-descriptors.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
+import { shows } from '../../harness/shows.ts'
 import { needsLinux } from '../../systems.ts'
 import { batchOf, config, surroundings } from '../log/fixture.ts'
 
@@ -67,11 +68,11 @@ test('the log stays online if a segment roll or a checkpoint finds no free file 
   await log.flush()
   const fault = { operation: 'open', path: '/data/t-0', code: 'EMFILE' } as const
   files.inject(fault)
-  t.match(append(), { kind: 'refused', errorMessage: /too many open files/ })
+  shows(t, append(), { kind: 'refused', errorMessage: /too many open files/ })
   await t.rejects(checkpoint(log.state), { code: 'ERR_TOO_MANY_FILES' })
   t.notOk(log.isOffline)
   files.heal(fault)
-  t.match(append(), { kind: 'appended', baseOffset: 1 })
+  shows(t, append(), { kind: 'appended', baseOffset: 1 })
   clock.endTurn()
   t.equal(await checkpoint(log.state), 2)
   t.equal(log.state.segments.count, 2)

@@ -2,6 +2,7 @@
 // the free space again, even if a check is already running.
 import { test } from 'tap'
 import { DiskSpace } from '../../../storage/files/disk-space.ts'
+import { shows } from '../../harness/shows.ts'
 
 const MIB = 1024 * 1024
 
@@ -65,5 +66,5 @@ test('a warning about free space is logged once, well before the disk reserve is
   }
   t.strictSame(warnings, [99, 95], 'reported again only after free space has recovered')
   t.strictSame(changes, [])
-  t.match(space.usage, { freeBytes: 95 * MIB, reserveBytes: 10 * MIB })
+  shows(t, space.usage, { freeBytes: 95 * MIB, reserveBytes: 10 * MIB })
 })

@@ -7,6 +7,7 @@ import type { Files } from '../../../storage/files/files.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { WindowsFiles, withUnixRules } from '../../../storage/files/files-windows.ts'
+import { shows } from '../../harness/shows.ts'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 
@@ -87,8 +88,8 @@ async function conforms(t: Test, files: Files, root: string): Promise<void> {
     await files.writeFileAtomically(path.join(deep, 'f'), bytes('1'))
     await files.writeFileAtomically(path.join(deep, 'f'), bytes('22'))
     t.strictSame(await files.readdir(deep), ['f'])
-    t.match(await files.stat(path.join(deep, 'f')), { sizeInBytes: 2, isDirectory: false })
-    t.match(await files.stat(deep), { isDirectory: true })
+    shows(t, await files.stat(path.join(deep, 'f')), { sizeInBytes: 2, isDirectory: false })
+    shows(t, await files.stat(deep), { isDirectory: true })
     await files.syncDirectory(deep)
     files.rename(path.join(root, 'x'), path.join(root, 'z'))
     t.equal(files.readFileSync(path.join(root, 'z', 'y', 'f'))?.toString('latin1'), '22')

@@ -4,6 +4,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
 import { generationOf, HEADER_BYTES } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { shows } from '../../harness/shows.ts'
 import { settings } from '../catalog/fixture.ts'
 import { Machine, put, segmentOf } from './fixture.ts'
 
@@ -15,7 +16,7 @@ test('one sync makes the small appends of fifty logs durable', async t => {
   t.strictSame(machine.synced, [JOURNAL])
   t.strictSame(new Set(logs.map(log => log.syncedEndOffset)), new Set([3]))
   t.strictSame(await machine.valuesAfter('drop', 49), ['first', 'second', 'third'])
-  t.match(machine.events, [{ event: 'journal-restored', data: { logs: 50 } }, { event: 'unclean-start' }])
+  shows(t, machine.events, [{ event: 'journal-restored', data: { logs: 50 } }, { event: 'unclean-start' }])
   t.strictSame(machine.journalFiles, [], 'the start deletes the journal')
   t.strictSame(await machine.valuesAfter('drop', 7), ['first', 'second', 'third'], 'after it has synced the segments')
 })
@@ -134,7 +135,7 @@ for (const operation of ['write', 'sync'] as const) {
     machine.files.inject({ operation, path: 'journal', code: 'EIO', times: 1 })
     machine.synced.length = 0
     await machine.append(logs, 'fourth')
-    t.match(machine.offline, [{ message: /journal-a: EIO/ }])
+    shows(t, machine.offline, [{ message: /journal-a: EIO/ }])
     for (const log of logs) t.strictSame([log.isOffline, log.syncedEndOffset], [true, 3])
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
     t.notOk(machine.synced.includes(JOURNAL))

@@ -5,6 +5,7 @@ import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { writeTopicId } from '../../../storage/catalog/checkpoints.ts'
 import { type Entry, encodeHeader, generationOf, liveEntries } from '../../../storage/journal/format.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { shows } from '../../harness/shows.ts'
 import { topicId } from '../catalog/fixture.ts'
 import { config } from '../log/fixture.ts'
 import { Machine, segmentOf, valuesOf } from './fixture.ts'
@@ -87,7 +88,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     await lose(machine)
     t.equal(await onlyReplica(machine), 'ERR_LOG_CORRUPT')
     t.equal(logged(machine, 'journal-lost').length, 1)
-    t.match(logged(machine, 'log-corrupt')[0], { err: { message: `delete ${LIST}` } })
+    shows(t, logged(machine, 'log-corrupt')[0], { err: { message: `delete ${LIST}` } })
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
     t.ok(await machine.agenda.settled(machine.files.stat('/data/in-use-by-moldau')), 'Kafka is kept out')
     t.equal(await onlyReplica(machine), 'ERR_LOG_CORRUPT', 'a restart accepts nothing')

@@ -7,6 +7,7 @@ import { Log } from '../../../storage/log/log.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, config, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
@@ -30,12 +31,12 @@ test('a failed write takes the log offline permanently, and is reported once', a
     const waiting = log.flush()
     await t.rejects(waiting, { code: 'ERR_LOG_OFFLINE' })
     clock.endTurn()
-    t.match(failures, [{ operation: 'write', durableEndOffset: 1 }])
+    shows(t, failures, [{ operation: 'write', durableEndOffset: 1 }])
     t.equal(failures.length, 1)
     t.equal(failures[0]?.error.code, code === 'EIO' ? 'ERR_STORAGE' : 'ERR_NO_SPACE')
     t.ok(log.isOffline)
     t.strictSame(ends, [])
-    t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
+    shows(t, log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
     t.throws(() => log.appendAsFollower(batchOf(), 1), { code: 'ERR_LOG_OFFLINE' })
     t.throws(() => log.read(0, all), { code: 'ERR_LOG_OFFLINE' })
     await t.rejects(log.flush(), { code: 'ERR_LOG_OFFLINE' })
@@ -61,7 +62,7 @@ test('a log never repeats a failed sync', async t => {
   log.appendAsLeader(batchOf(), client)
   clock.endTurn()
   await new Promise(setImmediate)
-  t.match(failures, [{ operation: 'sync', durableEndOffset: 1 }])
+  shows(t, failures, [{ operation: 'sync', durableEndOffset: 1 }])
   t.equal(syncs, 1)
   t.equal(log.syncedEndOffset, 1)
   await log.close()
@@ -86,16 +87,16 @@ test('a sync that fails after the log went offline is reported too', async t => 
 test('if a segment cannot be created, the batch is refused before it gets an offset', async t => {
   const { log, files, failures } = await openLog({ config: { ...config, segmentBytes: 100 } })
   files.inject({ operation: 'open', path: '01.log', code: 'ENOSPC' })
-  t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
+  shows(t, log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
   t.equal(log.logEndOffset, 1)
-  t.match(failures, [{ operation: 'write' }])
+  shows(t, failures, [{ operation: 'write' }])
 })
 
 test('a failed checkpoint takes the log offline', async t => {
   const { log, files, failures } = await openLog()
   files.inject({ operation: 'sync', path: '.snapshot', code: 'EIO', times: 1 })
   await t.rejects(checkpoint(log.state))
-  t.match(failures, [{ operation: 'checkpoint' }])
+  shows(t, failures, [{ operation: 'checkpoint' }])
   t.equal(log.state.recoveryPoint, 0)
 })
 
@@ -124,7 +125,7 @@ test('invalid bytes in a segment cause an error, and no endless loop', async t =
 test('a closed log refuses all operations', async t => {
   const { log, failures } = await openLog()
   t.equal(await log.close(), 1)
-  t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused' })
+  shows(t, log.appendAsLeader(batchOf(), client), { kind: 'refused' })
   await t.rejects(log.flush(), { code: 'ERR_CLOSED' })
   t.strictSame(failures, [])
 })

@@ -13,6 +13,7 @@ import { maxTimestampOffset, offsetForTimestamp } from '../../../storage/log/rea
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 3, origin: 'client', nowMs: 1_700_000_000_000 } as const
@@ -41,8 +42,8 @@ test('an appended batch gets its offset at once, and is soon written and then sy
   files.onOperation = (operation, path) => operations.push(`${operation} ${path.slice(-10)}`)
   const ends: number[] = []
   log.onSynced(end => ends.push(end))
-  t.match(log.appendAsLeader(batchOf({ count: 3 }), client), { kind: 'appended', baseOffset: 0, lastOffset: 2 })
-  t.match(log.appendAsLeader(batchOf({ count: 2 }), client), { kind: 'appended', baseOffset: 3, lastOffset: 4 })
+  shows(t, log.appendAsLeader(batchOf({ count: 3 }), client), { kind: 'appended', baseOffset: 0, lastOffset: 2 })
+  shows(t, log.appendAsLeader(batchOf({ count: 2 }), client), { kind: 'appended', baseOffset: 3, lastOffset: 4 })
   t.equal(log.logEndOffset, 5)
   t.equal(log.syncedEndOffset, 0)
   t.strictSame(operations, [])
@@ -223,29 +224,29 @@ test("a producer's retried batch gets its original offset, and a batch with a se
   const { log } = await openLog()
   const send = (baseSequence: number) =>
     log.appendAsLeader(batchOf({ count: 2, producerId: 7, producerEpoch: 0, baseSequence }), client)
-  t.match(send(0), { kind: 'appended', baseOffset: 0 })
-  t.match(send(2), { kind: 'appended', baseOffset: 2 })
-  t.match(send(0), { kind: 'duplicate', baseOffset: 0, lastOffset: 1 })
-  t.match(send(6), { kind: 'refused', errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER })
+  shows(t, send(0), { kind: 'appended', baseOffset: 0 })
+  shows(t, send(2), { kind: 'appended', baseOffset: 2 })
+  shows(t, send(0), { kind: 'duplicate', baseOffset: 0, lastOffset: 1 })
+  shows(t, send(6), { kind: 'refused', errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER })
   t.equal(log.logEndOffset, 4)
 })
 
 test('while the free space is below the disk reserve, only client appends are refused', async t => {
   const diskSpace = { isLow: true }
   const { log } = await openLog({ diskSpace })
-  t.match(log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
-  t.match(log.appendAsLeader(batchOf(), { ...client, origin: 'coordinator' }), { kind: 'appended', baseOffset: 0 })
-  t.match(log.appendAsLeader(batchOf(), { ...client, origin: 'quorum' }), { kind: 'appended', baseOffset: 1 })
+  shows(t, log.appendAsLeader(batchOf(), client), { kind: 'refused', errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
+  shows(t, log.appendAsLeader(batchOf(), { ...client, origin: 'coordinator' }), { kind: 'appended', baseOffset: 0 })
+  shows(t, log.appendAsLeader(batchOf(), { ...client, origin: 'quorum' }), { kind: 'appended', baseOffset: 1 })
   diskSpace.isLow = false
-  t.match(log.appendAsLeader(batchOf(), client), { kind: 'appended', baseOffset: 2 })
+  shows(t, log.appendAsLeader(batchOf(), client), { kind: 'appended', baseOffset: 2 })
 })
 
 test('a single append by the broker itself may contain several batches', async t => {
   const { log } = await openLog()
   const both = Buffer.concat([batchOf({ count: 2 }), batchOf({ count: 3 })])
   const result = log.appendAsLeader(both, { ...client, origin: 'quorum' })
-  t.match(result, { kind: 'appended', baseOffset: 0, lastOffset: 4 })
-  t.match(log.appendAsLeader(Buffer.alloc(10), { ...client, origin: 'quorum' }), { kind: 'refused' })
+  shows(t, result, { kind: 'appended', baseOffset: 0, lastOffset: 4 })
+  shows(t, log.appendAsLeader(Buffer.alloc(10), { ...client, origin: 'quorum' }), { kind: 'refused' })
   t.strictSame(spans(await log.read(0, all)), [
     [0, 1],
     [2, 4]
@@ -335,7 +336,7 @@ test('truncation removes whole batches, restores producers and epochs, and is du
   t.equal(await after.truncateFullyAndStartAt(100), 100)
   t.equal(after.logStartOffset, 100)
   t.strictSame(after.epochs.entries, [], 'no record of that epoch remains')
-  t.match(after.appendAsLeader(batchOf(), client), { baseOffset: 100 })
+  shows(t, after.appendAsLeader(batchOf(), client), { baseOffset: 100 })
 })
 
 test('a read that runs concurrently with a truncation is retried', async t => {
@@ -365,7 +366,7 @@ test('changed settings take effect while the log is open', async t => {
   log.appendAsLeader(batchOf(), client)
   log.appendAsLeader(batchOf(), client)
   log.config = { ...config, segmentBytes: 200, messageTimestampType: 'LogAppendTime' }
-  t.match(log.appendAsLeader(batchOf(), { ...client, nowMs: 77 }), { kind: 'appended', logAppendTimeMs: 77 })
+  shows(t, log.appendAsLeader(batchOf(), { ...client, nowMs: 77 }), { kind: 'appended', logAppendTimeMs: 77 })
   t.equal(log.state.segments.count, 2)
   const [record] = decodeRecords((await log.read(2, all)).records[0]!, 0)
   t.equal(record?.timestamp, 77)

@@ -6,6 +6,7 @@ import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
 import { offsetForTimestamp } from '../../../storage/log/read/reader.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'
+import { shows } from '../../harness/shows.ts'
 import { append, Life, orders, topicId, until } from '../catalog/fixture.ts'
 import { sampleConfig } from '../sample-config.ts'
 import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
@@ -53,7 +54,7 @@ test('a lookup by timestamp continues in the remaining segments if retention del
   await log.flush()
   await until(() => files.sizeOf('/data/t-0/00000000000000000001.log') === null)
   held.release()
-  t.match(await lookup, { offset: 9, timestamp: FAR })
+  shows(t, await lookup, { offset: 9, timestamp: FAR })
 })
 
 test('a clean shutdown trims a preallocated segment file, even if all records are already checkpointed', async t => {

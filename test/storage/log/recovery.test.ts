@@ -8,6 +8,7 @@ import { discard } from '../../../storage/log/close.ts'
 import { Log } from '../../../storage/log/log.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { shows } from '../../harness/shows.ts'
 import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
@@ -78,7 +79,7 @@ test('a log that was shut down cleanly opens without reading a segment or an ind
   t.equal(around.files.openCount, 0)
   t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
   t.equal(log.state.producers.get(2)?.batches.at(-1)?.lastOffset, 38)
-  t.match(log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: 40 })
+  shows(t, log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: 40 })
   t.equal((await log.read(0, { ...all, maxBytes: 1 })).endOffset, 1)
 })
 
@@ -134,7 +135,7 @@ test('recovery truncates an incomplete batch at the end of the log', async t => 
     t.equal(log.logEndOffset, end, how)
     t.ok(log.state.truncatedBytes > 0)
     t.equal(around.files.sizeOf(log.state.segments.active.file.path), log.state.segments.active.sizeInBytes)
-    t.match(log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: end })
+    shows(t, log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: end })
   }
 })
 
@@ -357,7 +358,7 @@ test('recovery copies the data that a failed sync may have lost into new files',
   log.appendAsLeader(batchOf(), client)
   files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
   await t.rejects(log.flush(), { code: 'ERR_LOG_OFFLINE' })
-  t.match(around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
+  shows(t, around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
   await discard(log.state)
   const found = await reopen(around, files, { recoveryPoint: 40, syncedEnd: 40, isSuspect: true })
   t.equal(found.logEndOffset, 41)
@@ -371,7 +372,7 @@ test('if a sync fails during recovery, the failure is reported and the log is no
   appendUnsynced(around)
   files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
   await t.rejects(reopen(around, files, { recoveryPoint: 40, syncedEnd: 40 }), { code: 'ERR_STORAGE' })
-  t.match(around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
+  shows(t, around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
 })
 
 test('if the checkpointed log start offset is beyond the log end, the log restarts empty at that offset', async t => {

@@ -8,6 +8,7 @@ import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.t
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { type Refusal, usesZstd, type ValidBatch, validateClientBatch } from '../../../storage/log/write/validate.ts'
+import { shows } from '../../harness/shows.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 interface Corrupt {
@@ -194,7 +195,7 @@ test('max.decompressed.message.bytes limits each record of a compressed batch', 
     const larger = buildBatch({ records: [value(1000), value(1001)], compression })
     const result = validateClientBatch(larger, config, NOW)
     t.equal(answer(result), compression === 'none' ? 'NONE' : 'INVALID_RECORD', compression)
-    if (result.kind === 'refused') t.match(result.recordErrors, [{ batchIndex: 1 }])
+    if (result.kind === 'refused') shows(t, result.recordErrors, [{ batchIndex: 1 }])
   }
 })
 

@@ -8,6 +8,7 @@ import { readKeyStore, readTrustStore, type Store } from '../../../../broker/sec
 import { createAuthority, issue } from '../../../../clients/admin/secure/authority.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { chance, mutate } from '../../../fuzz/mutate.ts'
+import { shows } from '../../../harness/shows.ts'
 import { testFile } from './test-stores.ts'
 
 const text = (name: string): string => testFile(name).toString()
@@ -113,7 +114,7 @@ test("an unusable store causes a one-line error with the store's name and the re
   ]
   for (const [given, reason] of cases) {
     const error = await readKeyStore(given).catch(error => error)
-    t.match(error, { code: 'ERR_CONFIG', message: new RegExp(`^the store: .*${reason.source}.*$`) })
+    shows(t, error, { code: 'ERR_CONFIG', message: new RegExp(`^the store: .*${reason.source}.*$`) })
     t.notMatch(error.message, /hunter2|secret|\w{20}/)
   }
   await t.rejects(readTrustStore(store(testFile('empty.jks'))), /no trusted certificate/)

@@ -6,6 +6,7 @@ import { EARLIEST, SHARE_GROUP_STATE } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
+import { shows } from '../../../harness/shows.ts'
 import { until, worldOf } from '../../broker-fixture.ts'
 import { securedCluster } from '../../rights/fixture.ts'
 import { errorsIn } from '../../rights/users.ts'
@@ -24,7 +25,7 @@ test('FindCoordinator creates __share_group_state from the settings, with at mos
   const client = await world.client()
   const request = { keyType: 2, coordinatorKeys: [coordinatorKeyOf({ ...KEY, groupId: 'a:b' }), 'g:topic:0'] }
   t.strictSame(errorsIn(await client.send(findCoordinator, 5, request)), ['INVALID_REQUEST', 'INVALID_REQUEST'])
-  t.has((await client.send(findCoordinator, 6, request)).coordinators, [
+  shows(t, (await client.send(findCoordinator, 6, request)).coordinators, [
     { nodeId: 1 },
     { errorCode: ErrorCode.INVALID_REQUEST }
   ])
@@ -33,7 +34,7 @@ test('FindCoordinator creates __share_group_state from the settings, with at mos
     metadata.image.topicsByName.get(SHARE_GROUP_STATE)?.partitions.map(each => each.replicas),
     [[1], [1]]
   )
-  t.has(Object.fromEntries(metadata.topicConfigs(SHARE_GROUP_STATE)), {
+  shows(t, Object.fromEntries(metadata.topicConfigs(SHARE_GROUP_STATE)), {
     'cleanup.policy': 'delete',
     'retention.ms': '-1',
     'retention.bytes': '-1',
@@ -62,7 +63,7 @@ test("the share coordinator's settings determine snapshot frequency, log pruning
   const release = world.holdSyncs()
   const written = coordinator.run(key, { kind: 'write', fields: writeOf() })
   world.clock.advance(50)
-  t.has(await written, { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE })
+  shows(t, await written, { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE })
   release()
 })
 
@@ -90,7 +91,7 @@ test("a share group's members, lag and delivery delays survive a failover of the
   await persister.write(key, writeOf({ stateEpoch, stateBatches }))
   groups.splice(index, 1)
   await cluster.nodes[index]!.kill()
-  t.has(await persister.write(key, writeOf({ stateEpoch, startOffset: 1 })), { errorCode: ErrorCode.NONE })
+  shows(t, await persister.write(key, writeOf({ stateEpoch, startOffset: 1 })), { errorCode: ErrorCode.NONE })
   t.strictSame((await persister.read(key, 1)).stateBatches, stateBatches)
   await untilOne(group => group.offsets(), 'jobs 1+0 0+0 0+0')
   await untilOne(group => group.delete(), 'NON_EMPTY_GROUP')

@@ -9,6 +9,7 @@ import type { StateBatch } from '../../../../broker/shares/state/persister.ts'
 import { Dice } from '../../../../clients/simulate/world/random.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import { shows } from '../../../harness/shows.ts'
 import { ACKNOWLEDGED, AVAILABLE, batch, KEY, PRUNE_MS, StateWorld } from './fixture.ts'
 
 const OTHER = { ...KEY, partition: 1 }
@@ -63,7 +64,7 @@ test('reading the share state fences the previous partition leader, even after a
   await world.run({ kind: 'read', fields: { leaderEpoch: 4 } })
   await world.restart()
   t.equal(await world.write({ leaderEpoch: 3 }), 'FENCED_LEADER_EPOCH')
-  t.has(await world.run({ kind: 'read', fields: { leaderEpoch: 3 } }), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
+  shows(t, await world.run({ kind: 'read', fields: { leaderEpoch: 3 } }), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
   t.equal(await world.write({ leaderEpoch: 4 }), 'NONE')
 })
 
@@ -77,7 +78,7 @@ test('stale requests do not undo a write of share state, and only a higher state
   )
   t.equal(await world.initialize(1, 0), 'NONE')
   t.equal(await world.initialize(0, 0), 'FENCED_STATE_EPOCH')
-  t.has(await world.state(), written)
+  shows(t, await world.state(), written)
   await world.initialize(2, 1)
   for (const stateEpoch of [1, 3]) t.equal(await world.write({ ...written, stateEpoch }), 'FENCED_STATE_EPOCH')
   t.strictSame(await world.state(), { ...DONE, stateEpoch: 2, startOffset: 1, deliveryCompleteCount: 0 })
@@ -117,10 +118,10 @@ test('uncommitted share state is not visible, and is rolled back when the coordi
   world.log.isHeld = true
   const waiting = Promise.all([world.write({ startOffset: 5 }), world.write({ startOffset: 6 }), world.state()])
   world.coordinator.resignPartition(0)
-  t.has(await waiting, ['NOT_COORDINATOR', 'NOT_COORDINATOR', { errorCode: ErrorCode.NOT_COORDINATOR }])
+  shows(t, await waiting, ['NOT_COORDINATOR', 'NOT_COORDINATOR', { errorCode: ErrorCode.NOT_COORDINATOR }])
   world.log.truncate()
   await world.settled(world.coordinator.electPartition(0, world.nextLog()))
-  t.has(await world.state(), { startOffset: 0 })
+  shows(t, await world.state(), { startOffset: 0 })
   t.equal(world.log.reads, 0, 'the log is not read again')
 })
 
@@ -147,7 +148,7 @@ test('log pruning keeps a snapshot record until the next snapshot record is comm
   await world.settled(world.log.commit(world.log.logEndOffset - 1))
   t.equal(world.logStartOffset, 2)
   await world.restart()
-  t.has(await world.state(), { startOffset: 3 })
+  shows(t, await world.state(), { startOffset: 3 })
 })
 
 test('if the log is pruned while the share coordinator loads it, loading restarts at the new log start', async t => {
@@ -161,7 +162,7 @@ test('if the log is pruned while the share coordinator loads it, loading restart
     throw new MoldauError('ERR_OUT_OF_RANGE', 'pruned')
   }
   await world.restart(log)
-  t.has(await world.state(), { startOffset: 9 })
+  shows(t, await world.state(), { startOffset: 9 })
 })
 
 test('share states and delays survive any sequence of log pruning, clean shutdowns and crashes', async () => {

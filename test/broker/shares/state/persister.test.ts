@@ -5,6 +5,7 @@ import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { DONE, failure, type OperationResult } from '../../../../broker/shares/state/operations.ts'
 import { OrderedPersister, RETRY_LIMIT_MS } from '../../../../broker/shares/state/ordered-persister.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { shows } from '../../../harness/shows.ts'
 import { SimulatedClock } from '../../groups/world.ts'
 import { KEY, writeOf } from './fixture.ts'
 
@@ -42,8 +43,8 @@ test('an operation that is being retried delays only later operations on the sam
 
 test('the persister does not retry an operation that was fenced or whose topic was deleted', async t => {
   const { attempts, persister } = persisterWith(failure(ErrorCode.FENCED_LEADER_EPOCH))
-  t.has(await persister.read(KEY, 0), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
-  t.has(await persister.read({ ...KEY, partition: 2 }, 0), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
+  shows(t, await persister.read(KEY, 0), { errorCode: ErrorCode.FENCED_LEADER_EPOCH })
+  shows(t, await persister.read({ ...KEY, partition: 2 }, 0), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
   t.strictSame(attempts, ['read 0'])
 })
 
@@ -51,7 +52,7 @@ test('without a share coordinator, operations fail after the timeout, and one li
   const { clock, lines, persister } = persisterWith()
   const results = Promise.all([persister.delete(KEY), persister.delete(KEY)])
   await clock.advance(RETRY_LIMIT_MS + 1_000)
-  t.has(await results, [UNAVAILABLE, UNAVAILABLE])
+  shows(t, await results, [UNAVAILABLE, UNAVAILABLE])
   t.strictSame(lines, ['share-state-unavailable'])
 })
 
@@ -60,6 +61,6 @@ test('closing the persister completes its pending operations and cancels all tim
   const result = persister.delete(KEY)
   await clock.settle()
   persister.close()
-  t.has(await result, UNAVAILABLE)
+  shows(t, await result, UNAVAILABLE)
   t.equal(clock.timerCount, 0)
 })

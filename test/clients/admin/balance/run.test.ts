@@ -14,6 +14,7 @@ import { topicsOf } from '../../../../clients/remote/topics.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
+import { shows } from '../../../harness/shows.ts'
 import { run } from '../../commands/command-process.ts'
 
 const THROTTLED = { name: 'leader.replication.throttled.replicas', value: '0:1' }
@@ -65,7 +66,7 @@ test('the load that a balance run measures equals the client traffic in the meas
 })
 
 test('cluster balance leaves no reassignment or setting behind after a dry run, an interrupt or a stop', async t => {
-  t.match(await run(cluster, ['cluster', 'balance', '--dry-run', '--measure', '0s']), { code: 0, out: /2 moves/ })
+  shows(t, await run(cluster, ['cluster', 'balance', '--dry-run', '--measure', '0s']), { code: 0, out: /2 moves/ })
   const interrupt = new AbortController()
   for (const end of [() => stopRun(remote), () => interrupt.abort()]) {
     const { ended } = await blocked({ signal: interrupt.signal })
@@ -83,10 +84,10 @@ test("a second balance run takes over the first run's moves, and keeps the opera
   const second = await blocked()
   t.equal((await ended).outcome, 'taken over')
   await alterSettings(remote, { type: 'broker', name: '' }, [], ['moldau.balance.rate'])
-  t.match(await second.ended, { outcome: 'done', plan: { resumed: { length: 2 } } })
+  shows(t, await second.ended, { outcome: 'done', plan: { resumed: { length: 2 } } })
   t.strictSame((await partitions()).map(each => `${each.replicas}`).sort(), ['1', '2', '3'])
   t.strictSame(await runStateOf(remote), NO_STATE)
-  t.match(await settingsOf(remote, [ofTopic('a')], [THROTTLED.name]), [[THROTTLED]])
+  shows(t, await settingsOf(remote, [ofTopic('a')], [THROTTLED.name]), [[THROTTLED]])
 })
 
 test('an earlier balance run neither overwrites nor removes the stored state of a later run', async t => {
@@ -114,7 +115,7 @@ test('stopping a drain restores the previous value of cordoned.log.dirs', async 
   t.equal((await settingsOf(remote, [broker], [own.name]))[0]?.[0]?.value, '*')
   await stopRun(remote)
   await ended
-  t.match(await settingsOf(remote, [broker], [own.name]), [[{ value: /^$/, isSetHere: true }]])
+  shows(t, await settingsOf(remote, [broker], [own.name]), [[{ value: /^$/, isSetHere: true }]])
 })
 
 test('drained brokers get no replicas until the operator uncordons them', async t => {

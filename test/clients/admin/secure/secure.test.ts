@@ -18,6 +18,7 @@ import { type Test, test } from 'tap'
 import { readProperties } from '../../../../broker/config/sources/properties.ts'
 import { editProperties } from '../../../../clients/admin/secure/properties-edit.ts'
 import { makeCertificates, secure } from '../../../../clients/admin/secure/secure.ts'
+import { shows } from '../../../harness/shows.ts'
 import { isPrivate, needsUnix } from '../../../systems.ts'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
@@ -68,7 +69,7 @@ test('editing a properties file changes only the given settings, and keeps comme
 test('without a settings file, moldau secure sets up one broker, with owner-only permissions on secrets', async t => {
   enter(t)
   const { administrator } = await secure([], {})
-  t.has(valuesIn(read('moldau.properties')), {
+  shows(t, valuesIn(read('moldau.properties')), {
     listeners: 'SASL_SSL://localhost:9092,BROKER://localhost:9392',
     'log.dirs': './moldau-data'
   })
@@ -86,7 +87,7 @@ test(
     enter(t, { target: before, two: node(2), 'one.backup': 'older' })
     symlinkSync('target', 'one')
     const { login } = await secure(['one', 'two'], { admin: 'root' })
-    t.has(valuesIn(read('one')), {
+    shows(t, valuesIn(read('one')), {
       listeners: 'SASL_SSL://:9092,CONTROLLER://:9093,BROKER://:9393',
       'advertised.listeners': 'SASL_SSL://kafka-1.test:9092,BROKER://kafka-1.test:9393',
       'listener.security.protocol.map': 'SASL_SSL:SASL_SSL,CONTROLLER:SSL,BROKER:SSL',
@@ -120,10 +121,10 @@ test('rerunning moldau secure keeps the CA and password, and can add nodes or ho
   const before = lasting()
   writeFileSync('three', read('one').replace('node.id=1', 'node.id=3').replaceAll('kafka-1', 'kafka-3'))
   const { certificates } = await secure(['one', 'two', 'three'], { days: 10 })
-  t.match(certificates, [{ outcome: 'kept' }, { outcome: 'created' }, { outcome: 'created' }])
+  shows(t, certificates, [{ outcome: 'kept' }, { outcome: 'created' }, { outcome: 'created' }])
   t.match(valuesIn(read('three'))['ssl.keystore.location'], /node-3.pem$/)
   t.match(read('moldau-secrets/root.properties'), before[3]?.trim())
-  t.match((await secure(['two'], {})).certificates, [{ outcome: 'renewed' }], 'it would have expired soon')
+  shows(t, (await secure(['two'], {})).certificates, [{ outcome: 'renewed' }], 'it would have expired soon')
   await makeCertificates([], { node: [{ nodeId: 1, hosts: ['more.test'] }] })
   const earlier = certificate('node-1')
   await makeCertificates([], { renew: true })
