@@ -2,6 +2,7 @@
 // contains everything that was proposed in the meantime (AlterPartitionManager.scala, KIP-497). A request with an
 // unknown outcome is sent again, and its partition epoch lets the controller detect a change that is already applied.
 
+import { backoffMs } from '../../protocol/backoff.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
@@ -131,12 +132,7 @@ export class IsrUpdates {
     for (const [key, pending] of asked) if (!this.#waiting.has(key)) this.#waiting.set(key, pending)
     this.#inFlight = new Map()
     this.#failures = errorCode === ErrorCode.NONE ? 0 : this.#failures + 1
-    if (this.#waiting.size > 0) this.#schedule(this.#backOffMs())
-  }
-
-  #backOffMs(): number {
-    if (this.#failures === 0) return 0
-    return Math.min(LONGEST_BACK_OFF_MS, SHORTEST_BACK_OFF_MS * 2 ** Math.min(10, this.#failures - 1))
+    if (this.#waiting.size > 0) this.#schedule(backoffMs(this.#failures, SHORTEST_BACK_OFF_MS, LONGEST_BACK_OFF_MS))
   }
 
   #request(asked: Iterable<Pending>): RequestDraft<typeof alterPartition> {

@@ -46,7 +46,7 @@ export const SHORT_WAIT_MS = 20
 /** How long the follower waits for a response beyond the fetch's maxWaitMs before it closes the connection. This is
  *  much shorter than replica.socket.timeout.ms. Large responses and slow networks may need more time, so the value
  *  doubles after a timeout, and once more after a second consecutive timeout. */
-const PATIENCE_MS = 3_000
+const RESPONSE_MARGIN_MS = 3_000
 const DOUBLED_AT_MOST = 2
 /** When partitions are added, a fetch that waits at the leader is interrupted after INTERRUPT_AFTER_MS, but not more
  *  often than every INTERRUPT_EVERY_MS. */
@@ -140,7 +140,7 @@ export class LeaderLink {
    *  come in order, so any request may have to wait behind a fetch. */
   #limitMs(): number {
     const { config } = this.#o
-    const patienceMs = PATIENCE_MS * 2 ** Math.min(DOUBLED_AT_MOST, this.#timeOuts)
-    return Math.min(config.get('replica.fetch.wait.max.ms') + patienceMs, config.get('replica.socket.timeout.ms'))
+    const marginMs = RESPONSE_MARGIN_MS * 2 ** Math.min(DOUBLED_AT_MOST, this.#timeOuts)
+    return Math.min(config.get('replica.fetch.wait.max.ms') + marginMs, config.get('replica.socket.timeout.ms'))
   }
 }

@@ -4,6 +4,7 @@
 // records of the last response are synced, but only briefly if a log is slow. If a partition has changed since a
 // request was sent, its part of the response is ignored (broker/partitions/following.ts).
 
+import { backoffMs } from '../../protocol/backoff.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
@@ -147,7 +148,11 @@ export class ReplicaFetcher {
       const request = this.#prepare()
       if (request === null) await this.#pause(this.#untilRetryMs(), () => this.#changed.size > 0)
       else if (await this.#exchange(request)) await this.#pause(SYNC_ROUND_MS, () => this.#round.size === 0)
-      else await this.#pause(backOffMs(this.#failures, this.#longestBackOffMs()), () => this.#retriesNow)
+      else
+        await this.#pause(
+          backoffMs(this.#failures, SHORTEST_BACK_OFF_MS, this.#longestBackOffMs()),
+          () => this.#retriesNow
+        )
       this.#retriesNow = false
     }
   }
@@ -173,7 +178,7 @@ export class ReplicaFetcher {
     const { following } = entry
     if (following.backOff !== entry.backOff) {
       entry.backOff = following.backOff
-      const waitMs = backOffMs(entry.backOff, this.#longestBackOffMs(), SHORTEST_PARTITION_BACK_OFF_MS)
+      const waitMs = backoffMs(entry.backOff, SHORTEST_PARTITION_BACK_OFF_MS, this.#longestBackOffMs())
       entry.retryAtMs = entry.backOff === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
     }
     const isBusy = following.status !== 'offline' && following.ask() === null
@@ -352,9 +357,4 @@ export class ReplicaFetcher {
 
 function keyOf(topicId: Uuid, partition: number): string {
   return `${topicId}:${partition}`
-}
-
-/** Returns 0 if there was no failure, otherwise a short pause that doubles with each failure. */
-function backOffMs(failures: number, longestMs: number, shortestMs = SHORTEST_BACK_OFF_MS): number {
-  return failures === 0 ? 0 : Math.min(longestMs, shortestMs * 2 ** Math.min(20, failures - 1))
 }

@@ -3,6 +3,7 @@
 // one request is in flight at a time.
 // Invariant: the log changes only in a job of the quorum's runner, and only while the quorum follows this leader in
 // this epoch. Otherwise this node could append records of its earlier leader after it has voted for another node.
+import { backoffMs } from '../../protocol/backoff.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -338,7 +339,7 @@ export class QuorumFollower {
   }
 
   #pause(failures: number): Promise<void> {
-    const ms = Math.min(LONGEST_BACKOFF_MS, SHORTEST_BACKOFF_MS * 2 ** Math.min(10, failures - 1))
+    const ms = backoffMs(failures, SHORTEST_BACKOFF_MS, LONGEST_BACKOFF_MS)
     return new Promise(resolve => {
       this.#o.clock.after(ms, resolve)
     })

@@ -1,5 +1,6 @@
 // Writes the dead letters of one share partition. A record is finished only after its dead letter is committed. After a
 // failure the record stays in the window, and the write is retried indefinitely.
+import { backoffMs } from '../../protocol/backoff.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition.ts'
@@ -29,7 +30,7 @@ export class DeadLetters {
   /** The number of attempts that have failed. */
   failures = 0
   readonly #o: DeadLetterOptions
-  #pauseMs = FIRST_PAUSE_MS
+  #failuresInRow = 0
   #pause: Timer | null = null
   #isSending = false
   #isClosed = false
@@ -66,15 +67,15 @@ export class DeadLetters {
     this.#isSending = false
     if (this.#isClosed) return
     window.deadLetterFault = reason === null ? null : `${deadLetterTopic}: ${reason}`
+    this.#failuresInRow = reason === null ? 0 : this.#failuresInRow + 1
     if (reason !== null) {
       this.failures++
       logger.warn({ deadLetterTopic, reason, records: window.summary.archiving }, 'dead-letters-not-written')
-      this.#pause = parts.dataClock.after(this.#pauseMs, () => {
+      this.#pause = parts.dataClock.after(backoffMs(this.#failuresInRow, FIRST_PAUSE_MS, PAUSE_MS_MAX), () => {
         this.#pause = null
         onChange()
       })
     }
-    this.#pauseMs = reason === null ? FIRST_PAUSE_MS : Math.min(2 * this.#pauseMs, PAUSE_MS_MAX)
     onChange()
   }
 

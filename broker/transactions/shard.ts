@@ -1,6 +1,7 @@
 // The transactions of one partition of __transaction_state. On the leader, this class stores the decisions of decide.ts,
 // sends the markers of prepared transactions, and aborts transactions that time out. coordination/shard.ts loads
 // the state and appends the records.
+import { backoffMs } from '../../protocol/backoff.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { type Outcome, refuse } from '../coordination/pending-writes.ts'
@@ -141,7 +142,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
     const { producerId, producerEpoch, clientVersion: transactionVersion } = prepared
     const commits = prepared.state === 'PrepareCommit'
     let missing = prepared.partitions
-    for (let pauseMs = RETRY_MS; leadership === this.leadership; pauseMs = Math.min(2 * pauseMs, RETRY_MS_MAX)) {
+    for (let attempt = 1; leadership === this.leadership; attempt++) {
       const marker = { producerId, producerEpoch, commits, coordinatorEpoch: this.log.leaderEpoch, transactionVersion }
       if (missing.size > 0) missing = await this.#parts.writeMarkers(marker, missing)
       if (leadership !== this.leadership) return
@@ -152,7 +153,7 @@ export class TransactionShard extends Shard<TransactionRecord> {
         for (const resume of ending.held) resume()
         return
       }
-      await new Promise<void>(resolve => clock.after(pauseMs, resolve))
+      await new Promise<void>(resolve => clock.after(backoffMs(attempt, RETRY_MS, RETRY_MS_MAX), resolve))
     }
   }
 

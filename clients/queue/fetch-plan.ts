@@ -3,6 +3,7 @@
 // A fetched record is locked and has used one of its deliveries. So all fetches in flight together never ask for more
 // records than the worker can begin at once. A leader handles the requests of a session one after another, so a fetch
 // never waits at a leader to which the worker may have to send an acknowledgement.
+import { backoffMs } from '../../protocol/backoff.ts'
 
 export interface LeaderState {
   /** The number of records that the fetch in flight asks for, or 0. */
@@ -29,7 +30,7 @@ const PAUSE_MAX_MS = 200
 
 /** The minimum interval between the starts of two fetches from the same leader. */
 export function fetchIntervalMs(emptyFetches: number): number {
-  return emptyFetches === 0 ? 0 : Math.min(PAUSE_MAX_MS, 2 ** emptyFetches)
+  return backoffMs(emptyFetches, 2, PAUSE_MAX_MS)
 }
 
 /** `wanted` is the number of jobs that the worker can begin now. */

@@ -8,7 +8,7 @@ import { metadata } from '../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import { Pipe } from './pipe.ts'
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 export const COORDINATOR_ERRORS = new Set([14, 15, 16])
 
 export const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
@@ -27,7 +27,7 @@ export function ask<A extends Api>(pipe: Pipe, api: A, version: number, body: Re
 }
 
 /** Repeats `attempt` as long as it returns null. Throws after the timeout. */
-export async function untilDone<T>(what: string, attempt: () => Promise<T | null>, limitMs = PATIENCE_MS): Promise<T> {
+export async function untilDone<T>(what: string, attempt: () => Promise<T | null>, limitMs = TIMEOUT_MS): Promise<T> {
   const end = performance.now() + limitMs
   for (;;) {
     const result = await attempt()
@@ -78,7 +78,7 @@ export class Cluster {
           value
         }))
       })),
-      timeoutMs: PATIENCE_MS
+      timeoutMs: TIMEOUT_MS
     })
     const refused = made.topics.find(each => each.errorCode !== 0)
     if (refused) throw new Error(`could not create the topic: error ${refused.errorCode}, ${refused.errorMessage}`)
@@ -97,7 +97,10 @@ export class Cluster {
   }
 
   async deleteTopics(names: readonly string[]): Promise<void> {
-    const { responses } = await ask(this.pipe, deleteTopics, 5, { topicNames: [...names], timeoutMs: PATIENCE_MS })
+    const { responses } = await ask(this.pipe, deleteTopics, 5, {
+      topicNames: [...names],
+      timeoutMs: TIMEOUT_MS
+    })
     const refused = responses.find(each => each.errorCode !== 0)
     if (refused) throw new Error(`topic not deleted: error ${refused.errorCode}`)
   }

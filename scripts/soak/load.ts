@@ -17,7 +17,7 @@ export const TOPIC = 'soak'
 export const GROUP = 'soak-group'
 const TIMEOUT_MS = 8000
 const NOTABLE_SILENCE_MS = 15_000
-const PATIENCE_MS = 10_000
+const RESPONSE_TIMEOUT_MS = 10_000
 /** A record id is computed as `producer * PER_PRODUCER + count`. `count` is the number of earlier records of the same
  *  producer. */
 const PER_PRODUCER = 2 ** 40
@@ -126,7 +126,7 @@ export class SoakProducer {
     const courier = this.#courier
     for (;;) {
       const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
-      const answer = await courier.ask(courier.anyNode(), initProducerId, 4, request, PATIENCE_MS)
+      const answer = await courier.ask(courier.anyNode(), initProducerId, 4, request, RESPONSE_TIMEOUT_MS)
       if (answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE) return answer.response
       await sleep(systemClock, 100)
     }
@@ -167,7 +167,7 @@ export class SoakProducer {
         timeoutMs: TIMEOUT_MS,
         topicData: [{ name: TOPIC, partitionData: [{ index: partition, records: Buffer.from(bytes) }] }]
       }
-      const answer = await this.#courier.ask(leader.nodeId, produce, 9, request, PATIENCE_MS)
+      const answer = await this.#courier.ask(leader.nodeId, produce, 9, request, RESPONSE_TIMEOUT_MS)
       if (answer.kind === 'answered') {
         const { errorCode = -1, baseOffset = -1 } = answer.response.responses[0]?.partitionResponses[0] ?? {}
         if (errorCode === ErrorCode.NONE) {

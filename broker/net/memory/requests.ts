@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import type { Clock } from '../../runtime/clock.ts'
 import { type Holder, type Progress, ProgressWatch, STALLED_MS } from './progress-watch.ts'
-import { patienceMs, type Waiter, WaitingLine } from './waiting-line.ts'
+import { overdueMs, type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** Each kind has its own reserve. Produce and Fetch requests ('records') return their memory when they are asked to.
  *  Other requests, such as JoinGroup, may keep it for minutes. */
@@ -190,7 +190,7 @@ export class RequestAccount {
 
   #makeRoom(slow: readonly Progress<Receiver>[], nowMs: number): void {
     for (const each of this.#o.receivers()) each.releaseWaiting()
-    const isOverdue = (each: Pending): boolean => each.isFast && nowMs - each.sinceMs >= patienceMs(each)
+    const isOverdue = (each: Pending): boolean => each.isFast && nowMs - each.sinceMs >= overdueMs(each)
     const slowIn = (pool: Pool) => slow.filter(each => each.holder.front()?.pool === pool)
     for (const reserve of Object.values(this.#reserves)) {
       // If slow senders hold only a small part, the reserve is just busy, and one of them may have paused for a moment.
@@ -210,7 +210,7 @@ export class RequestAccount {
   #makeRoomFor(pending: Pending, slow: readonly Progress<Receiver>[], nowMs: number): void {
     const closable = slow.filter(({ holder, bytes, sinceMs }) => {
       const isHopeless = holder.leftBytes() * (nowMs - sinceMs) > bytes * HOPELESS_MS
-      return holder.heldBytes() < pending.bytes || (isHopeless && nowMs - sinceMs >= patienceMs(pending))
+      return holder.heldBytes() < pending.bytes || (isHopeless && nowMs - sinceMs >= overdueMs(pending))
     })
     const main = this.#main
     if (!main.fits({ bytes: pending.bytes - bytesOf(closable) })) return

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import type { Clock } from '../../runtime/clock.ts'
 import { type Holder, type Progress, ProgressWatch, SOON_MS, STALLED_MS } from './progress-watch.ts'
-import { patienceMs, type Waiter, WaitingLine } from './waiting-line.ts'
+import { overdueMs, type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** A response of up to this size is always allowed, even if memory is short. The socket buffer accepts this many bytes
  *  even if the peer does not read, so the memory is soon free again. */
@@ -139,7 +139,7 @@ export class ResponseAccount {
     this.#closeDownTo(this.#mostBytes, still)
     const { next, all } = this.#line
     if (next === undefined || all[0] === undefined) return
-    const stillMs = Math.min(patienceMs(next), SOON_MS)
+    const stillMs = Math.min(overdueMs(next), SOON_MS)
     const waitedMs = nowMs - all[0].sinceMs
     if (waitedMs < stillMs) return
     // Peers that do read are spared as long as possible. Closing a peer that holds little would not help.

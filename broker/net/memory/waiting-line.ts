@@ -11,12 +11,12 @@ export interface Waiter {
 }
 
 /** A waiter that has waited this long is overdue: connections may be closed for it. */
-const PATIENCE_MS = 150
-/** Larger transfers take longer anyway, so their waiters are more patient. */
-const PATIENCE_BYTES_PER_MS = 16 * 1024
+const OVERDUE_MS = 150
+/** Larger transfers take longer anyway, so their waiters are overdue later. */
+const OVERDUE_BYTES_PER_MS = 16 * 1024
 
-export function patienceMs({ bytes }: Waiter): number {
-  return PATIENCE_MS + bytes / PATIENCE_BYTES_PER_MS
+export function overdueMs({ bytes }: Waiter): number {
+  return OVERDUE_MS + bytes / OVERDUE_BYTES_PER_MS
 }
 
 export class WaitingLine<W extends Waiter> {

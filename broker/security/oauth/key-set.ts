@@ -1,6 +1,8 @@
 // The public keys with which an identity provider signs tokens (JWKS, RFC 7517). The keys are reloaded when they are
 // old, and when a token names an unknown key. While the provider cannot be reached, the last keys stay in use.
+
 import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose'
+import { backoffMs } from '../../../protocol/backoff.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type FileReader, type Properties, valueIn } from '../../config/security-properties.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
@@ -84,15 +86,12 @@ export class KeySet {
   #schedule(failures: number): void {
     const settingMs = (name: 'refresh' | 'retry.backoff' | 'retry.backoff.max'): number =>
       valueIn(this.#properties, `sasl.oauthbearer.jwks.endpoint.${name}.ms`)
-    const backoffMs = Math.min(
-      Math.max(1, settingMs('retry.backoff')) * 2 ** (failures - 1),
-      settingMs('retry.backoff.max')
-    )
+    const pauseMs = backoffMs(failures, Math.max(1, settingMs('retry.backoff')), settingMs('retry.backoff.max'))
     this.#failures = failures
     this.#refreshing = null
     this.#timer?.cancel()
     if (this.#isClosed) return
-    this.#timer = this.#o.clock.after(failures === 0 ? settingMs('refresh') : backoffMs, () => void this.#refresh())
+    this.#timer = this.#o.clock.after(failures === 0 ? settingMs('refresh') : pauseMs, () => void this.#refresh())
   }
 
   async #read(): Promise<void> {

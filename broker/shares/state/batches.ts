@@ -1,5 +1,6 @@
 // Combines the state batches of a share partition. The result does not depend on the order of the writes, so a write
 // that is retried or arrives late cannot undo a newer write (PersisterStateBatchCombiner.java).
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { StateBatch } from './persister.ts'
 
@@ -25,14 +26,7 @@ export function combine(
 
 /** The index of the first batch that ends at or after `offset`. */
 function indexAt(batches: readonly StateBatch[], offset: Offset): number {
-  let low = 0
-  let high = batches.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (batches[middle]!.lastOffset < offset) low = middle + 1
-    else high = middle
-  }
-  return low
+  return firstIndexNotBefore(batches.length, index => batches[index]!.lastOffset < offset)
 }
 
 /** A merge sort that also resolves overlaps. */

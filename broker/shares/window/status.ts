@@ -1,5 +1,6 @@
 // The states of an unfinished record in a share partition (KIP-932), and the settings that govern the transitions
 // between the states.
+import { backoffMs } from '../../../protocol/backoff.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 
 /** Kafka's numbers for the states that are stored. A lock is never stored. */
@@ -100,7 +101,7 @@ export function retry(from: Acquired, event: 'released' | 'expired', rules: Rule
   if (deliveryCount >= rules.deliveryLimit) {
     return change(from, afterLastDelivery(from, 'exhausted', rules), event, 'exhausted')
   }
-  const pauseMs = Math.min(rules.backoffMs * 2 ** (deliveryCount - 1), rules.backoffMaxMs)
+  const pauseMs = backoffMs(deliveryCount, rules.backoffMs, rules.backoffMaxMs)
   if (pauseMs === 0) return change(from, { kind: 'waiting', deliveryCount, deliverySize }, event)
   const notBeforeMs = Math.ceil(nowMs + pauseMs)
   return change(from, { kind: 'delayed', deliveryCount, deliverySize, notBeforeMs, bytes: 0 }, event)

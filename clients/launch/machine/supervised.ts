@@ -1,7 +1,9 @@
 // Supervises one child broker process. Once the broker has been ready, it is restarted whenever it exits.
+
 import type { ParentLink } from '../../../broker/http/parent.ts'
 import type { Logger } from '../../../broker/runtime/logger.ts'
 import { ProcessLink } from '../../../broker/runtime/process-link.ts'
+import { backoffMs } from '../../../protocol/backoff.ts'
 import { NodeProcess, type NodeProcessOptions } from '../processes/node-process.ts'
 
 /** The pause before a restart doubles each time the broker fails soon after starting. */
@@ -24,7 +26,7 @@ export class Supervised {
   #isStopped = false
   #restart: NodeJS.Timeout | undefined
   #spawnedMs = 0
-  #pauseMs = PAUSE_MIN_MS
+  #restarts = 0
 
   constructor(o: SupervisedOptions) {
     this.#logger = o.logger
@@ -60,10 +62,10 @@ export class Supervised {
 
   #restartLater(reason: string): void {
     if (!this.#isRestarted || this.#isStopped) return
-    if (performance.now() - this.#spawnedMs > PAUSE_MAX_MS) this.#pauseMs = PAUSE_MIN_MS
-    this.#logger.error({ node: this.process.nodeId, reason, restartInMs: this.#pauseMs }, 'broker-process-ended')
+    if (performance.now() - this.#spawnedMs > PAUSE_MAX_MS) this.#restarts = 0
+    const pauseMs = backoffMs(++this.#restarts, PAUSE_MIN_MS, PAUSE_MAX_MS)
+    this.#logger.error({ node: this.process.nodeId, reason, restartInMs: pauseMs }, 'broker-process-ended')
     // If this start fails, `onFailed` is called again.
-    this.#restart = setTimeout(() => this.process.start().catch(() => {}), this.#pauseMs)
-    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MAX_MS)
+    this.#restart = setTimeout(() => this.process.start().catch(() => {}), pauseMs)
   }
 }

@@ -1,5 +1,6 @@
 // A row is the checkers' summary of a batch: the values that identify the batch, without its bytes. If several logs
 // have the same batch, they share one row object, so that replicas can be compared by reference.
+
 import { readMarker } from '../../../protocol/cluster/marker.ts'
 import {
   baseOffset,
@@ -14,6 +15,7 @@ import {
   producerId,
   recordCount
 } from '../../../protocol/records/batch.ts'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import { demand } from '../world/violation.ts'
 import { type VoterKey, votersAt } from './voter-keys.ts'
@@ -105,12 +107,5 @@ export function shown(row: Row): string {
 
 /** Returns the index of the row that contains `offset`, or of the first row after `offset`. */
 export function rowIndexOf(rows: readonly Row[], offset: Offset): number {
-  let low = 0
-  let high = rows.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (rows[middle]!.last < offset) low = middle + 1
-    else high = middle
-  }
-  return low
+  return firstIndexNotBefore(rows.length, index => rows[index]!.last < offset)
 }

@@ -8,7 +8,7 @@ import type { Group } from './group.ts'
 import type { Load } from './load.ts'
 
 const VERSIONS = { findCoordinator: 3, offsetFetch: 7 }
-const PATIENCE_MS = 3000
+const RESPONSE_TIMEOUT_MS = 3000
 
 export interface AuditorOptions {
   readonly courier: Courier
@@ -46,12 +46,24 @@ export class Auditor {
   async #ask(): Promise<void> {
     const { courier, group, topic, partitions } = this.#o
     const find = { key: group.groupId, keyType: 0 }
-    const found = await courier.ask(courier.anyNode(), findCoordinator, VERSIONS.findCoordinator, find, PATIENCE_MS)
+    const found = await courier.ask(
+      courier.anyNode(),
+      findCoordinator,
+      VERSIONS.findCoordinator,
+      find,
+      RESPONSE_TIMEOUT_MS
+    )
     if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return
     const partitionIndexes = Array.from({ length: partitions }, (_, index) => index)
     const known = partitionIndexes.map(partition => group.known(partition))
     const request = { groupId: group.groupId, requireStable: false, topics: [{ name: topic, partitionIndexes }] }
-    const answer = await courier.ask(found.response.nodeId, offsetFetch, VERSIONS.offsetFetch, request, PATIENCE_MS)
+    const answer = await courier.ask(
+      found.response.nodeId,
+      offsetFetch,
+      VERSIONS.offsetFetch,
+      request,
+      RESPONSE_TIMEOUT_MS
+    )
     if (answer.kind !== 'answered' || answer.response.errorCode !== ErrorCode.NONE) return
     // Only the current coordinator is checked strictly. A former coordinator that was paused may return older offsets
     // until it notices that it has been replaced.

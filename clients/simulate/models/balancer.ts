@@ -5,7 +5,7 @@ import { rebalance } from '../../admin/balance/run.ts'
 import type { Requests } from '../../remote/remote.ts'
 import { type Courier, sleep } from '../world/courier.ts'
 
-const PATIENCE_MS = 10_000
+const RESPONSE_TIMEOUT_MS = 10_000
 const ATTEMPTS = 20
 
 export async function balance(courier: Courier): Promise<void> {
@@ -16,7 +16,7 @@ export async function balance(courier: Courier): Promise<void> {
 function requestsOf(courier: Courier): Requests {
   const bootstrapId = courier.anyNode()
   const to: Requests['to'] = async (nodeId, api, request, { upTo = api.versions[1] } = {}) => {
-    const answer = await courier.ask(nodeId, api, upTo, request, PATIENCE_MS)
+    const answer = await courier.ask(nodeId, api, upTo, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') throw new MoldauError('ERR_DISCONNECTED', `broker ${nodeId} does not respond`)
     return answer.response
   }

@@ -18,7 +18,7 @@ import { demand } from '../world/violation.ts'
 
 const FETCH_VERSION = 12
 const MAX_WAIT_MS = 2000
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 
 type Fetched = ResponseOf<typeof fetch>['responses'][number]['partitions'][number]
 
@@ -125,7 +125,7 @@ export class CommittedReader {
         const topics = [{ topic, partitions: [{ ...partition, partitionMaxBytes: maxBytes }] }]
         const limits = { maxWaitMs: MAX_WAIT_MS, minBytes: 1, maxBytes }
         const request = { ...limits, isolationLevel: READ_COMMITTED, sessionId: 0, sessionEpoch: -1, topics }
-        const answer = await courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
+        const answer = await courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
         const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
         if (fetched?.errorCode === ErrorCode.NONE) return fetched
       }

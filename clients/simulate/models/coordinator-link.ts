@@ -6,7 +6,7 @@ import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 
 const FIND_VERSION = 3
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 const UNAVAILABLE: readonly ErrorCode[] = [
   ErrorCode.NOT_COORDINATOR,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -38,11 +38,11 @@ export class CoordinatorLink {
     const { courier } = this
     if (this.nodeId < 0) {
       const find = { key: this.groupId, keyType: 0 }
-      const found = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, find, PATIENCE_MS)
+      const found = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, find, RESPONSE_TIMEOUT_MS)
       if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return null
       this.nodeId = found.response.nodeId
     }
-    const answer = await courier.ask(this.nodeId, api, version, request, PATIENCE_MS + waitMs)
+    const answer = await courier.ask(this.nodeId, api, version, request, RESPONSE_TIMEOUT_MS + waitMs)
     if (answer.kind === 'answered' && !this.#dropsResponse()) return answer.response
     this.nodeId = -1
     return null

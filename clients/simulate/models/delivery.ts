@@ -13,7 +13,7 @@ const PRODUCE_VERSION = 9
 const CREATE_VERSION = 6
 const ADD_VERSION = 3
 const TIMEOUT_MS = 4000
-const PATIENCE_MS = 5000
+const RESPONSE_TIMEOUT_MS = 5000
 
 /** Returns the base offset of the batch. Returns null if the client was stopped before the acknowledgement. */
 export async function deliver(
@@ -33,7 +33,7 @@ export async function deliver(
     }
     const topicData = [{ name: topic, partitionData: [{ index: partition, records: Buffer.from(batch) }] }]
     const request = { acks: -1, timeoutMs: TIMEOUT_MS, topicData }
-    const answer = await courier.ask(leader.nodeId, produce, PRODUCE_VERSION, request, PATIENCE_MS)
+    const answer = await courier.ask(leader.nodeId, produce, PRODUCE_VERSION, request, RESPONSE_TIMEOUT_MS)
     const told = answer.kind === 'answered' ? answer.response.responses[0]?.partitionResponses[0] : undefined
     if (told?.errorCode === ErrorCode.NONE) return told.baseOffset
     courier.forgetLeader(topic, partition)
@@ -73,7 +73,7 @@ export async function askUntil<A extends Api>(
   isDone: (response: ResponseOf<A>) => boolean
 ): Promise<void> {
   for (;;) {
-    const answer = await courier.ask(courier.anyNode(), api, version, request, PATIENCE_MS)
+    const answer = await courier.ask(courier.anyNode(), api, version, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind === 'answered' && isDone(answer.response)) return
     await sleep(courier.room.clock, 200)
   }

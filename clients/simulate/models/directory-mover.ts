@@ -9,7 +9,7 @@ import { demandSoon } from '../checkers/settled.ts'
 import { type Courier, sleep } from '../world/courier.ts'
 
 const VERSIONS = { alter: 2, describe: 4 }
-const PATIENCE_MS = 3000
+const RESPONSE_TIMEOUT_MS = 3000
 
 interface Replica {
   readonly name: string
@@ -66,7 +66,13 @@ export class DirectoryMover {
   }
 
   async #replicasOn(nodeId: number): Promise<Replica[] | null> {
-    const answer = await this.#courier.ask(nodeId, describeLogDirs, VERSIONS.describe, { topics: null }, PATIENCE_MS)
+    const answer = await this.#courier.ask(
+      nodeId,
+      describeLogDirs,
+      VERSIONS.describe,
+      { topics: null },
+      RESPONSE_TIMEOUT_MS
+    )
     if (answer.kind !== 'answered') return null
     return answer.response.results.flatMap(({ logDir, topics }) =>
       topics.flatMap(({ name, partitions }) => partitions.map(partition => ({ name, logDir, ...partition })))
@@ -76,7 +82,7 @@ export class DirectoryMover {
   async #move(nodeId: number, replicas: readonly Replica[], path: string): Promise<void> {
     const topics = replicas.map(({ name, partitionIndex }) => ({ name, partitions: [partitionIndex] }))
     const request = { dirs: [{ path, topics }] }
-    const answer = await this.#courier.ask(nodeId, alterReplicaLogDirs, VERSIONS.alter, request, PATIENCE_MS)
+    const answer = await this.#courier.ask(nodeId, alterReplicaLogDirs, VERSIONS.alter, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') return
     for (const { errorCode } of answer.response.results.flatMap(each => each.partitions)) {
       checkOperation('AlterReplicaLogDirs', errorCode, [ErrorCode.REPLICA_NOT_AVAILABLE])

@@ -12,7 +12,7 @@ import type { Group } from './group.ts'
 const VERSIONS = { findCoordinator: 3, joinGroup: 7, syncGroup: 5 }
 const SESSION_MS = 10_000
 const REBALANCE_MS = 12_000
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 const PROTOCOL = { protocolType: 'consumer', protocolName: 'range' }
 
 export interface MemberOptions {
@@ -37,7 +37,13 @@ export interface Membership {
 export async function memberOf(o: MemberOptions, memberId: string): Promise<Membership | null> {
   const { courier, group } = o
   const find = { key: group.groupId, keyType: 0 }
-  const found = await courier.ask(courier.anyNode(), findCoordinator, VERSIONS.findCoordinator, find, PATIENCE_MS)
+  const found = await courier.ask(
+    courier.anyNode(),
+    findCoordinator,
+    VERSIONS.findCoordinator,
+    find,
+    RESPONSE_TIMEOUT_MS
+  )
   if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return null
   const { nodeId } = found.response
   const request = {
@@ -50,7 +56,7 @@ export async function memberOf(o: MemberOptions, memberId: string): Promise<Memb
       { name: PROTOCOL.protocolName, metadata: encodeSubscription(1, { topics: [o.topic], ownedPartitions: [] }) }
     ]
   }
-  const joined = await courier.ask(nodeId, joinGroup, VERSIONS.joinGroup, request, REBALANCE_MS + PATIENCE_MS)
+  const joined = await courier.ask(nodeId, joinGroup, VERSIONS.joinGroup, request, REBALANCE_MS + RESPONSE_TIMEOUT_MS)
   if (joined.kind !== 'answered') return null
   const { errorCode, generationId, leader, members, memberId: mine } = joined.response
   const again = { nodeId, generationId: -1, partitions: [] }
@@ -65,7 +71,7 @@ export async function memberOf(o: MemberOptions, memberId: string): Promise<Memb
         )
       : []
   const sync = { groupId: group.groupId, generationId, memberId: mine, ...PROTOCOL, assignments }
-  const synced = await courier.ask(nodeId, syncGroup, VERSIONS.syncGroup, sync, REBALANCE_MS + PATIENCE_MS)
+  const synced = await courier.ask(nodeId, syncGroup, VERSIONS.syncGroup, sync, REBALANCE_MS + RESPONSE_TIMEOUT_MS)
   if (synced.kind !== 'answered') return { ...again, memberId: mine }
   const { errorCode: syncError, assignment } = synced.response
   if (syncError === ErrorCode.UNKNOWN_MEMBER_ID) return { ...again, memberId: '' }

@@ -31,7 +31,7 @@ const LAST_KEY = 'last'
 /** The size limit of a fetch. It is so small that some fetches return a single batch. */
 const LARGEST_FETCH = 400
 const FETCH_VERSION = 11
-const PATIENCE_MS = 5000
+const RESPONSE_TIMEOUT_MS = 5000
 /** This many consecutive fetches are allowed to return no new records, because the high watermark may still be
  *  rising. */
 const IDLE_FETCHES = 20
@@ -149,7 +149,7 @@ export class KeyedWriter {
       sessionEpoch: -1,
       topics: [{ topic: KEYED_TOPIC, partitions }]
     }
-    const answer = await this.#courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
+    const answer = await this.#courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
     const told = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
     if (told?.errorCode === ErrorCode.NONE)
       return { records: told.records ?? Buffer.alloc(0), highWatermark: told.highWatermark }

@@ -7,7 +7,7 @@ interface Phase {
   readonly fromMs: number
   readonly toMs: number
   /** The pause between two batches of a producer is multiplied by this number. */
-  readonly patience: number
+  readonly pauseFactor: number
 }
 
 export class Load {
@@ -17,8 +17,8 @@ export class Load {
     let at = 500
     while (at < untilMs) {
       const toMs = at + 8_000 + random.below(30_000)
-      const patience = rest === 1 || random.below(4) === 0 ? 1 : 2 * rest
-      this.#phases.push({ fromMs: at, toMs, patience })
+      const pauseFactor = rest === 1 || random.below(4) === 0 ? 1 : 2 * rest
+      this.#phases.push({ fromMs: at, toMs, pauseFactor })
       at = toMs + (5_000 + random.below(45_000)) * rest
     }
   }
@@ -28,8 +28,8 @@ export class Load {
   }
 
   /** The number by which producers currently multiply their pauses between two batches. */
-  patience(): number {
-    return this.#phases[0]?.patience ?? 1
+  pauseFactor(): number {
+    return this.#phases[0]?.pauseFactor ?? 1
   }
 
   /** The time until the next busy phase. Returns 0 during a busy phase, and Infinity after the last busy phase. */

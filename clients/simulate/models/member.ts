@@ -13,7 +13,7 @@ import { type MemberOptions, type Membership, memberOf } from './joining.ts'
 import { fetchOnce } from './reader.ts'
 
 const VERSIONS = { heartbeat: 4, offsetCommit: 8, offsetFetch: 7, leaveGroup: 4 }
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 const HEARTBEAT_MS = 1500
 
 export class Member {
@@ -84,7 +84,7 @@ export class Member {
     }
     if (partitions.length === 0) return new Map()
     const { nodeId } = membership
-    const answer = await courier.ask(nodeId, offsetFetch, VERSIONS.offsetFetch, request, PATIENCE_MS)
+    const answer = await courier.ask(nodeId, offsetFetch, VERSIONS.offsetFetch, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || answer.response.errorCode !== ErrorCode.NONE) return null
     const positions = new Map<number, Offset>()
     // Only the current coordinator is checked strictly. A former coordinator that was paused may return older offsets
@@ -108,7 +108,7 @@ export class Member {
       if (this.#isStopping) generation.isOver = true
       if (generation.isOver) return
       const request = { groupId: group.groupId, generationId, memberId }
-      const answer = await courier.ask(nodeId, heartbeat, VERSIONS.heartbeat, request, PATIENCE_MS)
+      const answer = await courier.ask(nodeId, heartbeat, VERSIONS.heartbeat, request, RESPONSE_TIMEOUT_MS)
       if (answer.kind !== 'answered') over(ErrorCode.NONE)
       else if (answer.response.errorCode !== ErrorCode.NONE) over(answer.response.errorCode)
     }
@@ -154,7 +154,7 @@ export class Member {
         { name: topic, partitions: [{ partitionIndex: partition, committedOffset: offset, committedMetadata: null }] }
       ]
     }
-    const answer = await courier.ask(nodeId, offsetCommit, VERSIONS.offsetCommit, request, PATIENCE_MS)
+    const answer = await courier.ask(nodeId, offsetCommit, VERSIONS.offsetCommit, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') return over(ErrorCode.NONE)
     const errorCode = answer.response.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
     if (errorCode === ErrorCode.NONE) group.committed(position, offset)
@@ -164,6 +164,6 @@ export class Member {
   async #leave({ nodeId, memberId }: Membership): Promise<void> {
     const { courier, group } = this.#o
     const request = { groupId: group.groupId, members: [{ memberId, groupInstanceId: null }] }
-    await courier.ask(nodeId, leaveGroup, VERSIONS.leaveGroup, request, PATIENCE_MS)
+    await courier.ask(nodeId, leaveGroup, VERSIONS.leaveGroup, request, RESPONSE_TIMEOUT_MS)
   }
 }

@@ -16,7 +16,7 @@ import { type Courier, sleep } from '../world/courier.ts'
 const VERSIONS = { alter: 1, create: 6, delete: 5, elect: 2, configs: 1, list: 0, metadata: 12 }
 const TIMEOUT_MS = 4000
 /** The client's timeout for a response. It is slightly longer than the timeout in the request. */
-const PATIENCE_MS = 6000
+const RESPONSE_TIMEOUT_MS = 6000
 const PREFERRED = 0
 const SET = 0
 const OWN_TOPICS = 2
@@ -91,7 +91,7 @@ export class Operator {
     const { courier, topic } = this.#o
     const topicPartitions = partitions === null ? null : [{ topic, partitions }]
     const request = { electionType: PREFERRED, topicPartitions, timeoutMs: TIMEOUT_MS }
-    const answer = await courier.ask(courier.anyNode(), electLeaders, VERSIONS.elect, request, PATIENCE_MS)
+    const answer = await courier.ask(courier.anyNode(), electLeaders, VERSIONS.elect, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') return
     this.#said('ElectLeaders', answer.response.errorCode)
     for (const { partitionResult } of answer.response.replicaElectionResults) {
@@ -113,7 +113,7 @@ export class Operator {
       alterPartitionReassignments,
       VERSIONS.alter,
       request,
-      PATIENCE_MS
+      RESPONSE_TIMEOUT_MS
     )
     if (answer.kind !== 'answered') return false
     const { errorCode, responses } = answer.response
@@ -137,7 +137,13 @@ export class Operator {
       validateOnly: false
     }
     operations.begin(name)
-    const answer = await courier.ask(courier.anyNode(), incrementalAlterConfigs, VERSIONS.configs, request, PATIENCE_MS)
+    const answer = await courier.ask(
+      courier.anyNode(),
+      incrementalAlterConfigs,
+      VERSIONS.configs,
+      request,
+      RESPONSE_TIMEOUT_MS
+    )
     const code = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : undefined
     if (code !== undefined) this.#said('IncrementalAlterConfigs', code)
     operations.end(name, code, known => ({ ...known, minInsyncReplicas: value }))
@@ -150,7 +156,7 @@ export class Operator {
     const topic = { name, numPartitions: 1, replicationFactor: this.#o.replicationFactor }
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS }
     operations.begin(name)
-    const answer = await courier.ask(courier.anyNode(), createTopics, VERSIONS.create, request, PATIENCE_MS)
+    const answer = await courier.ask(courier.anyNode(), createTopics, VERSIONS.create, request, RESPONSE_TIMEOUT_MS)
     const code = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : undefined
     if (code !== undefined) this.#said('CreateTopics', code)
     operations.end(name, code, () => ({ isThere: true }))
@@ -164,7 +170,7 @@ export class Operator {
     this.#own = others
     const request = { topicNames: [name], timeoutMs: TIMEOUT_MS }
     operations.begin(name)
-    const answer = await courier.ask(courier.anyNode(), deleteTopics, VERSIONS.delete, request, PATIENCE_MS)
+    const answer = await courier.ask(courier.anyNode(), deleteTopics, VERSIONS.delete, request, RESPONSE_TIMEOUT_MS)
     const code = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : undefined
     if (code !== undefined) this.#said('DeleteTopics', code)
     operations.end(name, code, () => ({ isThere: false }))
@@ -175,7 +181,7 @@ export class Operator {
     const node = courier.anyNode()
     const told = await courier.ask(
       ...([node, metadata, VERSIONS.metadata] as const),
-      ...([{ topics: [{ name: topic }], allowAutoTopicCreation: false }, PATIENCE_MS] as const)
+      ...([{ topics: [{ name: topic }], allowAutoTopicCreation: false }, RESPONSE_TIMEOUT_MS] as const)
     )
     if (told.kind !== 'answered') return false
     const known = told.response.topics[0]?.partitions ?? []
@@ -188,7 +194,7 @@ export class Operator {
       return false
     }
     const request = { timeoutMs: TIMEOUT_MS, topics: null }
-    const answer = await courier.ask(node, listPartitionReassignments, VERSIONS.list, request, PATIENCE_MS)
+    const answer = await courier.ask(node, listPartitionReassignments, VERSIONS.list, request, RESPONSE_TIMEOUT_MS)
     return (
       answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE && answer.response.topics.length === 0
     )

@@ -16,7 +16,7 @@ export const OUTPUTS = ['invoices', 'shipments'] as const
 export const STATE_TOPIC = 'totals'
 const GROUP = 'processors'
 const OFFSET_FETCH_VERSION = 7
-const PATIENCE_MS = 3000
+const RESPONSE_TIMEOUT_MS = 3000
 const TIMEOUTS_MS = [2000, 6000, 20_000]
 const STATE_KEYS = 4
 
@@ -213,7 +213,7 @@ export class Processor {
     const nodeId = await coordinatorOf(courier, { kind: 'group', key: GROUP })
     if (nodeId === null) return null
     const request = { groupId: GROUP, requireStable, topics: [{ name: input.topic, partitionIndexes: [task] }] }
-    const answer = await courier.ask(nodeId, offsetFetch, OFFSET_FETCH_VERSION, request, PATIENCE_MS)
+    const answer = await courier.ask(nodeId, offsetFetch, OFFSET_FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || answer.response.errorCode !== ErrorCode.NONE) return null
     const told = answer.response.topics[0]?.partitions[0]
     if (told?.errorCode !== ErrorCode.NONE) return null

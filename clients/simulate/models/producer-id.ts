@@ -11,7 +11,7 @@ export interface ProducerId {
 }
 
 const INIT_VERSION = 4
-const PATIENCE_MS = 5000
+const RESPONSE_TIMEOUT_MS = 5000
 
 /** Returns null if the producer was stopped before it got an id. */
 export async function requestProducerId(
@@ -22,7 +22,7 @@ export async function requestProducerId(
   const { clock, random } = courier.room
   while (!isStopping()) {
     const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
-    const answer = await courier.ask(courier.anyNode(), initProducerId, INIT_VERSION, request, PATIENCE_MS)
+    const answer = await courier.ask(courier.anyNode(), initProducerId, INIT_VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE) {
       checkProducerId(history, courier.clientId, answer.response)
       return answer.response

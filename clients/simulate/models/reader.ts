@@ -11,7 +11,7 @@ import { Violation } from '../world/violation.ts'
 
 const FETCH_VERSION = 12
 const MAX_WAIT_MS = 2000
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 /** When a fetch has reached the end of the log, the next fetch begins at an earlier offset with a probability of 1 /
  *  FETCHES_AT_THE_END. */
 const FETCHES_AT_THE_END = 4
@@ -48,7 +48,7 @@ export async function fetchOnce(
     rackId: nearest?.rackId ?? ''
   }
   const nodeId = nearest?.replicaId ?? leader.nodeId
-  const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
+  const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
   const found = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
   if (found === undefined || found.errorCode !== ErrorCode.NONE) {
     // OFFSET_OUT_OF_RANGE is a violation only if it comes from a leader whose epoch is not older than the epoch of the

@@ -16,7 +16,7 @@ const REPLICAS = 2
 const VERSIONS = { alter: 1, create: 6, metadata: 12 }
 const TIMEOUT_MS = 2000
 /** The client's timeout for a response. It is slightly longer than the timeout in the request. */
-const PATIENCE_MS = 3000
+const RESPONSE_TIMEOUT_MS = 3000
 
 export class ReplicaAdder {
   readonly #courier: Courier
@@ -54,14 +54,26 @@ export class ReplicaAdder {
     }))
     const topics = [{ name: PAIRS_TOPIC, numPartitions: -1, replicationFactor: -1, assignments }]
     const request = { topics, timeoutMs: TIMEOUT_MS }
-    const answer = await this.#courier.ask(this.#courier.anyNode(), createTopics, VERSIONS.create, request, PATIENCE_MS)
+    const answer = await this.#courier.ask(
+      this.#courier.anyNode(),
+      createTopics,
+      VERSIONS.create,
+      request,
+      RESPONSE_TIMEOUT_MS
+    )
     const errorCode = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : -1
     return errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
   }
 
   async #look(): Promise<void> {
     const request = { topics: [{ name: PAIRS_TOPIC }], allowAutoTopicCreation: false }
-    const answer = await this.#courier.ask(this.#courier.anyNode(), metadata, VERSIONS.metadata, request, PATIENCE_MS)
+    const answer = await this.#courier.ask(
+      this.#courier.anyNode(),
+      metadata,
+      VERSIONS.metadata,
+      request,
+      RESPONSE_TIMEOUT_MS
+    )
     if (answer.kind !== 'answered') return
     const live = answer.response.brokers.map(({ nodeId }) => nodeId)
     const wanted = (answer.response.topics[0]?.partitions ?? []).flatMap(
@@ -80,7 +92,7 @@ export class ReplicaAdder {
       alterPartitionReassignments,
       VERSIONS.alter,
       request,
-      PATIENCE_MS
+      RESPONSE_TIMEOUT_MS
     )
     if (answer.kind !== 'answered') return
     const { errorCode, responses } = answer.response

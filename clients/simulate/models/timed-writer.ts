@@ -19,7 +19,7 @@ const DAY_MS = 86_400_000
  *  longer than the retention time plus the largest jump of a clock, so old records may always be deleted. */
 const RETENTION_MS = DAY_MS / 4
 const LIST_VERSION = 7
-const PATIENCE_MS = 5000
+const RESPONSE_TIMEOUT_MS = 5000
 
 interface Written {
   readonly offset: Offset
@@ -110,7 +110,7 @@ export class TimedWriter {
       if (leader !== null) {
         const partitions = [{ partitionIndex: 0, timestamp }]
         const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: TIMED_TOPIC, partitions }] }
-        const answer = await this.#courier.ask(leader.nodeId, listOffsets, LIST_VERSION, request, PATIENCE_MS)
+        const answer = await this.#courier.ask(leader.nodeId, listOffsets, LIST_VERSION, request, RESPONSE_TIMEOUT_MS)
         const told = answer.kind === 'answered' ? answer.response.topics[0]?.partitions[0] : undefined
         if (told?.errorCode === ErrorCode.NONE) return told
         this.#courier.forgetLeader(TIMED_TOPIC, 0)

@@ -28,7 +28,7 @@ const VERSIONS: Readonly<Record<Protocol, Readonly<Record<string, number>>>> = {
 }
 const FIND_VERSION = 3
 const TIMEOUT_MS = 2500
-const PATIENCE_MS = 3000
+const RESPONSE_TIMEOUT_MS = 3000
 const GIVE_UP_MS = 12_000
 const TEMPORARY: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -55,7 +55,7 @@ const REFUSALS: ReadonlySet<number> = new Set([
 /** Sends one FindCoordinator request to a random broker. Returns null if the response names no coordinator. */
 export async function coordinatorOf(courier: Courier, { kind, key }: Target): Promise<number | null> {
   const request = { key, keyType: kind === 'group' ? 0 : 1 }
-  const answer = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, request, PATIENCE_MS)
+  const answer = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, request, RESPONSE_TIMEOUT_MS)
   return answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE ? answer.response.nodeId : null
 }
 
@@ -158,7 +158,7 @@ export class TransactionalProducer {
     const untilMs = clock.monotonicMs() + GIVE_UP_MS
     while (clock.monotonicMs() < untilMs) {
       const nodeId = this.#nodes.get(target.key) ?? (await this.#find(target))
-      const answer = nodeId === null ? null : await courier.ask(nodeId, api, version, request, PATIENCE_MS)
+      const answer = nodeId === null ? null : await courier.ask(nodeId, api, version, request, RESPONSE_TIMEOUT_MS)
       if (answer?.kind === 'lost') this.hasUnanswered = true
       if (answer?.kind === 'answered') {
         const errorCode = codeOf(answer.response) ?? ErrorCode.UNKNOWN_SERVER_ERROR

@@ -15,7 +15,7 @@ import type { SimNode } from '../world/node.ts'
 import { askUntil } from './delivery.ts'
 
 const TIMEOUT_MS = 3000
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 /** A request with an unknown outcome counts as pending until the cluster has been healthy for this long. */
 const DOUBT_MS = 5000
 const REFUSALS: readonly number[] = [ErrorCode.DUPLICATE_VOTER, ErrorCode.VOTER_NOT_FOUND, ErrorCode.INVALID_REQUEST]
@@ -123,11 +123,11 @@ export class VoterChanger {
   #add(courier: Courier, key: VoterKey): Promise<number> {
     const listeners = [{ name: 'CONTROLLER', host: hostOf(idOfVoter(key)), port: CONTROLLER_PORT }]
     const request = { ...fieldsOf(key), timeoutMs: TIMEOUT_MS, listeners }
-    return this.#await(key, courier.ask(courier.anyNode(), addRaftVoter, 0, request, PATIENCE_MS))
+    return this.#await(key, courier.ask(courier.anyNode(), addRaftVoter, 0, request, RESPONSE_TIMEOUT_MS))
   }
 
   #remove(courier: Courier, key: VoterKey): Promise<number> {
-    return this.#await(key, courier.ask(courier.anyNode(), removeRaftVoter, 0, fieldsOf(key), PATIENCE_MS))
+    return this.#await(key, courier.ask(courier.anyNode(), removeRaftVoter, 0, fieldsOf(key), RESPONSE_TIMEOUT_MS))
   }
 
   /** Tracks a request to add or remove a voter as pending, and returns the error code of its response. */

@@ -15,7 +15,7 @@ import { type ProducerId, requestProducerId } from './producer-id.ts'
 const PRODUCE_VERSION = 9
 const TIMEOUT_MS = 4000
 /** The client's timeout for a response. It is slightly longer than the timeout in the request. */
-const PATIENCE_MS = 5000
+const RESPONSE_TIMEOUT_MS = 5000
 const LARGEST_BATCH = 40
 /** On average, one in this many rounds begins with a new producer id. */
 const TURNS_OF_A_LIFE = 25
@@ -81,7 +81,7 @@ export class Writer {
         await sleep(clock, Math.min(restMs, 5000) + random.below(100))
         continue
       }
-      await sleep(clock, (30 + random.below(random.below(4) === 0 ? 200 : 4000)) * load.patience())
+      await sleep(clock, (30 + random.below(random.below(4) === 0 ? 200 : 4000)) * load.pauseFactor())
       if (id.producerId >= 0 && random.below(TURNS_OF_A_LIFE) === 0) {
         id = await this.#newProducerId()
         sequence = 0
@@ -179,7 +179,7 @@ export class Writer {
       timeoutMs: TIMEOUT_MS,
       topicData: [{ name: topic, partitionData: [{ index, records }] }]
     }
-    const answer = await courier.ask(nodeId, produce, PRODUCE_VERSION, request, PATIENCE_MS)
+    const answer = await courier.ask(nodeId, produce, PRODUCE_VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') {
       const outcome = answer.kind === 'unsent' ? 'refused' : 'unknown'
       history.end(send, outcome, -1, clock.monotonicMs())

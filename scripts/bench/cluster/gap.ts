@@ -16,7 +16,7 @@ import type { Subject } from './subject.ts'
 
 const ASK_EVERY_MS = 10
 const PACE_MS = 5
-const PATIENCE_MS = 300
+const RESPONSE_TIMEOUT_MS = 300
 const REQUEST_TIMEOUT_MS = 5000
 
 export interface GapOptions {
@@ -169,7 +169,7 @@ class GapClient {
   async #askAlways(place: Place): Promise<void> {
     while (!this.#isStopping) {
       const startedMs = performance.now()
-      await Promise.race([this.#askOne(place), pause(PATIENCE_MS)]).catch(() => {})
+      await Promise.race([this.#askOne(place), pause(RESPONSE_TIMEOUT_MS)]).catch(() => {})
       await pause(Math.max(1, ASK_EVERY_MS - (performance.now() - startedMs)))
     }
   }

@@ -1,7 +1,9 @@
 // The index of aborted transactions of a segment (`.txnindex`; TransactionIndex.java, AbortedTxn.java). An entry has an
 // int16 version and four int64. Each entry belongs to the segment that contains the abort marker, so entries are sorted
 // by the offset of the marker. A segment without an abort marker has no `.txnindex` file.
+
 import { int64, putInt64 } from '../../../protocol/records/batch.ts'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { IndexFile } from './index-file.ts'
@@ -73,14 +75,7 @@ export class AbortedIndex extends IndexFile {
   }
 
   #countBelow(offset: Offset): number {
-    let low = 0
-    let high = this.count
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (lastOffsetIn(this.bytes, middle) < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return firstIndexNotBefore(this.count, index => lastOffsetIn(this.bytes, index) < offset)
   }
 
   /** Kafka and moldau never preallocate this file, so trailing zeros are lost entries, not padding. */

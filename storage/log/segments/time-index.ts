@@ -2,7 +2,9 @@
 // contains the largest timestamp up to that point of the segment, and the last offset of the batch with this timestamp.
 // Timestamps increase strictly. When the segment gets no more batches, or the log is closed, the segment's largest
 // timestamp is added as the last entry.
+
 import { putInt64 } from '../../../protocol/records/batch.ts'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { IndexFile } from './index-file.ts'
@@ -85,16 +87,9 @@ export class TimeIndex extends IndexFile {
 
   /** Index of the last entry with at most this timestamp, -1 if there is none. */
   indexBefore(timestamp: TimestampMs): number {
-    let low = -1
-    let high = this.count - 1
-    while (low < high) {
-      const middle = (low + high + 1) >> 1
-      // If an entry has exactly this timestamp, the entry refers to the first batch with that timestamp, so all earlier
-      // batches are older.
-      if (readTimestamp(this.bytes, middle * TIME_ENTRY_BYTES) <= timestamp) low = middle
-      else high = middle - 1
-    }
-    return low
+    // If an entry has exactly this timestamp, the entry refers to the first batch with that timestamp, so all earlier
+    // batches are older.
+    return firstIndexNotBefore(this.count, at => readTimestamp(this.bytes, at * TIME_ENTRY_BYTES) <= timestamp) - 1
   }
 
   /** Removes the entries at and beyond `offset`. */

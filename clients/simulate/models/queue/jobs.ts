@@ -19,7 +19,7 @@ export const QUEUE_GROUP = 'queue'
 export const NOT_BEFORE = 'moldau.not.before'
 const DEAD_LETTER_TOPIC = 'dlq.jobs'
 const FETCH_VERSION = 12
-const PATIENCE_MS = 4000
+const RESPONSE_TIMEOUT_MS = 4000
 
 /** These settings make snapshots and pruning of the share state topic frequent, so that even short runs exercise
  *  them. */
@@ -128,7 +128,7 @@ async function readAll(courier: Courier, topic: string, partition: number): Prom
     const { nodeId = -1, leaderEpoch = -1 } = courier.leaderOf(topic, partition) ?? {}
     const from = { partition, currentLeaderEpoch: leaderEpoch, fetchOffset: records.length, partitionMaxBytes: 1 << 20 }
     const request = { sessionEpoch: -1, topics: [{ topic, partitions: [from] }] }
-    const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, PATIENCE_MS)
+    const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
     const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
     if (fetched?.errorCode === ErrorCode.NONE) {
       for (const record of recordsIn(fetched.records)) records.push(record)

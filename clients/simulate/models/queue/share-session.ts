@@ -24,7 +24,7 @@ import {
 
 const VERSION = 2
 const MAX_WAIT_MS = 800
-const PATIENCE_MS = 5000
+const RESPONSE_TIMEOUT_MS = 5000
 const CLOSE = -1
 const TYPES: Readonly<Record<Verdict, number>> = { accept: 1, release: 2, reject: 3, renew: 4 }
 const OTHER_VERDICTS: readonly Verdict[] = ['release', 'release', 'reject', 'renew']
@@ -140,7 +140,7 @@ export class ShareSession {
     }
     const sentMs = fetcher.room.clock.nowMs()
     const epochs = new Map(partitions.map(each => [each, leaderEpochOf(each, this.#nodeId)]))
-    const answer = await fetcher.ask(this.#nodeId, shareFetch, VERSION, request, PATIENCE_MS)
+    const answer = await fetcher.ask(this.#nodeId, shareFetch, VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
     this.#epoch++
     const results = answer.response.responses.flatMap(topic => topic.partitions)
@@ -162,7 +162,7 @@ export class ShareSession {
     const topics = this.#topicsOf([], acknowledgements)
     const request = { ...this.#identity, isRenewAck: acknowledgements.some(isRenewal), topics }
     const sentMs = fetcher.room.clock.nowMs()
-    const answer = await fetcher.ask(this.#nodeId, shareAcknowledge, VERSION, request, PATIENCE_MS)
+    const answer = await fetcher.ask(this.#nodeId, shareAcknowledge, VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
     this.#epoch++
     const results = answer.response.responses.flatMap(topic => topic.partitions)
