@@ -189,8 +189,6 @@ export const APIS = [
   unregisterController
 ] as const satisfies readonly Api[]
 
-export type ApiName = (typeof APIS)[number]['name']
-
 const byKey: (Api | undefined)[] = []
 for (const one of APIS) byKey[one.key] = one
 

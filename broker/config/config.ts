@@ -28,7 +28,7 @@ import {
 } from './sources/sources.ts'
 import { bootstrapServersOf, checkVoters, namesOtherNodes, type VoterAddress, votersOf } from './voters.ts'
 
-export type { AdvertisedListener, Listener, SecurityProtocol } from './endpoints.ts'
+export type { AdvertisedListener, Listener } from './endpoints.ts'
 export type { BrokerKey, ValueOf } from './settings/table.ts'
 export type { VoterAddress } from './voters.ts'
 

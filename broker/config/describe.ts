@@ -62,10 +62,6 @@ export interface DescribedConfig {
   readonly documentation: string
 }
 
-export function describeTopic(config: BrokerConfig, own: ReadonlyMap<string, string>): DescribedConfig[] {
-  return topicDescriber(config)(own)
-}
-
 /** For a request about many topics. Each setting that topics inherit from the broker is described only once. */
 export function topicDescriber(config: BrokerConfig): (own: ReadonlyMap<string, string>) => DescribedConfig[] {
   const broker = (key: string) => config.textOf(key)

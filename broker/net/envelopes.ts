@@ -1,32 +1,23 @@
 // Packs a client's request into an envelope for the active controller: the unchanged bytes, the principal, and the
 // address of the client (KIP-590; DefaultKafkaPrincipalBuilder.java, EnvelopeUtils.scala). The response to the envelope
 // contains the response for the client.
-import { codecOf } from '../../protocol/compile.ts'
-import { Cursor } from '../../protocol/cursor.ts'
+import { decodePrincipal, encodePrincipal } from '../../protocol/cluster/principal.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { encodeBody } from '../../protocol/frame.ts'
 import type { envelope } from '../../protocol/messages/envelope.ts'
-import { bool, message, type RequestDraft, type RequestOf, type ResponseOf, text } from '../../protocol/schema.ts'
+import type { RequestDraft, RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { type Caller, splitPrincipal } from './request-context.ts'
-
-/** The fields of DefaultPrincipalData.json. In the envelope, the version of this schema comes before them. */
-const principalData = message({
-  name: 'DefaultPrincipalData',
-  versions: [0, 0],
-  flexibleFrom: 0,
-  fields: { type: text, name: text, tokenAuthenticated: bool }
-})
-const PRINCIPAL_VERSION = 0
 
 export function envelopeOf(
   frame: Buffer,
   { principal, clientHost, isDelegated = false }: Caller
 ): RequestDraft<typeof envelope> {
   const { principalType, principalName } = splitPrincipal(principal)
-  const data = { type: principalType, name: principalName, tokenAuthenticated: isDelegated }
-  const codec = codecOf(principalData, PRINCIPAL_VERSION)
-  const requestPrincipal = encodeBody(codec, data, sink => sink.i16(PRINCIPAL_VERSION))
+  const requestPrincipal = encodePrincipal({
+    type: principalType,
+    name: principalName,
+    tokenAuthenticated: isDelegated
+  })
   return { requestData: frame, requestPrincipal, clientHostAddress: addressBytes(clientHost) }
 }
 
@@ -46,10 +37,8 @@ export function answerIn({ errorCode, responseData }: ResponseOf<typeof envelope
 /** Returns the principal, for example `User:ANONYMOUS`, or null if its bytes are invalid. */
 export function principalIn({ requestPrincipal }: RequestOf<typeof envelope>): Omit<Caller, 'clientHost'> | null {
   if (requestPrincipal === null) return null
-  const cursor = new Cursor(requestPrincipal)
   try {
-    if (cursor.i16() !== PRINCIPAL_VERSION) return null
-    const { type, name, tokenAuthenticated } = codecOf(principalData, PRINCIPAL_VERSION).read(cursor)
+    const { type, name, tokenAuthenticated } = decodePrincipal(requestPrincipal)
     return { principal: `${type}:${name}`, isDelegated: tokenAuthenticated }
   } catch {
     return null

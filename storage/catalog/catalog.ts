@@ -27,7 +27,7 @@ import type { ShortLogs } from './short-logs.ts'
 import { SnapshotCache } from './snapshot-cache.ts'
 import { Spellings } from './spellings.ts'
 
-export type { CatalogEvent, CatalogOptions, CatalogSettings } from './catalog-options.ts'
+export type { CatalogOptions, CatalogSettings } from './catalog-options.ts'
 
 /** Number of logs opened or closed concurrently: enough to keep the disk busy, without blocking the event loop. */
 const AT_ONCE = 16

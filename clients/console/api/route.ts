@@ -53,6 +53,3 @@ export function route<
 }
 
 export const Done = Type.Object({ done: Type.Boolean() })
-
-/** A repeatable query parameter, which arrives as a string or as a list of strings. */
-export const Texts = Type.Array(Type.String())

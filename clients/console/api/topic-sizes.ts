@@ -13,10 +13,6 @@ export interface Sizes {
   readonly replicas: ReadonlyMap<string, ReadonlyMap<BrokerId, number>>
 }
 
-export type ReplicaOnDisk = ResponseOf<
-  typeof describeLogDirs
->['results'][number]['topics'][number]['partitions'][number]
-
 const TIMEOUT_MS = 5000
 
 export async function topicSizes(remote: Remote): Promise<Sizes> {
