@@ -33,4 +33,4 @@ jobs:
       - run: npm run build
       - name: One broker, the package's functions, and three brokers
         run: node build/test/interop/main-job-here.js
-      - run: npm test
+      - run: npm test -- --long

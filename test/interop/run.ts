@@ -206,6 +206,9 @@ export async function interop(): Promise<number> {
     suite => options.only?.includes(suite.name) ?? !(options.fast && longSuites.includes(suite))
   )
   if (chosen.length === 0) throw new Error(`--only: the suites are ${suites.map(suite => suite.name).join(', ')}`)
+  if (options.fast === true && options.only === undefined) {
+    console.log(`skip    ${longSuites.map(suite => suite.name).join(', ')}: left out by --fast`)
+  }
   const tools = program === undefined ? undefined : new Tools(program)
   if (options.build === true) await Promise.all([buildSuites(options.fast === true), tools?.install()])
   const folder = mkdtempSync(join(tmpdir(), 'moldau-interop-'))

@@ -1,6 +1,5 @@
 // Starts Node.js for a test: without the test runner's hooks, and so that it can be sent signals on every system.
 import { type ChildProcessWithoutNullStreams, type SpawnOptionsWithoutStdio, spawn } from 'node:child_process'
-import { createRequire } from 'node:module'
 import { isWindows } from '../systems.ts'
 
 /** The command that starts Node.js without NODE_OPTIONS. With this variable, the test runner loads a hook into every
@@ -8,12 +7,6 @@ import { isWindows } from '../systems.ts'
 export const UNHOOKED: readonly [string, ...string[]] = isWindows
   ? [process.execPath]
   : ['env', '-u', 'NODE_OPTIONS', process.execPath]
-
-// Windows has no `env`. There, the listener with which the runner sets the variable at each spawn is removed.
-if (isWindows && process.env.NODE_OPTIONS?.includes('tapjs')) {
-  createRequire(import.meta.url)('process-on-spawn').removeAllListeners()
-  delete process.env.NODE_OPTIONS
-}
 
 /** Turns messages into the events that Ctrl-C would cause. It removes itself from the options that child processes of
  *  the program inherit. */

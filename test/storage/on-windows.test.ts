@@ -5,10 +5,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
+import { longOnly } from '../form.ts'
 
 const HERE = path.dirname(fileURLToPath(import.meta.url))
 const RULES = new URL('./as-on-windows.js', import.meta.url).href
-const SEED = new URL('../fixed-seed.js', import.meta.url).href
+const PRELOAD = new URL('../runner/preload.js', import.meta.url).href
+const SEED = new URL('../runner/fixed-seed.js', import.meta.url).href
 
 /** Whether a test file, or a fixture that it imports, creates an in-memory disk. */
 function usesMemoryDisk(file: string): boolean {
@@ -19,18 +21,21 @@ function usesMemoryDisk(file: string): boolean {
 
 /** Returns the failures that the file reports, or null if it passes. */
 function failuresOf(file: string): Promise<string | null> {
-  // Without tap's variables, the file reports as a program of its own.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(TAP|_TAP|NODE_OPTIONS)/.test(name)))
-  const options = { env: { ...env, TAP_TIMEOUT: '200' }, maxBuffer: 1 << 28 }
+  const options = { maxBuffer: 1 << 28 }
   return new Promise(resolve => {
-    execFile(process.execPath, ['--import', RULES, '--import', SEED, file], options, (error, out) => {
-      resolve(error === null ? null : (/^ *not ok(.*\n){1,40}/m.exec(out)?.[0] ?? error.message))
-    })
+    execFile(
+      process.execPath,
+      ['--import', PRELOAD, '--import', RULES, '--import', SEED, file],
+      options,
+      (error, out) => {
+        resolve(error === null ? null : (/^ *not ok(.*\n){1,40}/m.exec(out)?.[0] ?? error.message))
+      }
+    )
   })
 }
 
 for (const folder of ['log', 'journal', 'cleaner', 'catalog']) {
-  test(`the tests in ${folder}/ pass under the rules of Windows`, async t => {
+  test(`the tests in ${folder}/ pass under the rules of Windows`, longOnly, async t => {
     const names = readdirSync(path.join(HERE, folder)).filter(name => name.endsWith('.test.js'))
     const files = names.map(name => path.join(HERE, folder, name)).filter(usesMemoryDisk)
     t.not(files.length, 0)
