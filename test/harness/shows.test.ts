@@ -19,6 +19,7 @@ const ACCEPTED: [actual: unknown, expected: unknown][] = [
   [{}, {}],
   [{ a: 1 }, { b: undefined }],
   [{ a: ['one', 'two'] }, { a: [/^o/, /^t/] }],
+  [{ a: Buffer.from('one') }, { a: /^one$/ }],
   [new RangeError('too large'), { name: 'RangeError', message: /large/ }],
   [{ a: Buffer.from('ab') }, { a: Buffer.from('ab') }],
   [{ a: new Map([[1, 2]]) }, { a: new Map([[1, 2]]) }]
@@ -52,6 +53,7 @@ const REFUSED: [actual: unknown, expected: unknown][] = [
   [{ a: 'b' }, { a: /a/ }],
   [{ a: undefined }, { a: /undefined/ }],
   [{ a: ['a'] }, { a: /a/ }],
+  [{ a: Buffer.from('b') }, { a: /a/ }],
   [{ a: Buffer.from('ab') }, { a: Buffer.from('a') }],
   [{ a: new Set([1, 2]) }, { a: new Set([1]) }],
   [{ a: new Map([[1, 2]]) }, { a: new Map() }]

@@ -157,7 +157,7 @@ test('control records are decoded and encoded as by Kafka', async t => {
     { type: 'ABORT', record: { coordinatorEpoch: 8 } },
     { type: 'LEADER_CHANGE', record: { leaderId: 1, voters: [{ voterId: 1 }], grantingVoters: [{ voterId: 2 }] } },
     { type: 'SNAPSHOT_HEADER', record: { lastContainedLogTimestamp: 9 } },
-    { type: 'SNAPSHOT_FOOTER', record: {} },
+    { type: 'SNAPSHOT_FOOTER', record: { version: 0 } },
     { type: 'KRAFT_VERSION', record: { kRaftVersion: 1 } },
     { type: 'KRAFT_VOTERS', record: { voters } }
   ] as const

@@ -27,5 +27,5 @@ test('the exactly-once checker counts each kind of error, and reports where it f
     t.match(line, count)
     t.strictSame(wrong, [message])
   }
-  shows(t, checkChain([SOUND], ['a is PrepareCommit']), { line: '1 stuck', wrong: ['stuck: a is PrepareCommit'] })
+  shows(t, checkChain([SOUND], ['a is PrepareCommit']), { line: /, 1 stuck,/, wrong: ['stuck: a is PrepareCommit'] })
 })

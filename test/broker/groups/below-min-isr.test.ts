@@ -19,7 +19,10 @@ test('below min.insync.replicas a coordinator loads its whole log, answers reads
   await world.clock.settle()
   t.equal(await offsetsOf(world, 'g'), 't:0=1')
   t.equal(await offsetsOf(world, 'g', true), 't:0=1')
-  shows(t, world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), { errorCode: 0, groups: [{}] })
+  shows(t, world.coordinator.listGroups({ statesFilter: [], typesFilter: [] }), {
+    errorCode: 0,
+    groups: [{ groupId: 'g' }]
+  })
   t.equal(await commit(world, 'g', 0, 2), 15, 'COORDINATOR_NOT_AVAILABLE: clients try again')
   t.equal(log.appends, 1, 'nothing was appended')
   log.hasTooFewReplicas = log.isHeld = false

@@ -107,7 +107,10 @@ test('partition counts of internal topics are derived from the source topics and
     { sourceTopics: ['t'], repartitionSinkTopics: ['free', 'fixed', 'joined'] }
   )
   t.equal(topologyFault(topology), null)
-  shows(t, layoutOf(topology, around.topics).problem, { statusCode: S.MISSING_SOURCE_TOPICS, statusDetail: 't, u' })
+  shows(t, layoutOf(topology, around.topics).problem, {
+    statusCode: S.MISSING_SOURCE_TOPICS,
+    statusDetail: 'Source topics t, u are missing.'
+  })
   around.setTopic('t', 4)
   around.setTopic('u', 2)
   t.strictSame(
@@ -134,7 +137,13 @@ test('tasks are assigned after the initial delay and the creation of the interna
   a.create = async () => 'too few brokers'
   await scene.converge(a)
   t.strictSame([a.statuses, scene.listed], [[S.ASSIGNMENT_DELAYED, S.MISSING_INTERNAL_TOPICS], 'streams NotReady'])
-  shows(t, a.last, { heartbeatIntervalMs: 5000, status: [{}, { statusDetail: 'too few brokers' }] })
+  shows(t, a.last, {
+    heartbeatIntervalMs: 5000,
+    status: [
+      { statusCode: S.ASSIGNMENT_DELAYED },
+      { statusDetail: 'Internal topics are missing: store; too few brokers' }
+    ]
+  })
   a.create = create
   await scene.clock.advance(2_999)
   await scene.converge(a)

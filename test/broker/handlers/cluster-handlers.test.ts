@@ -198,17 +198,20 @@ test('DescribeTopicPartitions returns each partition once and in order over seve
   const ask = (request: object) => client.send(describeTopicPartitions, 0, request)
   const unknown = await ask({ topics: [{ name: 'x' }, { name: 'no way' }, { name: 'a' }] })
   shows(t, unknown.topics, [
-    ...[
-      {
-        name: 'a',
+    {
+      name: 'a',
+      errorCode: 0,
+      partitions: [0, 1, 2].map(partitionIndex => ({
+        partitionIndex,
         errorCode: 0,
-        partitions: [{ errorCode: 0, leaderId: 1, isrNodes: [1], eligibleLeaderReplicas: [], offlineReplicas: [] }]
-      }
-    ],
-    ...[
-      { name: 'no way', errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION },
-      { name: 'x', errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
-    ]
+        leaderId: 1,
+        isrNodes: [1],
+        eligibleLeaderReplicas: [],
+        offlineReplicas: []
+      }))
+    },
+    { name: 'no way', errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION },
+    { name: 'x', errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
   ])
   const outside = await ask({ topics: [{ name: 'a' }], cursor: { topicName: 'b', partitionIndex: 0 } })
   shows(t, outside.topics, [{ name: 'a', errorCode: ErrorCode.INVALID_REQUEST }])

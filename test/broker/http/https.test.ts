@@ -47,10 +47,10 @@ async function serve(t: Test, ...more: string[]) {
 
 test('with an SSL listener, HTTPS accepts a trusted client certificate, and health probes need no login', async t => {
   const { get, certified, renew, outside, lookout, port, ca } = await serve(t, 'moldau.http.tls.listener=broker')
-  shows(t, await get(await certified('CN=broker')), { status: 200, text: 'store="key",subject="CN=broker"}' })
-  shows(t, await get(await certified('CN=other')), { status: 403, text: 'User:CN=other needs Describe' })
+  shows(t, await get(await certified('CN=broker')), { status: 200, text: /store="key",subject="CN=broker"\}/ })
+  shows(t, await get(await certified('CN=other')), { status: 403, text: /User:CN=other needs Describe/ })
   shows(t, await get(await certified('CN=broker', await createAuthority('unknown'))), { status: 401 })
-  shows(t, await get(ADMIN), { status: 401, text: 'client certificate' })
+  shows(t, await get(ADMIN), { status: 401, text: /client certificate/ })
   shows(t, await get({}, '/readyz'), { status: 200 })
 
   const servedSerial = async (): Promise<string> => {
@@ -84,8 +84,8 @@ test('with a SASL_SSL listener, HTTP accepts passwords and tokens, but not while
     )
     return { headers: { authorization: `Bearer ${parts.join('.')}.` } }
   }
-  shows(t, await get(ADMIN), { status: 200, text: 'moldau_http_logins_total{result="succeeded"} 1' })
-  shows(t, await get({ auth: 'bob:b' }), { status: 403, text: 'User:bob' })
+  shows(t, await get(ADMIN), { status: 200, text: /^moldau_http_logins_total\{result="succeeded"\} 1$/m })
+  shows(t, await get({ auth: 'bob:b' }), { status: 403, text: /User:bob needs Describe/ })
   shows(t, await get(bearer(2 ** 32)), { status: 200 })
   shows(t, await get(bearer(1)), { status: 401 })
   shows(t, await get(await certified('CN=broker')), { status: 401 })
@@ -96,7 +96,7 @@ test('with a SASL_SSL listener, HTTP accepts passwords and tokens, but not while
 
 test('if a client listener needs no login, an HTTP caller without credentials has the rights of ANONYMOUS', async t => {
   const { get, outside } = await serve(t, 'listener.security.protocol.map=CLIENT:PLAINTEXT,BROKER:SSL')
-  shows(t, await get({}), { status: 403, text: 'User:ANONYMOUS' })
+  shows(t, await get({}), { status: 403, text: /User:ANONYMOUS needs Describe/ })
   shows(t, await get({ auth: 'admin:wrong' }), { status: 401 })
   Object.assign(outside, { readiness: 'starting', assembled: null })
   shows(t, await get({}), { status: 503 })

@@ -126,7 +126,7 @@ test('a controller listener accepts only the APIs of controllers', async t => {
   t.equal(other.errorCode, ErrorCode.MISMATCHED_ENDPOINT_TYPE, 'a broker listener does not describe controllers')
   await t.rejects(client.send(metadata, 12, { topics: [] }), { code: 'ERR_DISCONNECTED' })
   await until(() => world.lines.at(-1)?.msg === 'connection-ended', 'a line')
-  shows(t, world.lines.at(-1), { reason: 'API key 3 is not supported' })
+  shows(t, world.lines.at(-1), { reason: 'API key 3 is not supported on this listener' })
 })
 
 test('DescribeCluster returns the advertised address of a controller', async t => {

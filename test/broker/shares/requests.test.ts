@@ -45,7 +45,11 @@ test('records can be acquired, acknowledged and renewed, and are redelivered whe
     acquired: 3,
     accepted: 2,
     released: 1,
-    ranges: [{ memberId: 'a', lastOffset: 2, lockLeftMs: 20_000 }]
+    ranges: [
+      { memberId: 'a', lastOffset: 2, lockLeftMs: 20_000 },
+      { memberId: 'a', lastOffset: 3, lockLeftMs: 5000 },
+      { memberId: 'a', lastOffset: 4, lockLeftMs: 5000 }
+    ]
   })
   advance(5000)
   t.equal(await b.take(LONG), '3-4#2')

@@ -71,13 +71,13 @@ for (const isUsed of [false, true]) {
       error => error.message
     )
     shows(t, `${message}`.split('\n'), [
-      '6 obstacles',
-      'ZooKeeper',
-      'unknown type 99',
-      'group.version at 9',
-      'future.version at 1',
-      'topic cold: remote.storage.enable=true',
-      'partition ancient-0: its oldest records have format 1'
+      '6 obstacles prevent a start; nothing was written:',
+      /ZooKeeper/,
+      /unknown type 99/,
+      /group\.version at 9/,
+      /future\.version at 1/,
+      /topic cold: remote\.storage\.enable=true/,
+      /partition ancient-0: its oldest records have format 1/
     ])
     t.strictSame(contentOf(home), before)
   })
@@ -95,6 +95,8 @@ test('the check names dynamic broker settings of Kafka that moldau ignores', asy
   ]
   writeFileSync(`${home}/a/__cluster_metadata-0/${fileName(0, 'log')}`, metadataBatch(records, 0, 0))
   const { notes } = await checkData(config, new NodeFiles())
-  t.equal(notes.length, 2)
-  shows(t, notes, ['message.max.bytes', 'listeners: the dynamic value is ignored'])
+  t.strictSame(notes, [
+    'message.max.bytes=many: not a whole number; expected an int of at least 0',
+    'listeners: the dynamic value is ignored; set it in the settings file'
+  ])
 })

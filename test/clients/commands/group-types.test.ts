@@ -90,7 +90,7 @@ test('moldau doctor reports a client that keeps rejoining a consumer group, but 
       [],
       changes(() => 'app')
     ),
-    [{ text: 'app left group billing and joined it again 6 times' }]
+    [{ text: /^app left group billing and joined it again 6 times in the last \d+ minutes$/ }]
   )
   shows(
     t,

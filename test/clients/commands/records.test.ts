@@ -19,9 +19,11 @@ const bytes = fc.oneof(
   fc.uint8Array({ maxLength: 20 }).map(each => Buffer.from(each)),
   fc.string({ unit: 'binary' }).map(each => Buffer.from(each))
 )
-const headers = fc.array(fc.record({ key: fc.constantFrom('', 'a', '1', '0', '__proto__', 'é\n'), value: bytes }), {
-  maxLength: 5
-})
+const header = fc.record(
+  { key: fc.constantFrom('', 'a', '1', '0', '__proto__', 'é\n'), value: bytes },
+  { noNullPrototype: true }
+)
+const headers = fc.array(header, { maxLength: 5 })
 const anyRecord = fc.record({ key: bytes, value: bytes, headers, timestamp: fc.nat({ max: 1_700_000_000_000 }) })
 
 test('a record written as a JSON line can be read back with all its bytes', t => {

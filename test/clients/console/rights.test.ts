@@ -150,19 +150,19 @@ async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<v
   t.match(metrics, /^moldau_authorization_denials_total [1-9]/m)
   t.notMatch(metrics, 'secret')
   const records = 'GET /api/topics/orders/records'
-  shows(t, await ask(viewer, records), { status: 403, text: 'needs Read on topic orders' })
-  shows(t, await ask(viewer, 'POST /api/topics/orders/records', { value: 'x' }), { status: 403, text: 'needs Write' })
+  shows(t, await ask(viewer, records), { status: 403, text: /needs Read on topic orders/ })
+  shows(t, await ask(viewer, 'POST /api/topics/orders/records', { value: 'x' }), { status: 403, text: /needs Write/ })
   shows(t, await ask(viewer, 'POST /api/groups/billing/seek', { to: 'end' }), {
     status: 403,
-    text: 'needs Read on group'
+    text: /needs Read on group/
   })
-  shows(t, await ask(viewer, 'PATCH /api/users/admin', {}), { status: 403, text: 'needs Alter' })
+  shows(t, await ask(viewer, 'PATCH /api/users/admin', {}), { status: 403, text: /needs Alter/ })
   // Only Linux has loopback addresses other than 127.0.0.1 by default.
   if (process.platform !== 'linux') return
   await addAcls({ ...allow('viewer', 'READ', 'TOPIC', 'orders'), host: '127.0.0.2' })
   shows(t, await ask({ ...viewer, localAddress: '127.0.0.2' }, `${records}/live`), {
     status: 200,
-    text: 'orders value'
+    text: /orders value/
   })
   shows(t, await ask({ ...viewer, headers: { 'x-forwarded-for': '127.0.0.2' } }, `${records}/live`), { status: 403 })
 }
@@ -213,7 +213,7 @@ async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<voi
     const [cookie = ''] = (await ask({}, 'POST /api/session', { name: 'carol', password })).headers['set-cookie'] ?? []
     t.match(cookie, /=[\w-]{43}; .*HttpOnly; SameSite=Strict$/)
     const session = { headers: { cookie: cookie.split(';')[0]! } }
-    shows(t, await ask(session, 'GET /api/session'), { status: 200, text: 'User:carol' })
+    shows(t, await ask(session, 'GET /api/session'), { status: 200, text: /User:carol/ })
     return session
   }
   const basic = await addUser('carol')

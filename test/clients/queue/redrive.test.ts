@@ -52,7 +52,10 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     await setShareOffsets(stage.remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
     shows(t, await redrive(stage.remote, 'orders', { dryRun: true }), {
       sent: 2,
-      examples: [{ offset: 0, deliveries: 1, value: 'a' }],
+      examples: [
+      { offset: 0, deliveries: 1, value: 'a' },
+      { offset: 1, deliveries: 1, value: 'b' }
+    ],
       notes: ['Every other group that reads orders sees these records again: audit.']
     })
     shows(t, await redrive(stage.remote, 'orders', { signal: AbortSignal.abort() }), { sent: 0, remaining: 2 })

@@ -58,6 +58,6 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
     shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${right.operation}`)
     await addAcls(right)
   }
-  shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: '"sent":1,' })
+  shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: /"sent":1,/ })
   t.equal((await view(ADMIN)).partitions[0]?.end, 2)
 })

@@ -88,7 +88,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     await lose(machine)
     t.equal(await onlyReplica(machine), 'ERR_LOG_CORRUPT')
     t.equal(logged(machine, 'journal-lost').length, 1)
-    shows(t, logged(machine, 'log-corrupt')[0], { err: { message: `delete ${LIST}` } })
+    shows(t, logged(machine, 'log-corrupt')[0], { err: { message: new RegExp(`stop the broker and delete ${LIST}$`) } })
     await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))
     t.ok(await machine.agenda.settled(machine.files.stat('/data/in-use-by-moldau')), 'Kafka is kept out')
     t.equal(await onlyReplica(machine), 'ERR_LOG_CORRUPT', 'a restart accepts nothing')
