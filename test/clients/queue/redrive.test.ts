@@ -53,9 +53,9 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     shows(t, await redrive(stage.remote, 'orders', { dryRun: true }), {
       sent: 2,
       examples: [
-      { offset: 0, deliveries: 1, value: 'a' },
-      { offset: 1, deliveries: 1, value: 'b' }
-    ],
+        { offset: 0, deliveries: 1, value: 'a' },
+        { offset: 1, deliveries: 1, value: 'b' }
+      ],
       notes: ['Every other group that reads orders sees these records again: audit.']
     })
     shows(t, await redrive(stage.remote, 'orders', { signal: AbortSignal.abort() }), { sent: 0, remaining: 2 })
