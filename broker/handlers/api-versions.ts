@@ -3,7 +3,6 @@
 // software and the features. Version 4 also returns features whose lowest level is 0, which older clients cannot handle
 // (KAFKA-17492). In version 5, the client can say which cluster and which broker it expects. If the address now belongs
 // to a different broker, the client must start again from its bootstrap servers (KIP-1242).
-
 import { ErrorCode } from '../../protocol/errors.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { produce } from '../../protocol/messages/produce.ts'
@@ -18,31 +17,36 @@ const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 const SHOWS_ZERO_MINIMUM = 4
 
 export function apiVersionsOf(apis: () => readonly Api[]) {
-  return handler(apiVersions, (request, { apiVersion, listener }, services) => {
-    const isNamed = SOFTWARE.test(request.clientSoftwareName) && SOFTWARE.test(request.clientSoftwareVersion)
-    if (apiVersion >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST }
-    const fault = listener === 'broker' ? addresseeFault(request, services) : null
-    if (fault !== null) return { errorCode: fault }
-    const { metadata, controller } = services
-    // A controller that has not loaded its metadata does not know the levels of the features.
-    const isLoaded = listener === 'broker' || controller.metadataLog.isCaughtUp
-    const features = new Map(isLoaded ? metadata.image.features : [])
-    const { kraftVersion } = controller.metadataLog
-    if (isLoaded && kraftVersion > 0) features.set(KRAFT_VERSION, kraftVersion)
-    return {
-      errorCode: ErrorCode.NONE,
-      apiKeys: apis()
-        .filter(each => each.listeners.includes(listener))
-        .map(rangeOf),
-      supportedFeatures: FEATURES.filter(({ minVersion }) => minVersion > 0 || apiVersion >= SHOWS_ZERO_MINIMUM).map(
-        ({ name, minVersion, maxVersion }) => ({ name, minVersion, maxVersion })
-      ),
-      finalizedFeaturesEpoch: isLoaded ? metadata.endOffset - 1 : -1,
-      finalizedFeatures: [...features].map(([name, level]) => ({
-        name,
-        minVersionLevel: level,
-        maxVersionLevel: level
-      }))
+  return handler({
+    api: apiVersions,
+    rights: {},
+    guard: null,
+    handle: (request, { apiVersion, listener }, services) => {
+      const isNamed = SOFTWARE.test(request.clientSoftwareName) && SOFTWARE.test(request.clientSoftwareVersion)
+      if (apiVersion >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST }
+      const fault = listener === 'broker' ? addresseeFault(request, services) : null
+      if (fault !== null) return { errorCode: fault }
+      const { metadata, controller } = services
+      // A controller that has not loaded its metadata does not know the levels of the features.
+      const isLoaded = listener === 'broker' || controller.metadataLog.isCaughtUp
+      const features = new Map(isLoaded ? metadata.image.features : [])
+      const { kraftVersion } = controller.metadataLog
+      if (isLoaded && kraftVersion > 0) features.set(KRAFT_VERSION, kraftVersion)
+      return {
+        errorCode: ErrorCode.NONE,
+        apiKeys: apis()
+          .filter(each => each.listeners.includes(listener))
+          .map(rangeOf),
+        supportedFeatures: FEATURES.filter(({ minVersion }) => minVersion > 0 || apiVersion >= SHOWS_ZERO_MINIMUM).map(
+          ({ name, minVersion, maxVersion }) => ({ name, minVersion, maxVersion })
+        ),
+        finalizedFeaturesEpoch: isLoaded ? metadata.endOffset - 1 : -1,
+        finalizedFeatures: [...features].map(([name, level]) => ({
+          name,
+          minVersionLevel: level,
+          maxVersionLevel: level
+        }))
+      }
     }
   })
 }

@@ -9,6 +9,7 @@ import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import { clientHostIn, principalIn } from '../net/envelopes.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { RequestContext } from '../net/request-context.ts'
+import { on } from './base/check.ts'
 import { type Handler, handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 import { bodyOf } from './request-limits.ts'
@@ -16,24 +17,35 @@ import { bodyOf } from './request-limits.ts'
 type Answer = ResponseDraft<typeof envelope>
 
 export function envelopeHandler(handlers: () => readonly Handler[]) {
-  return handler(envelope, (request, context, services): Answer | Promise<Answer> => {
-    const clientHost = clientHostIn(request)
-    if (clientHost === null) return { errorCode: ErrorCode.INVALID_REQUEST }
-    const principal = principalIn(request)
-    if (principal === null) return { errorCode: ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE }
-    const frame = request.requestData
-    const header = headerOf(frame)
-    if (!header) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
-    const found = handlers().find(each => each.api.key === header.apiKey)
-    if (!found || found.forwards === 'no') return { errorCode: ErrorCode.INVALID_REQUEST }
-    const { apiVersion, correlationId, clientId } = header
-    const [lowest, highest] = found.api.versions
-    if (apiVersion < lowest || apiVersion > highest) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
-    const inner = requestIn(found.api, header, frame, services)
-    if (!inner) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
-    if (!services.controller.isActive) return { errorCode: ErrorCode.NOT_CONTROLLER }
-    const client = { apiVersion, correlationId, clientId, ...principal, clientHost, isForwarded: true }
-    return answer(found, inner, { ...context, ...client }, services)
+  return handler({
+    api: envelope,
+    rights: { node: on('CLUSTER', 'CLUSTER_ACTION') },
+    /** The request in the envelope passes through its own guard, with the principal and the address of the client. */
+    guard: (request, check) => {
+      // Until the ACLs are loaded, the client would be denied by mistake. Return NOT_CONTROLLER instead, so that the
+      // forwarding broker retries.
+      const errorCode = check.services.authorizer.isLoaded ? check.refusal('node') : ErrorCode.NOT_CONTROLLER
+      return errorCode === ErrorCode.NONE ? check.pass(request) : { errorCode }
+    },
+    handle: (request, context, services): Answer | Promise<Answer> => {
+      const clientHost = clientHostIn(request)
+      if (clientHost === null) return { errorCode: ErrorCode.INVALID_REQUEST }
+      const principal = principalIn(request)
+      if (principal === null) return { errorCode: ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE }
+      const frame = request.requestData
+      const header = headerOf(frame)
+      if (!header) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+      const found = handlers().find(each => each.api.key === header.apiKey)
+      if (!found || found.forwards === 'no') return { errorCode: ErrorCode.INVALID_REQUEST }
+      const { apiVersion, correlationId, clientId } = header
+      const [lowest, highest] = found.api.versions
+      if (apiVersion < lowest || apiVersion > highest) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+      const inner = requestIn(found.api, header, frame, services)
+      if (!inner) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+      if (!services.controller.isActive) return { errorCode: ErrorCode.NOT_CONTROLLER }
+      const client = { apiVersion, correlationId, clientId, ...principal, clientHost, isForwarded: true }
+      return answer(found, inner, { ...context, ...client }, services)
+    }
   })
 }
 

@@ -2,49 +2,41 @@
 // connection.
 
 import { apiVersionsOf } from './api-versions.ts'
-import type { Handler } from './base/handler.ts'
-import { onAllocateProducerIds } from './cluster/allocate-producer-ids.ts'
-import { onAlterConfigs } from './cluster/alter-configs.ts'
-import { onAlterPartition } from './cluster/alter-partition.ts'
-import { onAlterReplicaLogDirs } from './cluster/alter-replica-log-dirs.ts'
-import { onAssignReplicasToDirs } from './cluster/assign-replicas-to-dirs.ts'
-import { onBeginQuorumEpoch } from './cluster/begin-quorum-epoch.ts'
-import { onBrokerHeartbeat } from './cluster/broker-heartbeat.ts'
-import { onBrokerRegistration } from './cluster/broker-registration.ts'
-import { onControllerRegistration } from './cluster/controller-registration.ts'
+import { type Handler, withGuard } from './base/handler.ts'
+import { onAlterConfigs, onIncrementalAlterConfigs } from './cluster/alter-configs.ts'
 import { onDescribeCluster } from './cluster/describe-cluster.ts'
 import { onDescribeConfigs } from './cluster/describe-configs.ts'
-import { onDescribeLogDirs } from './cluster/describe-log-dirs.ts'
-import { onDescribeQuorum } from './cluster/describe-quorum.ts'
-import { onEndQuorumEpoch } from './cluster/end-quorum-epoch.ts'
-import { onFetchSnapshot } from './cluster/fetch-snapshot.ts'
-import { onGetTelemetrySubscriptions } from './cluster/get-telemetry-subscriptions.ts'
-import { onIncrementalAlterConfigs } from './cluster/incremental-alter-configs.ts'
 import { onListConfigResources } from './cluster/list-config-resources.ts'
-import { onPushTelemetry } from './cluster/push-telemetry.ts'
-import { onAddRaftVoter, onRemoveRaftVoter, onUpdateRaftVoter } from './cluster/raft-voters.ts'
-import { onUnregisterBroker } from './cluster/unregister-broker.ts'
-import { onUnregisterController } from './cluster/unregister-controller.ts'
+import { onAlterReplicaLogDirs, onDescribeLogDirs } from './cluster/log-dirs.ts'
+import {
+  onAllocateProducerIds,
+  onAlterPartition,
+  onAssignReplicasToDirs,
+  onBrokerHeartbeat,
+  onBrokerRegistration,
+  onControllerRegistration,
+  onUnregisterBroker,
+  onUnregisterController
+} from './cluster/nodes.ts'
+import {
+  onAddRaftVoter,
+  onBeginQuorumEpoch,
+  onDescribeQuorum,
+  onEndQuorumEpoch,
+  onFetchSnapshot,
+  onRemoveRaftVoter,
+  onUpdateRaftVoter,
+  onVote
+} from './cluster/quorum.ts'
+import { onGetTelemetrySubscriptions, onPushTelemetry } from './cluster/telemetry.ts'
 import { onUpdateFeatures } from './cluster/update-features.ts'
-import { onVote } from './cluster/vote.ts'
 import { envelopeHandler } from './envelope.ts'
-import { onConsumerGroupDescribe } from './groups/consumer-group-describe.ts'
-import { onConsumerGroupHeartbeat } from './groups/consumer-group-heartbeat.ts'
-import { onDeleteGroups } from './groups/delete-groups.ts'
-import { onDescribeGroups } from './groups/describe-groups.ts'
+import { onDeleteGroups, onDescribeGroups, onListGroups } from './groups/administration.ts'
+import { onHeartbeat, onJoinGroup, onLeaveGroup, onSyncGroup } from './groups/classic.ts'
+import { onConsumerGroupDescribe, onConsumerGroupHeartbeat } from './groups/consumer.ts'
 import { onFindCoordinator } from './groups/find-coordinator.ts'
-import { onHeartbeat } from './groups/heartbeat.ts'
-import { onJoinGroup } from './groups/join-group.ts'
-import { onLeaveGroup } from './groups/leave-group.ts'
-import { onListGroups } from './groups/list-groups.ts'
-import { onOffsetCommit } from './groups/offset-commit.ts'
-import { onOffsetDelete } from './groups/offset-delete.ts'
-import { onOffsetFetch } from './groups/offset-fetch.ts'
-import { onStreamsGroupDescribe } from './groups/streams-group-describe.ts'
-import { onStreamsGroupHeartbeat } from './groups/streams-group-heartbeat.ts'
-import { onTopologyDescriptionUpdate } from './groups/streams-topology-description.ts'
-import { onSyncGroup } from './groups/sync-group.ts'
-import { withRights } from './guarded.ts'
+import { onOffsetCommit, onOffsetDelete, onOffsetFetch } from './groups/offsets.ts'
+import { onStreamsGroupDescribe, onStreamsGroupHeartbeat, onTopologyDescriptionUpdate } from './groups/streams.ts'
 import { onDeleteRecords } from './records/delete-records.ts'
 import { onDescribeProducers } from './records/describe-producers.ts'
 import { onFetch } from './records/fetch.ts'
@@ -52,144 +44,161 @@ import { onListOffsets } from './records/list-offsets.ts'
 import { onOffsetForLeaderEpoch } from './records/offset-for-leader-epoch.ts'
 import { onProduce } from './records/produce.ts'
 import { onCreateAcls, onDeleteAcls, onDescribeAcls } from './security/acls.ts'
-import { onAlterClientQuotas } from './security/alter-client-quotas.ts'
-import { onAlterUserScramCredentials } from './security/alter-user-scram-credentials.ts'
 import {
   onCreateDelegationToken,
   onDescribeDelegationToken,
   onExpireDelegationToken,
   onRenewDelegationToken
 } from './security/delegation-tokens.ts'
-import { onDescribeClientQuotas } from './security/describe-client-quotas.ts'
-import { onDescribeUserScramCredentials } from './security/describe-user-scram-credentials.ts'
+import { onAlterClientQuotas, onDescribeClientQuotas } from './security/quotas.ts'
 import { onSaslAuthenticate, onSaslHandshake } from './security/sasl.ts'
-import { onShareAcknowledge } from './shares/share-acknowledge.ts'
-import { onShareFetch } from './shares/share-fetch.ts'
-import {
-  onAlterShareGroupOffsets,
-  onDeleteShareGroupOffsets,
-  onDescribeShareGroupOffsets
-} from './shares/share-group-offsets.ts'
+import { onAlterUserScramCredentials, onDescribeUserScramCredentials } from './security/users.ts'
+import { onShareGroupDescribe, onShareGroupHeartbeat } from './shares/members.ts'
+import { onAlterShareGroupOffsets, onDeleteShareGroupOffsets, onDescribeShareGroupOffsets } from './shares/offsets.ts'
+import { onShareAcknowledge, onShareFetch } from './shares/records.ts'
 import {
   onDeleteShareGroupState,
   onInitializeShareGroupState,
   onReadShareGroupState,
   onReadShareGroupStateSummary,
   onWriteShareGroupState
-} from './shares/share-group-state.ts'
-import { onShareGroupDescribe, onShareGroupHeartbeat } from './shares/share-groups.ts'
-import { onAlterPartitionReassignments } from './topics/alter-partition-reassignments.ts'
-import { onCreatePartitions } from './topics/create-partitions.ts'
-import { onCreateTopics } from './topics/create-topics.ts'
-import { onDeleteTopics } from './topics/delete-topics.ts'
+} from './shares/state.ts'
+import { onCreatePartitions, onCreateTopics, onDeleteTopics } from './topics/changes.ts'
 import { onDescribeTopicPartitions } from './topics/describe-topic-partitions.ts'
-import { onElectLeaders } from './topics/elect-leaders.ts'
-import { onListPartitionReassignments } from './topics/list-partition-reassignments.ts'
 import { onMetadata } from './topics/metadata.ts'
-import { onAddOffsetsToTxn } from './transactions/add-offsets-to-txn.ts'
-import { onAddPartitionsToTxn } from './transactions/add-partitions-to-txn.ts'
-import { onDescribeTransactions } from './transactions/describe-transactions.ts'
-import { onEndTxn } from './transactions/end-txn.ts'
-import { onInitProducerId } from './transactions/init-producer-id.ts'
-import { onListTransactions } from './transactions/list-transactions.ts'
-import { onTxnOffsetCommit } from './transactions/txn-offset-commit.ts'
-import { onWriteTxnMarkers } from './transactions/write-txn-markers.ts'
+import { onAlterPartitionReassignments, onElectLeaders, onListPartitionReassignments } from './topics/reassignments.ts'
+import { onDescribeTransactions, onListTransactions } from './transactions/administration.ts'
+import { onWriteTxnMarkers } from './transactions/markers.ts'
+import { onTxnOffsetCommit } from './transactions/offsets.ts'
+import { onAddOffsetsToTxn, onAddPartitionsToTxn, onEndTxn, onInitProducerId } from './transactions/producer.ts'
 
 const onEnvelope = envelopeHandler(() => HANDLERS)
 const onApiVersions = apiVersionsOf(() => HANDLERS.map(each => each.api))
 
-const UNGUARDED = [
-  onProduce,
-  onFetch,
-  onListOffsets,
-  onMetadata,
-  onOffsetCommit,
-  onOffsetFetch,
+const RECORDS = [onProduce, onFetch, onListOffsets, onOffsetForLeaderEpoch, onDeleteRecords, onDescribeProducers]
+
+const TOPICS = [onMetadata, onDescribeTopicPartitions, onCreateTopics, onCreatePartitions, onDeleteTopics]
+
+const GROUPS = [
   onFindCoordinator,
   onJoinGroup,
+  onSyncGroup,
   onHeartbeat,
   onLeaveGroup,
-  onSyncGroup,
+  onOffsetCommit,
+  onOffsetFetch,
+  onOffsetDelete,
   onDescribeGroups,
   onListGroups,
-  onApiVersions,
-  onCreateTopics,
-  onDeleteTopics,
-  onDeleteRecords,
-  onInitProducerId,
-  onOffsetForLeaderEpoch,
-  onAddPartitionsToTxn,
-  onAddOffsetsToTxn,
-  onEndTxn,
-  onWriteTxnMarkers,
-  onTxnOffsetCommit,
-  onDescribeConfigs,
-  onAlterConfigs,
-  onDescribeLogDirs,
-  onCreatePartitions,
-  onDeleteGroups,
-  onElectLeaders,
-  onIncrementalAlterConfigs,
-  onAlterPartitionReassignments,
-  onListPartitionReassignments,
-  onOffsetDelete,
-  onVote,
-  onBeginQuorumEpoch,
-  onEndQuorumEpoch,
-  onDescribeQuorum,
-  onFetchSnapshot,
-  onAddRaftVoter,
-  onRemoveRaftVoter,
-  onUpdateRaftVoter,
-  onDescribeCluster,
-  onDescribeProducers,
-  onUnregisterBroker,
-  onUnregisterController,
-  onAlterPartition,
-  onUpdateFeatures,
-  onEnvelope,
-  onBrokerRegistration,
-  onBrokerHeartbeat,
-  onAllocateProducerIds,
-  onAssignReplicasToDirs,
-  onControllerRegistration,
-  onGetTelemetrySubscriptions,
-  onPushTelemetry,
-  onListConfigResources,
-  onDescribeTopicPartitions,
-  onSaslHandshake,
-  onSaslAuthenticate,
-  onDescribeAcls,
-  onCreateAcls,
-  onDeleteAcls,
-  onAlterReplicaLogDirs,
-  onCreateDelegationToken,
-  onRenewDelegationToken,
-  onExpireDelegationToken,
-  onDescribeDelegationToken,
-  onDescribeClientQuotas,
-  onAlterClientQuotas,
-  onDescribeUserScramCredentials,
-  onAlterUserScramCredentials,
-  onDescribeTransactions,
-  onListTransactions,
+  onDeleteGroups
+]
+
+const ASSIGNED_GROUPS = [
+  onShareGroupHeartbeat,
+  onShareGroupDescribe,
+  onDescribeShareGroupOffsets,
+  onAlterShareGroupOffsets,
+  onDeleteShareGroupOffsets,
   onShareFetch,
   onShareAcknowledge,
   onConsumerGroupHeartbeat,
   onConsumerGroupDescribe,
   onStreamsGroupHeartbeat,
   onStreamsGroupDescribe,
+  onTopologyDescriptionUpdate
+]
+
+const TRANSACTIONS = [
+  onInitProducerId,
+  onAddPartitionsToTxn,
+  onAddOffsetsToTxn,
+  onTxnOffsetCommit,
+  onEndTxn,
+  onWriteTxnMarkers,
+  onDescribeTransactions,
+  onListTransactions
+]
+
+const SETTINGS = [
+  onDescribeConfigs,
+  onAlterConfigs,
+  onIncrementalAlterConfigs,
+  onListConfigResources,
+  onDescribeClientQuotas,
+  onAlterClientQuotas
+]
+
+const ADMINISTRATION = [
+  onDescribeCluster,
+  onDescribeAcls,
+  onDescribeLogDirs,
+  onDescribeQuorum,
+  onDescribeUserScramCredentials,
+  onListPartitionReassignments,
+  onCreateAcls,
+  onDeleteAcls,
+  onAlterUserScramCredentials,
+  onAlterPartitionReassignments,
+  onAlterReplicaLogDirs,
+  onElectLeaders,
+  onUpdateFeatures,
+  onAddRaftVoter,
+  onRemoveRaftVoter,
+  onUnregisterBroker,
+  onUnregisterController
+]
+
+const BETWEEN_NODES = [
+  onEnvelope,
+  onVote,
+  onBeginQuorumEpoch,
+  onEndQuorumEpoch,
+  onUpdateRaftVoter,
+  onFetchSnapshot,
+  onBrokerRegistration,
+  onBrokerHeartbeat,
+  onControllerRegistration,
+  onAlterPartition,
+  onAllocateProducerIds,
+  onAssignReplicasToDirs,
   onInitializeShareGroupState,
   onReadShareGroupState,
   onWriteShareGroupState,
   onDeleteShareGroupState,
-  onReadShareGroupStateSummary,
-  onShareGroupHeartbeat,
-  onShareGroupDescribe,
-  onDescribeShareGroupOffsets,
-  onAlterShareGroupOffsets,
-  onDeleteShareGroupOffsets,
-  onTopologyDescriptionUpdate
+  onReadShareGroupStateSummary
+]
+
+const TOKENS = [onCreateDelegationToken, onDescribeDelegationToken, onRenewDelegationToken, onExpireDelegationToken]
+
+const CONNECTIONS = [onApiVersions, onSaslHandshake, onSaslAuthenticate, onGetTelemetrySubscriptions, onPushTelemetry]
+
+/** The handlers without their guards in front, in the order of the documented table of rights. */
+export const DEFINITIONS = [
+  ...RECORDS,
+  ...TOPICS,
+  ...GROUPS,
+  ...ASSIGNED_GROUPS,
+  ...TRANSACTIONS,
+  ...SETTINGS,
+  ...ADMINISTRATION,
+  ...BETWEEN_NODES,
+  ...TOKENS,
+  ...CONNECTIONS
 ] as unknown as readonly Handler[]
 
-export const HANDLERS: readonly Handler[] = UNGUARDED.map(each => withRights(each))
+/** API keys in the order in which ApiVersions and the metrics list them. An API that is missing here comes last. */
+const LISTED_KEYS = [
+  0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 32, 33, 35, 37, 42, 43, 44,
+  45, 46, 47, 52, 53, 54, 55, 59, 80, 81, 82, 60, 61, 64, 94, 56, 57, 58, 62, 63, 67, 73, 70, 71, 72, 74, 75, 17, 36,
+  29, 30, 31, 34, 38, 39, 40, 41, 48, 49, 50, 51, 65, 66, 78, 79, 68, 69, 88, 89, 83, 84, 85, 86, 87, 76, 77, 90, 91,
+  92, 93
+]
+
+function positionOf({ api }: Handler): number {
+  const position = LISTED_KEYS.indexOf(api.key)
+  return position < 0 ? LISTED_KEYS.length : position
+}
+
+export const HANDLERS: readonly Handler[] = DEFINITIONS.map(withGuard).sort(
+  (one, other) => positionOf(one) - positionOf(other)
+)

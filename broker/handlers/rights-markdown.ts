@@ -1,13 +1,12 @@
 // Renders the table of rights for docs/SECURITY.md. APIs that need the same rights share a line.
-
 import type { Right } from './base/check.ts'
-import { RIGHTS } from './rights.ts'
+import { DEFINITIONS } from './index.ts'
 
 export function rightsAsMarkdown(): string {
   const apisByRights = new Map<string, string[]>()
-  for (const [api, { rights }] of Object.entries(RIGHTS)) {
+  for (const { api, rights } of DEFINITIONS) {
     const text = Object.values(rights).map(inWords).join('; ') || 'none'
-    apisByRights.set(text, [...(apisByRights.get(text) ?? []), api])
+    apisByRights.set(text, [...(apisByRights.get(text) ?? []), api.name])
   }
   const lines = [...apisByRights].map(([text, apis]) => `| ${apis.join(', ')} | ${text} |`)
   return ['| API | rights |', '|---|---|', ...lines].join('\n')

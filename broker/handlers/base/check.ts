@@ -1,7 +1,6 @@
 // Helpers for guards, which authorize requests. A guard runs in place of a handler: it refuses what the caller may not
 // do, and passes the allowed parts of the request to the handler. A guard refers to rights only by key. The keys are
-// defined in the API's row in broker/handlers/rights.ts, so the table alone defines which rights are needed.
-
+// those of `rights` in the definition of the API, so that field alone defines which rights are needed.
 import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
@@ -9,7 +8,7 @@ import type { Uuid } from '../../../protocol/types.ts'
 import { refused } from '../../../replication/controller/decision.ts'
 import type { TopicRefusal } from '../../fetch/read.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import type { Answer, Handler, Refuse } from './handler.ts'
+import type { Answer, Refuse } from './answer.ts'
 import type { Services } from './services.ts'
 
 export interface Right {
@@ -17,6 +16,25 @@ export interface Right {
   readonly kind: ResourceKind
   /** For the documentation: when the right is needed, or what it is needed for. Empty if it is always needed. */
   readonly note: string
+}
+
+export function on(kind: ResourceKind, operation: Operation, note = ''): Right {
+  return { kind, operation, note }
+}
+
+/** The part of a handler that a check uses. */
+export interface Guarded<A extends Api, Key extends string> {
+  readonly api: A
+  /** The rights that the API needs (KafkaApis.scala, ControllerApis.scala). Empty if it needs none. */
+  readonly rights: Readonly<Record<Key, Right>>
+  /**
+   * Creates the response to a refused request. Null if the API's response has a top-level error code and needs nothing
+   * else.
+   */
+  readonly refuse: Refuse<A> | null
+  /** If the result is null, nothing is sent (Produce with acks=0). Dispatch converts a thrown MoldauError into an error
+   *  code. Only the guards of Fetch, ShareFetch and ShareAcknowledge pass `topicRefusal`. */
+  handle(request: RequestOf<A>, context: RequestContext, services: Services, topicRefusal?: TopicRefusal): Answer<A>
 }
 
 export type Guard<A extends Api, Key extends string> = (request: RequestOf<A>, check: Check<A, Key>) => Answer<A>
@@ -34,14 +52,14 @@ const ERROR_OF: Readonly<Record<ResourceKind, number>> = {
 export class Check<A extends Api, Key extends string> {
   readonly context: RequestContext
   readonly services: Services
-  readonly #handler: Handler<A>
+  readonly #handler: Guarded<A, Key>
   readonly #rights: Readonly<Record<Key, Right>>
 
-  constructor(handler: Handler<A>, rights: Readonly<Record<Key, Right>>, context: RequestContext, services: Services) {
+  constructor(handler: Guarded<A, Key>, context: RequestContext, services: Services) {
     this.context = context
     this.services = services
     this.#handler = handler
-    this.#rights = rights
+    this.#rights = handler.rights
   }
 
   /**
@@ -100,6 +118,15 @@ export class Check<A extends Api, Key extends string> {
     return (await this.pass(request)) ?? {}
   }
 
+  /**
+   * Allows or refuses the whole request, based on one right. `respond` builds the refusal. `respond` is needed only if an
+   * error code alone is not a complete response and the handler has no `refuse`.
+   */
+  passOrRefuse(request: RequestOf<A>, key: Key, name: string, respond?: Refuse<A>): Answer<A> {
+    const errorCode = this.refusal(key, name)
+    return errorCode === ErrorCode.NONE ? this.pass(request) : this.refuse(request, errorCode, respond)
+  }
+
   /** Returns the response that refuses the whole request. */
   refuse(request: RequestOf<A>, errorCode: number, respond = this.#handler.refuse): ResponseDraft<A> {
     const outcome = refused(errorCode)
@@ -148,17 +175,7 @@ export function partitionErrors(
   return partitions.map(each => ({ partitionIndex: typeof each === 'number' ? each : each.partitionIndex, errorCode }))
 }
 
-/**
- * A guard that allows or refuses the whole request, based on one right. `respond` builds the refusal. `respond` is
- * needed only if an error code alone is not a complete response and the handler has no `refuse`.
- */
-export function wholeRequest<A extends Api, Key extends string>(
-  key: Key,
-  nameIn: (request: RequestOf<A>) => string,
-  respond?: Refuse<A>
-): Guard<A, Key> {
-  return (request, check) => {
-    const errorCode = check.refusal(key, nameIn(request))
-    return errorCode === ErrorCode.NONE ? check.pass(request) : check.refuse(request, errorCode, respond)
-  }
+/** The guard of an API that needs one right on the cluster. */
+export function guardCluster<A extends Api>(request: RequestOf<A>, check: Check<A, 'cluster'>): Answer<A> {
+  return check.passOrRefuse(request, 'cluster', CLUSTER_NAME)
 }

@@ -1,28 +1,13 @@
-// Defines what a handler is: a function that takes a request and returns a response or a promise of a response.
-// Handlers never use sockets or buffers. Requests of one connection begin in the order of their arrival, and their
-// responses are sent in the same order (net/connection.ts). Fields that a response omits get the defaults of the
-// schema.
-
-import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
-import type { TopicRefusal } from '../../fetch/read.ts'
-import type { RequestContext } from '../../net/request-context.ts'
-import type { Later } from '../../runtime/later.ts'
+// Defines what a handler is: an API, the rights that it needs, and a function that takes a request and returns a
+// response or a promise of one. Handlers never use sockets or buffers. Requests of one connection begin in the order of
+// their arrival, and their responses are sent in the same order (net/connection.ts).
+import type { Api, RequestOf } from '../../../protocol/schema.ts'
+import { Check, type Guard, type Guarded } from './check.ts'
 import type { Services } from './services.ts'
 
-export type Response<A extends Api> = ResponseDraft<A> | null
-
-/** The result of a handler: a response, or a promise of a response. */
-export type Answer<A extends Api> = Response<A> | Promise<Response<A>> | Later<Response<A>>
-
-/** Creates a response with the same error for every part of the request. */
-export type Refuse<A extends Api> = (
-  request: RequestOf<A>,
-  outcome: { readonly errorCode: number; readonly errorMessage: string | null },
-  context: RequestContext
-) => ResponseDraft<A>
-
-export interface Handler<A extends Api = Api> {
-  readonly api: A
+export interface Handler<A extends Api = Api, Key extends string = string> extends Guarded<A, Key> {
+  /** With an authorizer, the guard runs in place of `handle`. Null if every request goes straight to `handle`. */
+  readonly guard: Guard<A, NoInfer<Key>> | null
   /** Whether the response may be large. A connection works on only one request with a large response at a time. */
   readonly isBulky: boolean
   /** Whether another broker has sent this request. A large response to a broker must not wait for clients that do not
@@ -31,35 +16,31 @@ export interface Handler<A extends Api = Api> {
   /** Whether only the active controller can respond (KIP-590). 'whole' means that the request is forwarded unchanged.
    *  'parts' means that the handler itself forwards only what the controller has to decide. */
   readonly forwards: 'no' | 'whole' | 'parts'
-  /**
-   * Creates the response to a refused request. Null if the API's response has a top-level error code and needs nothing
-   * else.
-   */
-  readonly refuse: Refuse<A> | null
-  /** Only the guards of Fetch, ShareFetch and ShareAcknowledge pass `topicRefusal`. */
-  handle(request: RequestOf<A>, context: RequestContext, services: Services, topicRefusal?: TopicRefusal): Answer<A>
 }
+
+/** The fields of a handler that have defaults. */
+type Optional = 'isBulky' | 'isOfBroker' | 'forwards' | 'refuse'
+
+type Definition<A extends Api, Key extends string> = Pick<Handler<A, Key>, 'api' | 'rights'> &
+  NoInfer<Pick<Handler<A, Key>, 'guard' | 'handle'> & Partial<Pick<Handler<A, Key>, Optional>>>
 
 const NO = (): boolean => false
 
-/** Defines a handler. If `handle` returns null, nothing is sent (Produce with acks=0). If `handle` throws a
- *  MoldauError, dispatch converts the error into an error code. */
-export function handler<A extends Api>(
-  api: A,
-  handle: (request: RequestOf<A>, context: RequestContext, services: Services) => Answer<A>,
-  isBulky = false,
-  isOfBroker: Handler<A>['isOfBroker'] = NO
-): Handler<A> {
-  return { api, isBulky, isOfBroker, forwards: 'no', refuse: null, handle }
+/** Defines an API. The keys of `rights` are the only ones that `guard` can ask for. */
+export function handler<A extends Api, Key extends string>(definition: Definition<A, Key>): Handler<A, Key> {
+  const { api, rights, guard, handle, isBulky = false, isOfBroker = NO, forwards = 'no', refuse = null } = definition
+  return { api, rights, guard, handle, isBulky, isOfBroker, forwards, refuse }
 }
 
-/** Defines a handler for requests that only the active controller can answer. The other brokers forward these
- *  requests. */
-export function forwarded<A extends Api>(
-  api: A,
-  handle: (request: RequestOf<A>, context: RequestContext, services: Services) => Answer<A>,
-  refuse: Refuse<A> | null,
-  forwards: 'whole' | 'parts' = 'whole'
-): Handler<A> {
-  return { api, isBulky: false, isOfBroker: NO, forwards, refuse, handle }
+/** Puts the guard in front of `handle`. Without an authorizer, `handle` is called directly. */
+export function withGuard(unguarded: Handler): Handler {
+  const { guard } = unguarded
+  if (guard === null) return unguarded
+  return {
+    ...unguarded,
+    handle: (request, context, services) =>
+      services.authorizer.isEnabled
+        ? guard(request, new Check(unguarded, context, services))
+        : unguarded.handle(request, context, services)
+  }
 }

@@ -8,6 +8,7 @@ import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Listener } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { VERSION } from '../../version.ts'
+import { on } from '../base/check.ts'
 import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -29,29 +30,50 @@ type Needs = Pick<
 /** EndpointType.java */
 const ENDPOINT_TYPE: Readonly<Record<Listener, number>> = { broker: 1, controller: 2 }
 
-export const onDescribeCluster = handler(describeCluster, (request, context, services: Needs) => {
-  const endpointType = ENDPOINT_TYPE[context.listener]
-  if (request.endpointType !== endpointType) return wrongEndpoint(request.endpointType, context)
-  const { clusterId, controller } = services
-  const { activeControllerId } = controller
-  const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
-  const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
-  // Clients expect the controller id to be in the list of brokers. If the active controller is not in the list, this
-  // broker returns its own id, because this broker forwards admin requests to the controller.
-  const candidates =
-    context.listener === 'broker' && activeControllerId >= 0
-      ? [activeControllerId, services.nodeId]
-      : [activeControllerId]
-  return {
-    endpointType,
-    clusterId,
-    controllerId: candidates.find(id => brokers.some(({ brokerId }) => brokerId === id)) ?? -1,
-    brokers,
-    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
-      ? services.authorizer.clusterOperations(context)
-      : OPERATIONS_NOT_ASKED,
-    ...(request.includeMeasures && { measures: [measuresOf(services)] }),
-    ...(request.includePlacement && placementOf(brokers, services))
+export const onDescribeCluster = handler({
+  api: describeCluster,
+  rights: {
+    controllers: on('CLUSTER', 'ALTER', 'only on a controller listener'),
+    measures: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters"),
+    topic: on('TOPIC', 'DESCRIBE', 'to see its counters')
+  },
+  guard: async (request, check) => {
+    const errorCode = check.context.listener === 'controller' ? check.refusal('controllers') : ErrorCode.NONE
+    if (errorCode !== ErrorCode.NONE) return check.refuse(request, errorCode)
+    const includeMeasures = request.includeMeasures && check.has('measures')
+    const includePlacement = request.includePlacement && check.has('measures')
+    const response = await check.responseTo({ ...request, includeMeasures, includePlacement })
+    const measures = response.measures?.map(each => ({
+      ...each,
+      topics: each.topics?.filter(({ name = '' }) => check.has('topic', name))
+    }))
+    const traffic = response.traffic?.filter(({ topic = '' }) => check.has('topic', topic))
+    return { ...response, measures, traffic }
+  },
+  handle: (request, context, services: Needs) => {
+    const endpointType = ENDPOINT_TYPE[context.listener]
+    if (request.endpointType !== endpointType) return wrongEndpoint(request.endpointType, context)
+    const { clusterId, controller } = services
+    const { activeControllerId } = controller
+    const nodes = context.listener === 'controller' ? controllersFor(context, services) : brokersFor(context, services)
+    const brokers = request.includeFencedBrokers ? nodes : nodes.filter(each => !each.isFenced)
+    // Clients expect the controller id to be in the list of brokers. If the active controller is not in the list, this
+    // broker returns its own id, because this broker forwards admin requests to the controller.
+    const candidates =
+      context.listener === 'broker' && activeControllerId >= 0
+        ? [activeControllerId, services.nodeId]
+        : [activeControllerId]
+    return {
+      endpointType,
+      clusterId,
+      controllerId: candidates.find(id => brokers.some(({ brokerId }) => brokerId === id)) ?? -1,
+      brokers,
+      clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+        ? services.authorizer.clusterOperations(context)
+        : OPERATIONS_NOT_ASKED,
+      ...(request.includeMeasures && { measures: [measuresOf(services)] }),
+      ...(request.includePlacement && placementOf(brokers, services))
+    }
   }
 })
 

@@ -16,8 +16,10 @@ import {
   topicDescriber
 } from '../../config/describe.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
+import { divide } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
+import { configRefusal, onConfigs, refusedResource } from './config-rights.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'nodeId' | 'config' | 'logger' | 'metadata' | 'limits'>
@@ -33,35 +35,44 @@ const NO_SYNONYMS: DescribedConfig['synonyms'] = []
 /** A setting with its documentation, or of a broker or a group, takes this much longer to describe or to encode. */
 const LONG_ENTRIES = 4
 
-export const onDescribeConfigs = handler(describeConfigs, (request, _context, services: Needs) => {
-  const entries = new ResponseEntries(services.limits, 'at once')
-  const describeTopic = topicDescriber(services.config)
-  const find = (resource: Resource): DescribedConfig[] | Refusal => {
-    const found = configsOf(resource, describeTopic, services)
-    if (!Array.isArray(found)) return found
-    const isShort = resource.resourceType === ResourceType.TOPIC && !request.includeDocumentation
-    return entries.take(found.length * (isShort ? 1 : LONG_ENTRIES)) ?? found
-  }
-  return {
-    results: request.resources.map(resource => {
-      const { resourceType, resourceName, configurationKeys } = resource
-      const found = entries.take(0) ?? find(resource)
-      if (!Array.isArray(found)) return { ...found, resourceType, resourceName, configs: [] }
-      const wanted = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)
-      const configs = found
-        .filter(each => wanted === null || wanted.has(each.name))
-        .map(({ name, value, readOnly, configSource, isSensitive, synonyms, configType, documentation }) => ({
-          name,
-          value,
-          readOnly,
-          configSource,
-          isSensitive,
-          configType,
-          synonyms: request.includeSynonyms ? synonyms : NO_SYNONYMS,
-          documentation: request.includeDocumentation ? documentation : null
-        }))
-      return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
-    })
+export const onDescribeConfigs = handler({
+  api: describeConfigs,
+  rights: onConfigs('DESCRIBE_CONFIGS'),
+  guard: async (request, check) => {
+    const { allowed, merged } = divide(request.resources, each => configRefusal(each, check), refusedResource)
+    const { results } = await check.responseTo({ ...request, resources: allowed })
+    return { results: merged(results) }
+  },
+  handle: (request, _context, services: Needs) => {
+    const entries = new ResponseEntries(services.limits, 'at once')
+    const describeTopic = topicDescriber(services.config)
+    const find = (resource: Resource): DescribedConfig[] | Refusal => {
+      const found = configsOf(resource, describeTopic, services)
+      if (!Array.isArray(found)) return found
+      const isShort = resource.resourceType === ResourceType.TOPIC && !request.includeDocumentation
+      return entries.take(found.length * (isShort ? 1 : LONG_ENTRIES)) ?? found
+    }
+    return {
+      results: request.resources.map(resource => {
+        const { resourceType, resourceName, configurationKeys } = resource
+        const found = entries.take(0) ?? find(resource)
+        if (!Array.isArray(found)) return { ...found, resourceType, resourceName, configs: [] }
+        const wanted = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)
+        const configs = found
+          .filter(each => wanted === null || wanted.has(each.name))
+          .map(({ name, value, readOnly, configSource, isSensitive, synonyms, configType, documentation }) => ({
+            name,
+            value,
+            readOnly,
+            configSource,
+            isSensitive,
+            configType,
+            synonyms: request.includeSynonyms ? synonyms : NO_SYNONYMS,
+            documentation: request.includeDocumentation ? documentation : null
+          }))
+        return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
+      })
+    }
   }
 })
 

@@ -6,11 +6,15 @@ import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { KRAFT_VERSION } from '../../../replication/quorum/voters.ts'
-import { forwarded } from '../base/handler.ts'
+import { guardCluster, on } from '../base/check.ts'
+import { handler } from '../base/handler.ts'
 
-export const onUpdateFeatures = forwarded(
-  updateFeatures,
-  async (request, _context, { controller }) => {
+export const onUpdateFeatures = handler({
+  api: updateFeatures,
+  forwards: 'whole',
+  rights: { cluster: on('CLUSTER', 'ALTER') },
+  guard: guardCluster,
+  handle: async (request, _context, { controller }) => {
     const { metadata, metadataLog } = controller
     const kraft = request.featureUpdates.find(each => each.feature === KRAFT_VERSION && each.maxVersionLevel > 0)
     if (kraft) {
@@ -25,9 +29,8 @@ export const onUpdateFeatures = forwarded(
       if (outcome.errorCode !== ErrorCode.NONE) return outcome
     }
     return await controller.decideAndShow((image, rules) => decideUpdateFeatures(image, request, metadataLog, rules))
-  },
-  null
-)
+  }
+})
 
 /** The directory id of each broker that has registered exactly one directory. The kraft.version upgrade uses this id
  *  for a voter that is down. If that voter's metadata log is in another directory, the node is an observer after its

@@ -1,12 +1,14 @@
 // FindCoordinator, versions 0-6. Version 1 adds key types, version 4 several keys (KIP-699), and version 6 share
 // groups. If the coordinator's topic does not exist, it is created, and the response is sent when the topic can be
 // used.
+
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { transactionsFault } from '../../../replication/controller/features.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isCoordinatorKey } from '../../shares/state/operations.ts'
+import { divide, on } from '../base/check.ts'
 import { endpointOf } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -31,7 +33,10 @@ const TOPICS: readonly string[] = [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GR
 const TRANSACTION = 1
 const SHARE = 2
 const SHARE_KEYS_SINCE = 6
-export const SEVERAL_KEYS_SINCE = 4
+const SEVERAL_KEYS_SINCE = 4
+
+/** The resource to authorize, indexed by the key type of FindCoordinator. The handler refuses all other key types. */
+const KEY_TYPES = ['group', 'transaction', 'node'] as const
 
 interface Found {
   readonly nodeId: number
@@ -41,19 +46,46 @@ interface Found {
   readonly errorMessage: string | null
 }
 
-export const onFindCoordinator = handler(findCoordinator, async (request, context, services: Needs) => {
-  const { key, keyType, coordinatorKeys } = request
-  // The topic is created before the keys are looked up, because every lookup needs the topic.
-  const name = topicOf(keyType, context)
-  if (name !== undefined && !services.metadata.image.topicsByName.has(name) && faultOf(keyType, services) === null) {
-    await services.channel.autoCreate([name])
+export const onFindCoordinator = handler({
+  api: findCoordinator,
+  rights: {
+    group: on('GROUP', 'DESCRIBE', 'for a group'),
+    transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'for a transaction'),
+    node: on('CLUSTER', 'CLUSTER_ACTION', 'for a share partition')
+  },
+  /**
+   * The handler is called only if at least one key is allowed, because the handler may create the coordinator's topic.
+   */
+  guard: async (request, check) => {
+    const type = KEY_TYPES[request.keyType]
+    if (type === undefined) return check.responseTo(request)
+    const refusalOf = (key: string): number => (type === 'node' ? check.refusal(type) : check.refusal(type, key))
+    if (check.context.apiVersion < SEVERAL_KEYS_SINCE) {
+      const errorCode = refusalOf(request.key)
+      return errorCode === ErrorCode.NONE ? check.responseTo(request) : noCoordinator(errorCode)
+    }
+    const { allowed, merged } = divide(request.coordinatorKeys, refusalOf, (key, errorCode) => ({
+      key,
+      ...noCoordinator(errorCode)
+    }))
+    if (allowed.length === 0) return { coordinators: merged([]) }
+    const { coordinators } = await check.responseTo({ ...request, coordinatorKeys: allowed })
+    return { coordinators: merged(coordinators) }
+  },
+  handle: async (request, context, services: Needs) => {
+    const { key, keyType, coordinatorKeys } = request
+    // The topic is created before the keys are looked up, because every lookup needs the topic.
+    const name = topicOf(keyType, context)
+    if (name !== undefined && !services.metadata.image.topicsByName.has(name) && faultOf(keyType, services) === null) {
+      await services.channel.autoCreate([name])
+    }
+    if (context.apiVersion < SEVERAL_KEYS_SINCE) return find(key, keyType, context, services)
+    const coordinators = coordinatorKeys.map(async each => ({
+      key: each,
+      ...(await find(each, keyType, context, services))
+    }))
+    return { coordinators: await Promise.all(coordinators) }
   }
-  if (context.apiVersion < SEVERAL_KEYS_SINCE) return find(key, keyType, context, services)
-  const coordinators = coordinatorKeys.map(async each => ({
-    key: each,
-    ...(await find(each, keyType, context, services))
-  }))
-  return { coordinators: await Promise.all(coordinators) }
 })
 
 async function find(key: string, keyType: number, context: RequestContext, services: Needs): Promise<Found> {
@@ -94,6 +126,6 @@ function faultOf(keyType: number, { metadata }: Needs): string | null {
   return keyType === TRANSACTION ? transactionsFault(metadata.image) : null
 }
 
-export function noCoordinator(errorCode: number, why: string = errorMessage(errorCode)): Found {
+function noCoordinator(errorCode: number, why: string = errorMessage(errorCode)): Found {
   return { nodeId: -1, host: '', port: -1, errorCode, errorMessage: why }
 }

@@ -8,6 +8,7 @@ import { errorCodeOf } from '../../net/error-code.ts'
 import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import type { Partition } from '../../partitions/partition.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
+import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
@@ -17,19 +18,35 @@ type Needs = Pick<Services, 'partitions'>
 const TO_HIGH_WATERMARK = -1
 const NO_WATERMARK = -1
 
-export const onDeleteRecords = handler(deleteRecords, async (request, _context, services: Needs) => ({
-  topics: await Promise.all(
-    request.topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(
-        partitions.map(async ({ partitionIndex, offset }) => ({
-          partitionIndex,
-          ...(await deleteBefore(name, partitionIndex, offset, request.timeoutMs, services))
-        }))
-      )
-    }))
-  )
-}))
+export const onDeleteRecords = handler({
+  api: deleteRecords,
+  rights: { topic: on('TOPIC', 'DELETE') },
+  guard: async (request, check) => {
+    const { allowed, merged } = divide(
+      request.topics,
+      ({ name }) => check.refusal('topic', name),
+      ({ name, partitions }, errorCode) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode, lowWatermark: -1 }))
+      })
+    )
+    const { topics } = await check.responseTo({ ...request, topics: allowed })
+    return { topics: merged(topics) }
+  },
+  handle: async (request, _context, services: Needs) => ({
+    topics: await Promise.all(
+      request.topics.map(async ({ name, partitions }) => ({
+        name,
+        partitions: await Promise.all(
+          partitions.map(async ({ partitionIndex, offset }) => ({
+            partitionIndex,
+            ...(await deleteBefore(name, partitionIndex, offset, request.timeoutMs, services))
+          }))
+        )
+      }))
+    )
+  })
+})
 
 async function deleteBefore(
   topic: string,

@@ -5,22 +5,36 @@ import { describeProducers } from '../../../protocol/messages/describe-producers
 import { topicNameFault } from '../../../replication/controller/topic-names.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { localReplica } from '../../partitions/local-replica.ts'
+import { divide, on, partitionErrors } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'metadata' | 'partitions' | 'limits'>
 
-export const onDescribeProducers = handler(describeProducers, (request, _context, services: Needs) => {
-  const entries = new ResponseEntries(services.limits, 'at once')
-  return {
-    topics: request.topics.map(({ name, partitionIndexes }) => ({
-      name,
-      partitions: partitionIndexes.map(partitionIndex => ({
-        partitionIndex,
-        ...describe(name, partitionIndex, entries, services)
+export const onDescribeProducers = handler({
+  api: describeProducers,
+  rights: { topic: on('TOPIC', 'READ') },
+  guard: async (request, check) => {
+    const { allowed, merged } = divide(
+      request.topics,
+      ({ name }) => check.refusal('topic', name),
+      ({ name, partitionIndexes }, errorCode) => ({ name, partitions: partitionErrors(partitionIndexes, errorCode) })
+    )
+    const { topics } = await check.responseTo({ topics: allowed })
+    return { topics: merged(topics) }
+  },
+  handle: (request, _context, services: Needs) => {
+    const entries = new ResponseEntries(services.limits, 'at once')
+    return {
+      topics: request.topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.map(partitionIndex => ({
+          partitionIndex,
+          ...describe(name, partitionIndex, entries, services)
+        }))
       }))
-    }))
+    }
   }
 })
 

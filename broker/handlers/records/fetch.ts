@@ -1,6 +1,7 @@
 // Fetch, versions 4-18. Responds at once if enough records can be read (fetch/read.ts). Otherwise, the fetch waits for
 // more records (fetch/long-poll.ts). Version 7 adds sessions (KIP-227), version 12 the fetcher's last epoch, version 13
 // topic ids, and version 16 addresses of new leaders (KIP-951).
+
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
@@ -16,8 +17,10 @@ import type { RequestContext } from '../../net/request-context.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import type { MeteredContext } from '../../quotas/metered-request.ts'
 import type { Measures, TopicCounts } from '../../runtime/measures.ts'
+import type { Answer, Response } from '../base/answer.ts'
+import { on } from '../base/check.ts'
 import { endpointOf } from '../base/endpoints.ts'
-import { type Answer, handler, type Response } from '../base/handler.ts'
+import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -39,8 +42,41 @@ type Needs = Pick<
 type Request = RequestOf<typeof fetch>
 
 const STORAGE_ERROR_SINCE = 6
+const TOPIC_IDS_SINCE = 13
 
-export const onFetch = handler(fetch, answer, true, isOfBroker)
+export const onFetch = handler({
+  api: fetch,
+  isBulky: true,
+  isOfBroker,
+  rights: {
+    topic: on('TOPIC', 'READ', 'for consumers'),
+    node: on('CLUSTER', 'CLUSTER_ACTION', 'for followers, and on a controller listener')
+  },
+  /**
+   * A consumer's rights on its topics are checked at every read, because an incremental fetch does not name the topics,
+   * and a right may be revoked while the request waits.
+   */
+  guard: (request, check) => {
+    const { listener, apiVersion } = check.context
+    const hasIds = apiVersion >= TOPIC_IDS_SINCE
+    if (listener === 'broker' && replicaOf(request) < 0) {
+      return check.pass(request, name =>
+        hasIds ? check.refusalById('topic', name) : check.refusal('topic', name ?? '')
+      )
+    }
+    const errorCode = check.refusal('node')
+    if (errorCode === ErrorCode.NONE) {
+      if (listener === 'controller') check.services.authorizer.expectSuperUser(check.context)
+      return check.pass(request)
+    }
+    if (listener === 'controller') return { errorCode, responses: hasIds ? [] : unreadTopics(request, errorCode) }
+    // An unauthorized follower gets no fetch session, because follower sessions can evict consumer sessions from the
+    // cache.
+    if (request.sessionEpoch > 0) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
+    return { responses: unreadTopics(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED) }
+  },
+  handle: answer
+})
 
 function answer(
   request: Request,
@@ -88,7 +124,7 @@ function openSession(
   services: Needs,
   nowMs: number
 ): FetchContext | { errorCode: number } {
-  const byId = context.apiVersion >= 13
+  const byId = context.apiVersion >= TOPIC_IDS_SINCE
   const { topicsById } = services.metadata.image
   const nameOf = (topic: { topic: string; topicId: string }): string | null =>
     byId ? (topicsById.get(topic.topicId)?.name ?? null) : topic.topic
@@ -114,7 +150,7 @@ function openSession(
   return services.fetchSessions.open(asked, nowMs)
 }
 
-export function replicaOf(request: Request): number {
+function replicaOf(request: Request): number {
   return request.replicaState.replicaId === CONSUMER ? request.replicaId : request.replicaState.replicaId
 }
 
@@ -239,4 +275,12 @@ function isUnknown(errorCode: number): boolean {
 
 function isLeaderChange(errorCode: number): boolean {
   return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH
+}
+
+function unreadTopics({ topics }: RequestOf<typeof fetch>, errorCode: number) {
+  return topics.map(({ topic, topicId, partitions }) => ({
+    topic,
+    topicId,
+    partitions: partitions.map(each => ({ partitionIndex: each.partition, errorCode, highWatermark: -1, records: [] }))
+  }))
 }

@@ -3,6 +3,7 @@
 // earliest local (version 8), -5 last tiered (version 9), -6 earliest not uploaded (version 11). Without tiered
 // storage, -4 returns the log start offset, and -5 and -6 return no offset, as in Kafka. With moldau's own field
 // `shareGroupId`, the response also has the state of that share group in each partition.
+
 import { EARLIEST, LATEST, MAX_TIMESTAMP, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -13,6 +14,7 @@ import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../../partitions/local-replica.ts'
 import type { Partition } from '../../partitions/partition.ts'
+import { divide, on, partitionErrors } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
@@ -42,29 +44,46 @@ interface Found {
 }
 const NOTHING: Found = { timestamp: -1, offset: -1, leaderEpoch: -1 }
 
-export const onListOffsets = handler(listOffsets, async (request, { apiVersion }, services: Needs) => {
-  const seen = new Map<string, number>()
-  for (const { name, partitions } of request.topics) {
-    for (const { partitionIndex } of partitions) {
-      const key = `${name}/${partitionIndex}`
-      seen.set(key, (seen.get(key) ?? 0) + 1)
+export const onListOffsets = handler({
+  api: listOffsets,
+  rights: {
+    topic: on('TOPIC', 'DESCRIBE'),
+    group: on('GROUP', 'DESCRIBE', 'to see the state of a share group')
+  },
+  guard: async (request, check) => {
+    const ofGroup = request.shareGroupId === '' ? ErrorCode.NONE : check.refusal('group', request.shareGroupId)
+    const { allowed, merged } = divide(
+      request.topics,
+      ({ name }) => ofGroup || check.refusal('topic', name),
+      ({ name, partitions }, errorCode) => ({ name, partitions: partitionErrors(partitions, errorCode) })
+    )
+    const { topics } = await check.responseTo({ ...request, topics: allowed })
+    return { topics: merged(topics) }
+  },
+  handle: async (request, { apiVersion }, services: Needs) => {
+    const seen = new Map<string, number>()
+    for (const { name, partitions } of request.topics) {
+      for (const { partitionIndex } of partitions) {
+        const key = `${name}/${partitionIndex}`
+        seen.set(key, (seen.get(key) ?? 0) + 1)
+      }
     }
+    const topics = await Promise.all(
+      request.topics.map(async ({ name, partitions }) => ({
+        name,
+        partitions: await Promise.all(
+          distinct(partitions).map(async each => {
+            const isTwice = (seen.get(`${name}/${each.partitionIndex}`) ?? 0) > 1
+            const answer = isTwice
+              ? { errorCode: ErrorCode.INVALID_REQUEST }
+              : await answerOne(request, name, each, apiVersion, services)
+            return { partitionIndex: each.partitionIndex, ...answer }
+          })
+        )
+      }))
+    )
+    return { topics }
   }
-  const topics = await Promise.all(
-    request.topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(
-        distinct(partitions).map(async each => {
-          const isTwice = (seen.get(`${name}/${each.partitionIndex}`) ?? 0) > 1
-          const answer = isTwice
-            ? { errorCode: ErrorCode.INVALID_REQUEST }
-            : await answerOne(request, name, each, apiVersion, services)
-          return { partitionIndex: each.partitionIndex, ...answer }
-        })
-      )
-    }))
-  )
-  return { topics }
 })
 
 function distinct(partitions: readonly Asked[]): Asked[] {

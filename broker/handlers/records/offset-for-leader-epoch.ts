@@ -3,18 +3,38 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
+import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'partitions'>
 
-export const onOffsetForLeaderEpoch = handler(offsetForLeaderEpoch, (request, _context, services: Needs) => ({
-  topics: request.topics.map(({ topic, partitions }) => ({
-    topic,
-    partitions: partitions.map(each => ({ partition: each.partition, ...answerOne(topic, each, services) }))
-  }))
-}))
+export const onOffsetForLeaderEpoch = handler({
+  api: offsetForLeaderEpoch,
+  rights: {
+    topic: on('TOPIC', 'DESCRIBE'),
+    node: on('CLUSTER', 'CLUSTER_ACTION', 'as an alternative')
+  },
+  guard: async (request, check) => {
+    const { allowed, merged } = divide(
+      request.topics,
+      ({ topic }) => (check.has('node') ? ErrorCode.NONE : check.refusal('topic', topic)),
+      ({ topic, partitions }, errorCode) => ({
+        topic,
+        partitions: partitions.map(({ partition }) => ({ partition, errorCode }))
+      })
+    )
+    const { topics } = await check.responseTo({ ...request, topics: allowed })
+    return { topics: merged(topics) }
+  },
+  handle: (request, _context, services: Needs) => ({
+    topics: request.topics.map(({ topic, partitions }) => ({
+      topic,
+      partitions: partitions.map(each => ({ partition: each.partition, ...answerOne(topic, each, services) }))
+    }))
+  })
+})
 
 function answerOne(
   topic: string,

@@ -18,8 +18,10 @@ import { isInternalTopic, type Located } from '../../partitions/partitions.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
 import { Later, type Releasable } from '../../runtime/later.ts'
 import { appendInTransaction } from '../../transactions/writes/transactional-append.ts'
+import type { Answer, Response } from '../base/answer.ts'
+import { type Check, divide, on } from '../base/check.ts'
 import { endpointOf, type NodeEndpoint } from '../base/endpoints.ts'
-import { handler, type Response } from '../base/handler.ts'
+import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -57,22 +59,56 @@ const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
 const ADMIN_CLIENT_ID = '__admin_client'
 
 const NO_ERRORS: PartitionResponse['recordErrors'] = []
+const TOPIC_IDS_SINCE = 13
 const NO_LEADER: PartitionResponse['currentLeader'] = { leaderId: -1, leaderEpoch: -1 }
 const NO_ENDPOINTS: NodeEndpoint[] = []
 
-export const onProduce = handler(produce, (request, context, services: Needs) => {
-  if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
-  const pending = new Pending(request, context, services)
-  for (let t = 0; t < request.topicData.length; t++) {
-    const topic = request.topicData[t]!
-    const partitionResponses = new Array<PartitionResponse>(topic.partitionData.length)
-    pending.responses[t] = { name: topic.name, topicId: topic.topicId, partitionResponses }
-    for (let p = 0; p < partitionResponses.length; p++) {
-      partitionResponses[p] = append(topic, topic.partitionData[p]!, pending)
+export const onProduce = handler({
+  api: produce,
+  rights: {
+    topic: on('TOPIC', 'WRITE'),
+    transaction: on('TRANSACTIONAL_ID', 'WRITE', 'in a transaction')
+  },
+  guard: guardProduce,
+  handle: (request, context, services: Needs) => {
+    if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
+    const pending = new Pending(request, context, services)
+    for (let t = 0; t < request.topicData.length; t++) {
+      const topic = request.topicData[t]!
+      const partitionResponses = new Array<PartitionResponse>(topic.partitionData.length)
+      pending.responses[t] = { name: topic.name, topicId: topic.topicId, partitionResponses }
+      for (let p = 0; p < partitionResponses.length; p++) {
+        partitionResponses[p] = append(topic, topic.partitionData[p]!, pending)
+      }
     }
+    return pending.answer()
   }
-  return pending.answer()
 })
+
+type ProduceCheck = Check<typeof produce, 'topic' | 'transaction'>
+
+function guardProduce(request: RequestOf<typeof produce>, check: ProduceCheck): Answer<typeof produce> {
+  const { transactionalId, topicData } = request
+  if (transactionalId !== null && !check.has('transaction', transactionalId)) return producePartly(request, check)
+  for (const topic of topicData) {
+    const name = check.context.apiVersion < TOPIC_IDS_SINCE ? topic.name : check.nameOf(topic.topicId)
+    if (name === null || !check.has('topic', name)) return producePartly(request, check)
+  }
+  return check.pass(request)
+}
+
+/**
+ * The slow path of `guardProduce`, for a request that is at least partly refused. This path is a separate function so
+ * that a fully authorized request is not copied and needs no promise.
+ */
+async function producePartly(request: RequestOf<typeof produce>, check: ProduceCheck) {
+  const { transactionalId, topicData, acks } = request
+  const isInTransaction = transactionalId !== null && hasTransactionalBatch(request)
+  const ofAll = isInTransaction ? check.refusal('transaction', transactionalId) : ErrorCode.NONE
+  const topics = divide(topicData, each => ofAll || check.topicRefusal('topic', each, TOPIC_IDS_SINCE), refusedTopic)
+  const response = await check.responseTo({ ...request, topicData: topics.allowed })
+  return acks === 0 ? unacknowledged(topics.merged([])) : { ...response, responses: topics.merged(response.responses) }
+}
 
 /** A Produce request that waits for acknowledgements. The response is sent when all partitions are acknowledged, or
  *  when the request times out. */
@@ -205,7 +241,7 @@ class Acks implements Waiter {
 
 function append(topic: TopicRequest, { index, records }: PartitionRequest, pending: Pending): PartitionResponse {
   const { request, context, services } = pending
-  const byId = context.apiVersion >= 13
+  const byId = context.apiVersion >= TOPIC_IDS_SINCE
   const located = services.partitions.locate(byId ? null : topic.name, byId ? topic.topicId : null, index)
   const response = emptyResponse(index)
   if (located.errorCode === ErrorCode.NONE || located.errorCode === ErrorCode.KAFKA_STORAGE_ERROR) {
@@ -353,19 +389,19 @@ function emptyResponse(index: number): PartitionResponse {
 
 /** With acks=0 there is no response, so an error is signalled by closing the connection. That makes the client refresh
  *  its metadata. */
-export function unacknowledged(responses: readonly { partitionResponses: readonly PartitionResponse[] }[]): null {
+function unacknowledged(responses: readonly { partitionResponses: readonly PartitionResponse[] }[]): null {
   const failed = responses.flatMap(topic => topic.partitionResponses).find(each => each.errorCode !== ErrorCode.NONE)
   if (failed) throw new MoldauError('ERR_CLOSED', `a produce with acks=0 failed: ${failed.errorMessage}`)
   return null
 }
 
-export function hasTransactionalBatch({ topicData }: Request): boolean {
+function hasTransactionalBatch({ topicData }: Request): boolean {
   const isInTransaction = ({ records }: PartitionRequest): boolean =>
     records !== null && records.length >= BATCH_HEADER_BYTES && isTransactional(records, 0)
   return topicData.some(({ partitionData }) => partitionData.some(isInTransaction))
 }
 
-export function refusedTopic({ name, topicId, partitionData }: TopicRequest, errorCode: number): TopicResponse {
+function refusedTopic({ name, topicId, partitionData }: TopicRequest, errorCode: number): TopicResponse {
   return { name, topicId, partitionResponses: partitionData.map(each => fail(emptyResponse(each.index), errorCode)) }
 }
 

@@ -10,7 +10,9 @@ import type { Api, RequestOf, ResponseDraft, ResponseOf } from '../../../protoco
 import { creationSteps, decideCreateAcls, decideDeleteAcls } from '../../../replication/controller/acls.ts'
 import { type Outcome, RECORDS_MAX, refused } from '../../../replication/controller/decision.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import { type Answer, forwarded, type Handler, handler, type Refuse } from '../base/handler.ts'
+import type { Answer, Refuse } from '../base/answer.ts'
+import { guardCluster, on } from '../base/check.ts'
+import { type Handler, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -19,20 +21,25 @@ type Needs = Pick<Services, 'authorizer' | 'metadata' | 'controller' | 'channel'
 const DISABLED = refused(ErrorCode.SECURITY_DISABLED, 'this broker has no authorizer')
 const TOO_MANY = refused(ErrorCode.POLICY_VIOLATION, `one request can create at most ${RECORDS_MAX} ACLs`)
 
-export const onDescribeAcls = handler(describeAcls, (filter, _context, services: Needs) => {
-  if (!services.authorizer.isEnabled) return DISABLED
-  const fault = filterFault(filter)
-  if (fault !== null) return refused(ErrorCode.INVALID_REQUEST, fault)
-  const resources = new Map<string, ResponseOf<typeof describeAcls>['resources'][number]>()
-  for (const acl of services.metadata.image.acls.values()) {
-    if (!matchesFilter(acl, filter)) continue
-    const { resourceType, patternType, resourceName } = acl
-    const key = `${resourceType} ${patternType} ${resourceName}`
-    const known = resources.get(key)
-    if (known) known.acls.push(acl)
-    else resources.set(key, { resourceType, patternType, resourceName, acls: [acl] })
+export const onDescribeAcls = handler({
+  api: describeAcls,
+  rights: { cluster: on('CLUSTER', 'DESCRIBE') },
+  guard: guardCluster,
+  handle: (filter, _context, services: Needs) => {
+    if (!services.authorizer.isEnabled) return DISABLED
+    const fault = filterFault(filter)
+    if (fault !== null) return refused(ErrorCode.INVALID_REQUEST, fault)
+    const resources = new Map<string, ResponseOf<typeof describeAcls>['resources'][number]>()
+    for (const acl of services.metadata.image.acls.values()) {
+      if (!matchesFilter(acl, filter)) continue
+      const { resourceType, patternType, resourceName } = acl
+      const key = `${resourceType} ${patternType} ${resourceName}`
+      const known = resources.get(key)
+      if (known) known.acls.push(acl)
+      else resources.set(key, { resourceType, patternType, resourceName, acls: [acl] })
+    }
+    return { resources: [...resources.values()] }
   }
-  return { resources: [...resources.values()] }
 })
 
 export const onCreateAcls = aclChange(
@@ -80,5 +87,6 @@ function aclChange<A extends Api>(
     const here = () => decide(request, context, services)
     return context.listener === 'controller' ? here() : services.channel.forwardRequest(api, request, context, here)
   }
-  return forwarded(api, handle, refuse, 'parts')
+  const rights = { cluster: on('CLUSTER', 'ALTER') }
+  return handler({ api, forwards: 'parts', rights, guard: guardCluster, handle, refuse })
 }

@@ -15,7 +15,8 @@ import {
   type TokenFacts
 } from '../../../replication/controller/delegation-tokens.ts'
 import { ANONYMOUS, type RequestContext, splitPrincipal } from '../../net/request-context.ts'
-import { forwarded, handler } from '../base/handler.ts'
+import { on } from '../base/check.ts'
+import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -24,9 +25,13 @@ type Needs = Pick<Services, 'config' | 'clock' | 'controller' | 'authorizer' | '
 const NO_TIME = -1
 const NO_TIMES = { issueTimestampMs: NO_TIME, expiryTimestampMs: NO_TIME, maxTimestampMs: NO_TIME }
 
-export const onCreateDelegationToken = forwarded(
-  createDelegationToken,
-  async (request, context, services: Needs) => {
+export const onCreateDelegationToken = handler({
+  api: createDelegationToken,
+  forwards: 'whole',
+  rights: { owner: on('USER', 'CREATE_TOKENS', 'if the owner is another user') },
+  // `handle` checks these rights itself, because the owner and the renewers of a token need no rights.
+  guard: null,
+  handle: async (request, context, services: Needs) => {
     const { ownerPrincipalType, ownerPrincipalName, maxLifetimeMs: lifetimeMs } = request
     const requester = context.principal
     const owner = ownerPrincipalName ? `${ownerPrincipalType}:${ownerPrincipalName}` : requester
@@ -51,46 +56,58 @@ export const onCreateDelegationToken = forwarded(
       tokenId: token.tokenId,
       hmac: hmacOfToken(facts.secret, token.tokenId)
     }
-  },
-  null
-)
-
-export const onRenewDelegationToken = forwarded(
-  renewDelegationToken,
-  ({ hmac, renewPeriodMs }, context, services) =>
-    changeExpiry(decideRenewToken, hmac, renewPeriodMs, context, services),
-  null
-)
-
-export const onExpireDelegationToken = forwarded(
-  expireDelegationToken,
-  ({ hmac, expiryTimePeriodMs }, context, services) =>
-    changeExpiry(decideExpireToken, hmac, expiryTimePeriodMs, context, services),
-  null
-)
-
-export const onDescribeDelegationToken = handler(describeDelegationToken, ({ owners }, context, services: Needs) => {
-  const facts = factsOf(context, services)
-  if (typeof facts === 'number') return { errorCode: facts }
-  const { authorizer, metadata } = services
-  const asked = owners && new Set(owners.map(joinPrincipal))
-  const isShown = ({ tokenId, owner, requester, renewers }: DelegationToken): boolean => {
-    const involved = [owner, requester, ...renewers]
-    if (asked !== null && !involved.some(each => asked.has(each))) return false
-    return (
-      involved.includes(context.principal) ||
-      authorizer.wouldAllow(context, 'DESCRIBE', 'DELEGATION_TOKEN', tokenId) ||
-      authorizer.wouldAllow(context, 'DESCRIBE_TOKENS', 'USER', owner)
-    )
   }
-  const tokens = [...metadata.image.delegationTokens.values()].filter(isShown).map(token => ({
-    ...token,
-    ...namesOf(token),
-    expiryTimestamp: token.expirationTimestamp,
-    hmac: hmacOfToken(facts.secret, token.tokenId),
-    renewers: token.renewers.map(splitPrincipal)
-  }))
-  return { errorCode: ErrorCode.NONE, tokens }
+})
+
+export const onRenewDelegationToken = handler({
+  api: renewDelegationToken,
+  forwards: 'whole',
+  rights: {},
+  guard: null,
+  handle: ({ hmac, renewPeriodMs }, context, services) =>
+    changeExpiry(decideRenewToken, hmac, renewPeriodMs, context, services)
+})
+
+export const onExpireDelegationToken = handler({
+  api: expireDelegationToken,
+  forwards: 'whole',
+  rights: {},
+  guard: null,
+  handle: ({ hmac, expiryTimePeriodMs }, context, services) =>
+    changeExpiry(decideExpireToken, hmac, expiryTimePeriodMs, context, services)
+})
+
+export const onDescribeDelegationToken = handler({
+  api: describeDelegationToken,
+  rights: {
+    token: on('DELEGATION_TOKEN', 'DESCRIBE', 'to see a token of another user'),
+    owner: on('USER', 'DESCRIBE_TOKENS', 'to see all tokens of that user')
+  },
+  // `handle` checks these rights itself, because the owner and the renewers of a token need no rights.
+  guard: null,
+  handle: ({ owners }, context, services: Needs) => {
+    const facts = factsOf(context, services)
+    if (typeof facts === 'number') return { errorCode: facts }
+    const { authorizer, metadata } = services
+    const asked = owners && new Set(owners.map(joinPrincipal))
+    const isShown = ({ tokenId, owner, requester, renewers }: DelegationToken): boolean => {
+      const involved = [owner, requester, ...renewers]
+      if (asked !== null && !involved.some(each => asked.has(each))) return false
+      return (
+        involved.includes(context.principal) ||
+        authorizer.wouldAllow(context, 'DESCRIBE', 'DELEGATION_TOKEN', tokenId) ||
+        authorizer.wouldAllow(context, 'DESCRIBE_TOKENS', 'USER', owner)
+      )
+    }
+    const tokens = [...metadata.image.delegationTokens.values()].filter(isShown).map(token => ({
+      ...token,
+      ...namesOf(token),
+      expiryTimestamp: token.expirationTimestamp,
+      hmac: hmacOfToken(facts.secret, token.tokenId),
+      renewers: token.renewers.map(splitPrincipal)
+    }))
+    return { errorCode: ErrorCode.NONE, tokens }
+  }
 })
 
 async function changeExpiry(

@@ -5,9 +5,19 @@ import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.t
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { handler } from '../base/handler.ts'
 
-export const onSaslHandshake = handler(saslHandshake, () => ({ errorCode: ErrorCode.ILLEGAL_SASL_STATE }))
+export const onSaslHandshake = handler({
+  api: saslHandshake,
+  rights: {},
+  guard: null,
+  handle: () => ({ errorCode: ErrorCode.ILLEGAL_SASL_STATE })
+})
 
-export const onSaslAuthenticate = handler(saslAuthenticate, () => ({
-  errorCode: ErrorCode.ILLEGAL_SASL_STATE,
-  errorMessage: 'this listener does not use SASL, or the connection has logged in already'
-}))
+export const onSaslAuthenticate = handler({
+  api: saslAuthenticate,
+  rights: {},
+  guard: null,
+  handle: () => ({
+    errorCode: ErrorCode.ILLEGAL_SASL_STATE,
+    errorMessage: 'this listener does not use SASL, or the connection has logged in already'
+  })
+})

@@ -8,6 +8,7 @@ import { topicNameFault } from '../../../replication/controller/topic-names.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import type { Partition, Topic } from '../../../replication/metadata/partition.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
+import { divide, on } from '../base/check.ts'
 import { liveEndpoints, offlineReplicas } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -18,20 +19,43 @@ type Needs = Pick<Services, 'nodeId' | 'config' | 'hostGateway' | 'metadata' | '
 type Request = RequestOf<typeof describeTopicPartitions>
 type Shown = (partition: Partition, partitionIndex: number) => ReturnType<typeof described>
 
-export const onDescribeTopicPartitions = handler(describeTopicPartitions, (request, context, services: Needs) => {
-  const { metadata, config, authorizer } = services
-  if (hasBadCursor(request))
-    return { topics: request.topics.map(({ name }) => missing(name, ErrorCode.INVALID_REQUEST)) }
-  const limit = Math.max(1, Math.min(request.responsePartitionLimit, config.get('max.request.partition.size.limit')))
-  const isReachable = new Set(liveEndpoints(context, services).map(each => each.nodeId))
-  const shown = (partition: Partition, partitionIndex: number) =>
-    described(partition, partitionIndex, isReachable, offlineReplicas(partition, context, services))
-  const { topics, nextCursor } = page(request, metadata.image, limit, shown)
-  const operationsOn = (name: string): number => authorizer.operations(context, 'TOPIC', name)
-  return { topics: topics.map(each => ({ ...each, topicAuthorizedOperations: operationsOn(each.name) })), nextCursor }
+export const onDescribeTopicPartitions = handler({
+  api: describeTopicPartitions,
+  rights: { topic: on('TOPIC', 'DESCRIBE') },
+  /** The handler gets a list of names even if the client has asked for all topics. Otherwise the cursor for the next page
+   *  could name a topic that the caller may not describe. */
+  guard: async (request, check) => {
+    if (hasBadCursor(request)) return check.responseTo(request)
+    const first = request.cursor?.topicName ?? ''
+    const names =
+      request.topics.length > 0
+        ? request.topics.map(({ name }) => name)
+        : [...check.services.metadata.image.topicsByName.keys()].filter(name => check.has('topic', name))
+    const { allowed, merged } = divide(
+      names.filter(name => name >= first),
+      name => check.refusal('topic', name),
+      (name, errorCode) => ({ name, errorCode })
+    )
+    if (allowed.length === 0) return { topics: merged([]) }
+    const cursor = allowed.includes(first) ? request.cursor : null
+    const response = await check.responseTo({ ...request, cursor, topics: allowed.map(name => ({ name })) })
+    return { ...response, topics: merged(response.topics) }
+  },
+  handle: (request, context, services: Needs) => {
+    const { metadata, config, authorizer } = services
+    if (hasBadCursor(request))
+      return { topics: request.topics.map(({ name }) => missing(name, ErrorCode.INVALID_REQUEST)) }
+    const limit = Math.max(1, Math.min(request.responsePartitionLimit, config.get('max.request.partition.size.limit')))
+    const isReachable = new Set(liveEndpoints(context, services).map(each => each.nodeId))
+    const shown = (partition: Partition, partitionIndex: number) =>
+      described(partition, partitionIndex, isReachable, offlineReplicas(partition, context, services))
+    const { topics, nextCursor } = page(request, metadata.image, limit, shown)
+    const operationsOn = (name: string): number => authorizer.operations(context, 'TOPIC', name)
+    return { topics: topics.map(each => ({ ...each, topicAuthorizedOperations: operationsOn(each.name) })), nextCursor }
+  }
 })
 
-export function hasBadCursor({ cursor, topics }: Request): boolean {
+function hasBadCursor({ cursor, topics }: Request): boolean {
   if (cursor === null) return false
   return cursor.partitionIndex < 0 || (topics.length > 0 && !topics.some(({ name }) => name === cursor.topicName))
 }

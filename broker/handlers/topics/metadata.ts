@@ -12,8 +12,10 @@ import { topicNameFault } from '../../../replication/controller/topic-names.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
+import type { Response } from '../base/answer.ts'
+import { divide, on } from '../base/check.ts'
 import { liveEndpoints, offlineReplicas } from '../base/endpoints.ts'
-import { handler, type Response } from '../base/handler.ts'
+import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -28,29 +30,58 @@ type TopicResponse = NonNullable<ResponseDraft<typeof metadata>['topics']>[numbe
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
 
-export const onMetadata = handler(metadata, (request, context, services: Needs) => {
-  if (hasUnsupportedIds(request, context)) {
-    return {
-      errorCode: ErrorCode.INVALID_REQUEST,
-      // In versions 10 and 11, a topic name in the response must not be null, so the empty string is used.
-      topics: request.topics?.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
+export const onMetadata = handler({
+  api: metadata,
+  rights: {
+    topic: on('TOPIC', 'DESCRIBE'),
+    create: on('TOPIC', 'CREATE', 'to create it on first use'),
+    createAny: on('CLUSTER', 'CREATE', 'to create any topic on first use')
+  },
+  guard: async (request, check) => {
+    const { context, services } = check
+    if (hasUnsupportedIds(request, context)) return check.responseTo(request)
+    if (asksForAll(request, context)) {
+      const response = await check.responseTo(request)
+      return { ...response, topics: response.topics?.filter(({ name }) => check.has('topic', name ?? '')) }
     }
+    const needsCreate = (name: string): boolean =>
+      !services.metadata.image.topicsByName.has(name) && createsTopics(request, services) && !check.has('createAny')
+    const refusalOf = (name: string): number =>
+      check.refusal('topic', name) || (needsCreate(name) ? check.refusal('create', name) : ErrorCode.NONE)
+    const { allowed, merged } = divide(
+      request.topics ?? [],
+      each => (isById(each) ? check.refusalById('topic', check.nameOf(each.topicId)) : refusalOf(each.name ?? '')),
+      (each, errorCode) => ({ ...each, errorCode })
+    )
+    // If no topic is allowed, the list is empty, which in version 0 makes the handler return all topics. The topics do
+    // not leak to the caller, because `merged` takes at most one result for each allowed topic.
+    const response = await check.responseTo({ ...request, topics: allowed })
+    return { ...response, topics: merged(response.topics) }
+  },
+  handle: (request, context, services: Needs) => {
+    if (hasUnsupportedIds(request, context)) {
+      return {
+        errorCode: ErrorCode.INVALID_REQUEST,
+        // In versions 10 and 11, a topic name in the response must not be null, so the empty string is used.
+        topics: request.topics?.map(each => refused({ ...each, name: each.name ?? '' }, ErrorCode.INVALID_REQUEST))
+      }
+    }
+    const missing = toCreate(request, context, services)
+    if (missing === null) return response(request, NOTHING, context, services)
+    return services.channel.autoCreate(missing).then(created => response(request, created, context, services))
   }
-  const missing = toCreate(request, context, services)
-  if (missing === null) return response(request, NOTHING, context, services)
-  return services.channel.autoCreate(missing).then(created => response(request, created, context, services))
 })
 
 /** Versions 10 and 11 have a field for topic ids, but topics can be looked up by id only since version 12. */
-export function hasUnsupportedIds({ topics }: Request, { apiVersion }: RequestContext): boolean {
+function hasUnsupportedIds({ topics }: Request, { apiVersion }: RequestContext): boolean {
   return apiVersion < 12 && (topics ?? []).some(isById)
 }
 
-export function asksForAll({ topics }: Request, { apiVersion }: RequestContext): boolean {
+function asksForAll({ topics }: Request, { apiVersion }: RequestContext): boolean {
   return topics === null || (apiVersion === 0 && topics.length === 0)
 }
 
-export function createsTopics(request: Request, { config }: Needs): boolean {
+function createsTopics(request: Request, { config }: Needs): boolean {
   return request.allowAutoTopicCreation && config.get('auto.create.topics.enable')
 }
 
@@ -119,7 +150,7 @@ function distinct(topics: readonly Asked[]): readonly Asked[] {
 }
 
 /** Whether the topic is looked up by its id. If the request contains an id and a name, the id is used. */
-export function isById({ name, topicId }: Asked): boolean {
+function isById({ name, topicId }: Asked): boolean {
   return name === null || topicId !== ZERO_UUID
 }
 

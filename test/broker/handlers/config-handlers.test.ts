@@ -3,8 +3,7 @@
 // invalid changes are refused. A change is in effect by the time it is acknowledged.
 import { test } from 'tap'
 import { ConfigSource } from '../../../broker/config/describe.ts'
-import { onAlterConfigs } from '../../../broker/handlers/cluster/alter-configs.ts'
-import { onIncrementalAlterConfigs } from '../../../broker/handlers/cluster/incremental-alter-configs.ts'
+import { onAlterConfigs, onIncrementalAlterConfigs } from '../../../broker/handlers/cluster/alter-configs.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { shows } from '../../harness/shows.ts'
 import { SET, worldOf } from './config-fixture.ts'

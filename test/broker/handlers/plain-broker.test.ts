@@ -2,8 +2,8 @@
 // request version, the broker must respond as Apache Kafka does without these features.
 import { test } from 'tap'
 import type { Services } from '../../../broker/handlers/base/services.ts'
-import { onDescribeClientQuotas } from '../../../broker/handlers/security/describe-client-quotas.ts'
-import { onDescribeUserScramCredentials } from '../../../broker/handlers/security/describe-user-scram-credentials.ts'
+import { onDescribeClientQuotas } from '../../../broker/handlers/security/quotas.ts'
+import { onDescribeUserScramCredentials } from '../../../broker/handlers/security/users.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'

@@ -1,12 +1,16 @@
 // Parts of a node in a QuorumWorld. They are in this file because they need only a few modules of the broker.
 
 import type { Services } from '../../../broker/handlers/base/services.ts'
-import { onBeginQuorumEpoch } from '../../../broker/handlers/cluster/begin-quorum-epoch.ts'
-import { onDescribeQuorum } from '../../../broker/handlers/cluster/describe-quorum.ts'
-import { onEndQuorumEpoch } from '../../../broker/handlers/cluster/end-quorum-epoch.ts'
-import { onFetchSnapshot } from '../../../broker/handlers/cluster/fetch-snapshot.ts'
-import { onAddRaftVoter, onRemoveRaftVoter, onUpdateRaftVoter } from '../../../broker/handlers/cluster/raft-voters.ts'
-import { onVote } from '../../../broker/handlers/cluster/vote.ts'
+import {
+  onAddRaftVoter,
+  onBeginQuorumEpoch,
+  onDescribeQuorum,
+  onEndQuorumEpoch,
+  onFetchSnapshot,
+  onRemoveRaftVoter,
+  onUpdateRaftVoter,
+  onVote
+} from '../../../broker/handlers/cluster/quorum.ts'
 import { onFetch } from '../../../broker/handlers/records/fetch.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { Measures } from '../../../broker/runtime/measures.ts'

@@ -1,14 +1,13 @@
 // Tests every API in every version and on both kinds of listeners. The caller has no rights, all required rights, or
 // all but one of the required rights.
 import { test } from 'tap'
+import { on } from '../../../broker/handlers/base/check.ts'
 import { handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
-import { withRights } from '../../../broker/handlers/guarded.ts'
 import { HANDLERS } from '../../../broker/handlers/index.ts'
-import { RIGHTS } from '../../../broker/handlers/rights.ts'
 import { rightsAsMarkdown } from '../../../broker/handlers/rights-markdown.ts'
-import type { RequestContext } from '../../../broker/net/request-context.ts'
 import type { Connection } from '../../../clients/connection.ts'
+import { APIS } from '../../../protocol/apis.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import type { Api, RequestDraft } from '../../../protocol/schema.ts'
 import { securedCluster } from './fixture.ts'
@@ -62,22 +61,37 @@ function stateOf(nodes: readonly Services[]): string {
   return JSON.stringify(states)
 }
 
-test('every API has a row in the rights table, and every API that needs a right has a sample request', async t => {
-  t.strictSame(Object.keys(RIGHTS).sort(), HANDLERS.map(each => each.api.name).sort())
-  const sampled = new Set(samplesOf(NAME, UNKNOWN_ID).map(each => each.api.name))
-  t.strictSame(
-    [...sampled].sort(),
-    Object.keys(RIGHTS)
-      .filter(name => RIGHTS[name]?.guard)
+test('every API with a guard has a sample request, and only the known APIs have no guard', async t => {
+  const namesOf = (isGuarded: boolean): string[] =>
+    HANDLERS.filter(each => (each.guard !== null) === isGuarded)
+      .map(each => each.api.name)
       .sort()
+  const sampled = new Set(samplesOf(NAME, UNKNOWN_ID).map(each => each.api.name))
+  t.strictSame([...sampled].sort(), namesOf(true))
+  t.strictSame(namesOf(false), [
+    ...['ApiVersions', 'CreateDelegationToken', 'DescribeDelegationToken', 'ExpireDelegationToken'],
+    ...['GetTelemetrySubscriptions', 'PushTelemetry', 'RenewDelegationToken', 'SaslAuthenticate', 'SaslHandshake']
+  ])
+  t.ok(
+    rightsAsMarkdown().includes('| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |')
   )
-  t.match(rightsAsMarkdown(), '| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |')
 })
 
-test('with an authorizer, the handler of an API that is missing from the rights table is not called', async t => {
-  const api: Api = { ...heartbeat, name: 'Unlisted' }
-  const guarded = withRights(handler(api, () => ({})))
-  t.throws(() => guarded.handle({}, {} as RequestContext, { authorizer: { isEnabled: true } } as Services), /no row/)
+test('every API of the protocol has exactly one definition', async t => {
+  t.strictSame(HANDLERS.map(each => each.api.name).sort(), APIS.map(each => each.name).sort())
+})
+
+// The build fails if the compiler accepts one of these definitions.
+// @ts-expect-error The rights are missing.
+handler({ api: heartbeat, guard: null, handle: () => ({}) })
+// @ts-expect-error The guard is missing.
+handler({ api: heartbeat, rights: { group: on('GROUP', 'READ') }, handle: () => ({}) })
+handler({
+  api: heartbeat,
+  rights: { group: on('GROUP', 'READ') },
+  // @ts-expect-error The guard asks for a right that the definition lacks.
+  guard: (request, check) => check.passOrRefuse(request, 'topic', request.groupId),
+  handle: () => ({})
 })
 
 for (const brokers of [1, 3]) {

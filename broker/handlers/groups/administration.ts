@@ -1,0 +1,80 @@
+// The APIs that describe, list and delete groups.
+
+import { OPERATIONS_NOT_ASKED } from '../../../protocol/acls.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
+import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
+import { listGroups } from '../../../protocol/messages/list-groups.ts'
+import { type DescribedGroup, undescribed } from '../../groups/describe.ts'
+import { historyResponse } from '../../groups/state/history.ts'
+import { ResponseEntries } from '../../limits/response-entries.ts'
+import { divide, on } from '../base/check.ts'
+import { handler } from '../base/handler.ts'
+
+/** DescribeGroups, versions 0-6. */
+export const onDescribeGroups = handler({
+  api: describeGroups,
+  rights: { group: on('GROUP', 'DESCRIBE') },
+  guard: async (request, check) => {
+    const { allowed, merged } = divide(
+      request.groups,
+      groupId => check.refusal('group', groupId),
+      (groupId, errorCode) => ({ groupId, errorCode })
+    )
+    const { groups } = await check.responseTo({ ...request, groups: allowed })
+    return { groups: merged(groups) }
+  },
+  handle: (request, context, { groups, authorizer, limits }) => {
+    const entries = new ResponseEntries(limits, 'at once')
+    return {
+      groups: request.groups.map(groupId => {
+        const history = request.includeHistory ? groups.historyOf(groupId) : []
+        const noRoom = entries.take(groups.sizeOf(groupId) + history.length)
+        if (noRoom !== null) return { ...undescribed(groupId, noRoom.errorCode), ...noRoom }
+        const [group] = groups.describeGroups([groupId], context.apiVersion) as [DescribedGroup]
+        return {
+          ...group,
+          authorizedOperations:
+            request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
+              ? authorizer.operations(context, 'GROUP', groupId)
+              : OPERATIONS_NOT_ASKED,
+          ...(request.includeHistory && { history: historyResponse(history) })
+        }
+      })
+    }
+  }
+})
+
+/** ListGroups, versions 0-5: lists the groups that this broker coordinates. */
+export const onListGroups = handler({
+  api: listGroups,
+  rights: {
+    group: on('GROUP', 'DESCRIBE', 'to see it in the response'),
+    all: on('CLUSTER', 'DESCRIBE', 'to see all groups')
+  },
+  guard: async (request, check) => {
+    const response = await check.responseTo(request)
+    if (check.has('all')) return response
+    return { ...response, groups: response.groups?.filter(({ groupId = '' }) => check.has('group', groupId)) }
+  },
+  handle: (request, _context, { groups }) => groups.listGroups(request)
+})
+
+/** DeleteGroups, versions 0-3: deletes empty groups with their offsets (KIP-229). Version 3 adds an error message
+ *  for failures of plug-ins. This broker has no plug-ins, so the message is always null. */
+export const onDeleteGroups = handler({
+  api: deleteGroups,
+  rights: { group: on('GROUP', 'DELETE') },
+  guard: async (request, check) => {
+    const { allowed, merged } = divide(
+      request.groupsNames,
+      groupId => check.refusal('group', groupId),
+      (groupId, errorCode) => ({ groupId, errorCode })
+    )
+    const { results } = await check.responseTo({ groupsNames: allowed })
+    return { results: merged(results) }
+  },
+  handle: async (request, _context, { groups }) => ({
+    results: await groups.deleteGroups(request.groupsNames)
+  })
+})

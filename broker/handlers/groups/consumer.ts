@@ -1,0 +1,89 @@
+// The APIs of consumer groups, whose assignments the coordinator computes.
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { consumerGroupDescribe } from '../../../protocol/messages/consumer-group-describe.ts'
+import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
+import { Refusal } from '../../groups/assigned/context.ts'
+import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
+import { describeConsumers } from '../../groups/consumer/describe.ts'
+import { ConsumerGroup } from '../../groups/consumer/group.ts'
+import { consumerFault, consumerHeartbeat } from '../../groups/consumer/heartbeat.ts'
+import type { Resolver } from '../../groups/consumer/regexes.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import { inSlices } from '../../runtime/slices.ts'
+import { on } from '../base/check.ts'
+import { handler } from '../base/handler.ts'
+import { matcherOf } from '../base/patterns.ts'
+import type { Services } from '../base/services.ts'
+import { describeEach, describeGuard, disabledFault, heartbeatGuard } from './assigned.ts'
+import { clientOf } from './classic.ts'
+
+/** The parts of the broker that this file uses. */
+type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'authorizer' | 'clock' | 'random'>
+
+/** The limit is high, because librdkafka joins all patterns of a subscription into one expression. */
+const PATTERN_SIZE_MAX = 10_000
+
+/** ConsumerGroupHeartbeat, versions 0-1 (KIP-848). From version 1 on, the client chooses its member id (KIP-1082)
+ *  and can subscribe by regular expression. */
+export const onConsumerGroupHeartbeat = handler({
+  api: consumerGroupHeartbeat,
+  rights: {
+    group: on('GROUP', 'READ'),
+    topic: on('TOPIC', 'DESCRIBE')
+  },
+  guard: heartbeatGuard<typeof consumerGroupHeartbeat>(request => request.subscribedTopicNames ?? []),
+  handle: (sent, context, services: Needs) => {
+    const joins = sent.memberEpoch === JOIN_EPOCH
+    const needsId = joins && sent.memberId === '' && context.apiVersion === 0
+    const request = needsId ? { ...sent, memberId: services.random.uuid() } : sent
+    const fault =
+      disabledFault('consumer', services) ?? consumerFault(request, services.config.get('group.consumer.assignors'))
+    if (fault) return fault
+    return services.groups.ask(ConsumerGroup, request.groupId, joins, (group, ofGroup) => {
+      const regex = request.subscribedTopicRegex
+      if (regex && request.memberEpoch >= 0 && !group.regexes.get(regex)) checkRegex(regex)
+      return consumerHeartbeat(group, ofGroup, request, clientOf(context), each => resolve(each, context, services))
+    })
+  }
+})
+
+function checkRegex(regex: string): void {
+  const matcher = matcherOf(regex, PATTERN_SIZE_MAX)
+  if (typeof matcher !== 'string') return
+  throw new Refusal(
+    ErrorCode.INVALID_REGULAR_EXPRESSION,
+    `the subscription is not a valid regular expression: ${matcher}`
+  )
+}
+
+async function resolve(
+  regex: string,
+  caller: RequestContext,
+  { metadata, authorizer, clock }: Needs
+): ReturnType<Resolver> {
+  const matches = matcherOf(regex, PATTERN_SIZE_MAX)
+  const version = metadata.endOffset - 1
+  const topics: string[] = []
+  if (typeof matches === 'string') return { topics, version }
+  await inSlices(clock, [...metadata.image.topicsByName.keys()], name => {
+    if (matches(name) && authorizer.wouldAllow(caller, 'DESCRIBE', 'TOPIC', name)) topics.push(name)
+  })
+  return { topics: topics.sort(), version }
+}
+
+/** ConsumerGroupDescribe, versions 0-1 (KIP-848). */
+export const onConsumerGroupDescribe = handler({
+  api: consumerGroupDescribe,
+  rights: {
+    group: on('GROUP', 'DESCRIBE'),
+    topic: on('TOPIC', 'DESCRIBE')
+  },
+  guard: describeGuard<typeof consumerGroupDescribe>(({ members = [] }) =>
+    members
+      .flatMap(member => [member.assignment, member.targetAssignment])
+      .flatMap(assignment => assignment?.topicPartitions ?? [])
+      .map(each => each.topicName)
+  ),
+  handle: (request, context, services) =>
+    describeEach({ type: 'consumer', of: ConsumerGroup, describe: describeConsumers }, request, context, services)
+})
