@@ -182,6 +182,36 @@ const pureMachines: Rule = tree =>
         .map(to => `${path} imports ${to}`)
     )
 
+/** The modules of storage/log/ that the broker may import: the class Log, and code that needs no state of a log. */
+const LOG_MODULES = [
+  'log.ts',
+  'read/file-span.ts',
+  'segments/config.ts',
+  'segments/file-names.ts',
+  'segments/scan.ts',
+  'write/validate.ts'
+].map(name => `storage/log/${name}`)
+
+const logImports: Rule = tree =>
+  sources(tree)
+    .filter(([path]) => isProduct(path) && folderOf(path) !== 'storage')
+    .flatMap(([path, text]) =>
+      localImports(path, text)
+        .filter(to => to.startsWith('storage/log/') && !LOG_MODULES.includes(to))
+        .map(to => `${path} imports ${to}`)
+    )
+
+/** Matches `log.state` and `{ state } = partition.log`. */
+const USE_OF_LOG_STATE = /\b(log|\w+Log)[!?]?\.state\b|\{[^{}]*\bstate\b[^{}]*\} = .*\b(log|\w+Log)\b(?![.(])/
+
+/** `Log.state` is private to storage/, which TypeScript cannot express. The simulator's checkers may read it, because they
+ *  compare the segment files with what was acknowledged. */
+const logState: Rule = tree =>
+  sources(tree)
+    .filter(([path]) => !/^(storage\/|test\/storage\/|clients\/simulate\/checkers\/|test\/tidy)/.test(path))
+    .filter(([, text]) => USE_OF_LOG_STATE.test(text))
+    .map(([path]) => `${path} uses the state of a log`)
+
 const noHiddenTime: Rule = tree =>
   sources(tree)
     .filter(
@@ -257,6 +287,8 @@ const RULES: Record<string, Rule> = {
   cycles,
   rooms,
   pureMachines,
+  logImports,
+  logState,
   noHiddenTime,
   names,
   sizes,
@@ -275,6 +307,8 @@ const OFFENCES: Record<string, [string, string]> = {
   cycles: ['storage/log/x.ts', "// x\nimport type { A } from './x.ts'\n"],
   rooms: ['broker/handlers/x.ts', "// x\nimport { readFileSync } from 'node:fs'\n"],
   pureMachines: ['broker/groups/x.ts', "// x\nimport { a } from '../machine.ts'\n"],
+  logImports: ['broker/x.ts', "// x\nimport { a } from '../storage/log/retention.ts'\n"],
+  logState: ['broker/x.ts', '// x\nconst { segments } = partition.log.state\n'],
   noHiddenTime: ['replication/x.ts', '// x\nexport const now = Date.now()\n'],
   names: ['broker/string-utils.ts', '// x\n'],
   sizes: ['protocol/x.ts', `// x\n${'\n'.repeat(MAX_LINES + 1)}`],

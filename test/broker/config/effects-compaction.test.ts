@@ -5,7 +5,7 @@ import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, lastOffset } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { roll } from '../../../storage/log/segment-life.ts'
+import { rollSegment } from '../../storage/log/state-access.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
@@ -128,7 +128,7 @@ test('a fetch beyond the last record that survived compaction waits, and then ge
   const world = await worldOf(t)
   await world.create('a')
   for (const value of ['1', '2', '3']) await world.produce('a', [{ value }])
-  roll(world.broker.services.partitions.locate('a', null, 0).partition!.log.state, world.clock.nowMs())
+  rollSegment(world.broker.services.partitions.locate('a', null, 0).partition!.log, world.clock.nowMs())
   // Compaction removes all records without a key.
   for (const [name, value] of Object.entries(ALWAYS)) await world.set(TOPIC, 'a', name, value)
   await cleanedTo(world, 'a', [])

@@ -8,7 +8,6 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { compressionOf, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
-import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
 import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 
@@ -291,7 +290,7 @@ test('log.flush.start.offset.checkpoint.interval.ms: log start offsets are store
   for (let n = 0; n < 3; n++) await world.produce('a', [{ value: 'v' }])
   // Advances the log start offset directly, as retention does. A DeleteRecords request cannot be used here, because it
   // stores the new offset at once.
-  advanceLogStartOffset(world.broker.services.partitions.locate('a', null, 0).partition!.log.state, 2)
+  world.broker.services.partitions.locate('a', null, 0).partition!.log.advanceLogStartOffset(2)
   t.equal(await world.offset('a', EARLIEST), 2)
   const written = () => {
     const path = `${world.directory}/log-start-offset-checkpoint`

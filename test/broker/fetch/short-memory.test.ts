@@ -1,6 +1,7 @@
 // Fetches of a large batch while the memory for responses is used up.
 import { test } from 'tap'
 import { fetch } from '../../../protocol/messages/fetch.ts'
+import { refuseSpans } from '../../storage/log/state-access.ts'
 import { until, worldOf } from '../broker-fixture.ts'
 
 const TAKEN = 2 ** 27
@@ -15,8 +16,7 @@ for (const cacheBytes of [0, 2 ** 24]) {
     consumer.take(TAKEN)
     t.ok((await world.fetch('t', 1)).records?.equals(expected as Buffer))
 
-    const { state } = world.broker.services.partitions.locate('t', null, 0).partition?.log ?? {}
-    Object.defineProperty(state?.options.openFiles, 'hasPinsToSpare', { value: false })
+    refuseSpans(world.broker.services.partitions.locate('t', null, 0).partition!.log)
     const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 1, partitionMaxBytes: 1000 }] }]
     const [staying, leaving] = [await world.connect(), await world.connect()]
     const answer = staying.send(fetch, 12, { maxWaitMs: 0, topics })

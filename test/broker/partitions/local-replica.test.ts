@@ -46,7 +46,7 @@ test('a consumer reads only from the leader, unless its fetch has the debugging 
   await cluster.until(() => two.partition().highWatermark === 1)
   three.held.path = '/a-0/'
   const waiting = one.produce('y')
-  await cluster.until(() => two.partition().log.state.durableEndOffset === 2)
+  await cluster.until(() => two.partition().log.durableEndOffset === 2)
   t.equal(two.partition().highWatermark, 1, 'the second record is not committed, because broker 3 has not synced it')
   for (let version = 4; version <= 18; version++) {
     const moved = ['NOT_LEADER_OR_FOLLOWER']
@@ -109,7 +109,7 @@ test('a follower answers old request versions with an error code that old client
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   three.held.path = '/a-0/'
   const refused = one.produce('1')
-  await cluster.until(() => two.partition().log.state.durableEndOffset === 1)
+  await cluster.until(() => two.partition().log.durableEndOffset === 1)
   cluster.fence(1)
   await cluster.settled()
   shows(t, await refused, { errorCode: 6 })

@@ -78,7 +78,7 @@ test('many partitions share one replica fetch, which lists only partitions with 
   await cluster.pass(1_000)
   cluster.requests.length = 0
   await one.produce('one', { index: 7 })
-  await cluster.until(() => two.partition(7).log.state.durableEndOffset === 2)
+  await cluster.until(() => two.partition(7).log.durableEndOffset === 2)
   await cluster.until(() => two.partition(7).highWatermark === 2)
   const fetches = cluster.requests.filter(each => each.from === 2).map(each => each.request as never as FetchSent)
   t.ok(fetches.length <= 4, `${fetches.length} fetches for one append`)
@@ -179,7 +179,7 @@ test("a follower that was down longer than the retention time continues at the l
   t.equal(three.partition().logStartOffset, 3)
   await cluster.until(() => cluster.registered().isr.length === 3)
   await one.produce('6')
-  t.equal(three.partition().log.state.durableEndOffset, 6)
+  t.equal(three.partition().log.durableEndOffset, 6)
 })
 
 test('a damaged log is renamed and kept, and its records are refetched if another replica exists', async t => {
@@ -233,5 +233,5 @@ test('a follower fetches from a new leader at once, even if it has a pending fet
   })
   await cluster.until(() => acked, 'the record is acknowledged without waiting for the other fetch', 300)
   shows(t, await response, { errorCode: 0 })
-  t.equal(three.partition().log.state.durableEndOffset, 1)
+  t.equal(three.partition().log.durableEndOffset, 1)
 })

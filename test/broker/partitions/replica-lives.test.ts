@@ -8,9 +8,9 @@ import { ZERO_UUID } from '../../../protocol/types.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
 import { decideDeleteTopics } from '../../../replication/controller/topics.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
-import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { shows } from '../../harness/shows.ts'
 import { chance, register } from '../../replication/controller/cluster.ts'
+import { takeCheckpoint } from '../../storage/log/state-access.ts'
 import { Cluster, type Node } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
 
@@ -160,7 +160,7 @@ test('a broker that restarts and then becomes leader recognises the last five ba
     return work
   }
   t.strictSame(await inTime(sendAll(one)), [0, 1, 2, 3, 4])
-  for (const node of [two, three]) await checkpoint(node.partition().log.state)
+  for (const node of [two, three]) await takeCheckpoint(node.partition().log)
   await two.crash()
   cluster.fence(2)
   await cluster.restart(2)

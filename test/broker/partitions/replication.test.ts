@@ -15,7 +15,7 @@ test('an acknowledged record is synced on every in-sync replica', async t => {
   const cluster = await clusterOf(t)
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   shows(t, await one.produce('x'), { errorCode: 0, baseOffset: 0 })
-  for (const node of cluster.nodes) t.equal(node.partition().log.state.durableEndOffset, 1)
+  for (const node of cluster.nodes) t.equal(node.partition().log.durableEndOffset, 1)
   two.held.path = '/a-0/'
   let acked = false
   const waiting = one.produce('y').then(response => {
@@ -23,7 +23,7 @@ test('an acknowledged record is synced on every in-sync replica', async t => {
     return response
   })
   await cluster.until(() => two.partition().logEndOffset === 2, 'broker 2 has the records')
-  await cluster.until(() => three.partition().log.state.durableEndOffset === 2)
+  await cluster.until(() => three.partition().log.durableEndOffset === 2)
   await cluster.pass(2_000)
   t.notOk(acked, 'broker 2 has written the record, but not synced it')
   t.equal(one.partition().highWatermark, 1)
@@ -48,7 +48,7 @@ test('consumers read committed records only, and diverging followers do not adva
   t.equal(leader, 2)
   one.held.path = '/a-0/'
   void two.produce('y')
-  await cluster.until(() => three.partition().log.state.durableEndOffset === 2)
+  await cluster.until(() => three.partition().log.durableEndOffset === 2)
   const { topicId } = two.partition()
   const fetchAs = async (replicaId: number, from: number, lastFetchedEpoch = -1) => {
     const response = await two.ask(onFetch.api, 18, {
@@ -106,9 +106,7 @@ test('the high watermark does not advance before the leader has synced its own l
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
   one.held.path = '/a-0/'
   const waiting = one.produce('x')
-  await cluster.until(
-    () => two.partition().log.state.durableEndOffset === 1 && three.partition().log.state.durableEndOffset === 1
-  )
+  await cluster.until(() => two.partition().log.durableEndOffset === 1 && three.partition().log.durableEndOffset === 1)
   await cluster.pass(1_000)
   t.equal(one.partition().highWatermark, 0)
   one.held.release()
@@ -123,7 +121,7 @@ test("the new leader's records replace those that the dead leader had not synced
   cluster.cuts.add('3>1')
   one.held.path = '/a-0/'
   for (const each of ['lost 1', 'lost 2', 'lost 3']) void one.produce(each)
-  await cluster.until(() => two.partition().log.state.durableEndOffset === 4)
+  await cluster.until(() => two.partition().log.durableEndOffset === 4)
   t.equal(one.partition().highWatermark, 1)
   await one.crash()
   cluster.fence(2)
@@ -135,12 +133,12 @@ test("the new leader's records replace those that the dead leader had not synced
   await cluster.until(() => three.partition().highWatermark === 2)
   shows(t, await waiting, { errorCode: 0, baseOffset: 1 })
   await cluster.until(
-    () => two.partition().log.state.durableEndOffset === 2,
+    () => two.partition().log.durableEndOffset === 2,
     'broker 2 has truncated its log and fetched the new records'
   )
   one.held.release()
   await cluster.restart(1)
-  await cluster.until(() => one.partition().log.state.durableEndOffset === 2)
+  await cluster.until(() => one.partition().log.durableEndOffset === 2)
   await cluster.until(() => cluster.registered().isr.length === 3, 'all replicas are in sync again')
   await isOne(t, cluster.nodes, 'the same bytes')
   t.strictSame(

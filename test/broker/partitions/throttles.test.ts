@@ -62,7 +62,7 @@ for (const [name, throttle] of Object.entries(THROTTLES)) {
     throttle(cluster, '10000')
     await reassign(cluster, [1, 2])
     await pass(cluster, 3000)
-    const { sizeInBytes } = cluster.node(2).partition().log.state.segments
+    const { sizeInBytes } = cluster.node(2).partition().log
     t.ok(sizeInBytes > 30_000 && sizeInBytes < 43_000, `${sizeInBytes} bytes: 3 seconds, and a burst of 1 second`)
     throttle(cluster, null)
     await pass(cluster, 500)
