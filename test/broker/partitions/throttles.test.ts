@@ -114,7 +114,9 @@ test('without a fetch session, a follower lists recently served partitions last,
   for (const index of [2, 1, 2]) {
     await cluster.node(1).produce(RECORD, { index })
     await cluster.pass(10)
-    shows(t, cluster.requests.at(-1), { request: { topics: [{ partitions: [{}, { partition: index }] }] } })
+    shows(t, cluster.requests.at(-1), {
+      request: { topics: [{ partitions: [{ partition: 3 - index }, { partition: index }] }] }
+    })
   }
 })
 
