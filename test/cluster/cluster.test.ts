@@ -6,6 +6,7 @@ import { type Test, test } from 'tap'
 import { format } from '../../broker/startup/format.ts'
 import { type LocalCluster, until } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../clients/launch/processes/layout.ts'
+import { longOnly } from '../form.ts'
 import { withSlashes } from '../systems.ts'
 import { kafkaOf, leaderOf, local, over } from './local.ts'
 
@@ -133,33 +134,37 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
     await restart(cluster, controller)
   })
 
-  await t.test('producing continues while a node is paused beyond its session timeout', LONG, async t => {
-    const controller = await cluster.controller()
-    const victim = [1, 2, 3].find(each => each !== controller) as number
-    cluster.process(victim).pause()
-    await until(
-      async () => (await cluster.view())?.brokers.includes(victim) === false,
-      20_000,
-      'the paused node to be fenced'
-    )
-    // kafkajs would keep asking the paused broker, which does not answer. So this client gets only the addresses of the
-    // other brokers.
-    const others = [1, 2, 3].filter(each => each !== victim)
-    await until(
-      async () => (await Promise.all(partitionsOf(cluster))).every(each => others.includes(each)),
-      20_000,
-      'leaders'
-    )
-    const producer = kafkaOf(cluster, 'late', others).producer()
-    await producer.connect()
-    const messages = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, value: `late-${partition}` }))
-    t.equal((await producer.send({ topic: TOPIC, acks: -1, messages })).length, PARTITIONS)
-    await producer.disconnect()
-    cluster.process(victim).resume()
-    await heals(cluster)
-    await load.goesOn(10, 90_000)
-    t.pass('the resumed node takes part without a restart')
-  })
+  await t.test(
+    'producing continues while a node is paused beyond its session timeout',
+    { ...LONG, ...longOnly },
+    async t => {
+      const controller = await cluster.controller()
+      const victim = [1, 2, 3].find(each => each !== controller) as number
+      cluster.process(victim).pause()
+      await until(
+        async () => (await cluster.view())?.brokers.includes(victim) === false,
+        20_000,
+        'the paused node to be fenced'
+      )
+      // kafkajs would keep asking the paused broker, which does not answer. So this client gets only the addresses of the
+      // other brokers.
+      const others = [1, 2, 3].filter(each => each !== victim)
+      await until(
+        async () => (await Promise.all(partitionsOf(cluster))).every(each => others.includes(each)),
+        20_000,
+        'leaders'
+      )
+      const producer = kafkaOf(cluster, 'late', others).producer()
+      await producer.connect()
+      const messages = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, value: `late-${partition}` }))
+      t.equal((await producer.send({ topic: TOPIC, acks: -1, messages })).length, PARTITIONS)
+      await producer.disconnect()
+      cluster.process(victim).resume()
+      await heals(cluster)
+      await load.goesOn(10, 90_000)
+      t.pass('the resumed node takes part without a restart')
+    }
+  )
 
   await t.test(
     'with two of three nodes down no record is acknowledged, and producing continues when one is back',

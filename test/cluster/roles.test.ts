@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { longOnly } from '../form.ts'
 import { shows } from '../harness/shows.ts'
 import { until } from '../interop/suite.ts'
 import { needsUnix } from '../systems.ts'
@@ -89,7 +90,7 @@ test('a dead static voter that is only a controller is replaced, and is an obser
   t.equal(await admin('quorum upgrade'), `the voters can change\nvoters: ${others}, 4; the cluster needs 2 of them\n`)
 })
 
-test('a dead static voter that is only a controller blocks a plain upgrade, but not its removal', async t => {
+test('a dead static voter that is only a controller blocks a plain upgrade, but not its removal', longOnly, async t => {
   const { admin, dead, others } = await withDeadLeader(t)
   t.match(await admin('quorum upgrade'), `start it, or remove it with 'moldau quorum remove ${dead}'`)
   t.match(await admin(`quorum remove ${dead}`), new RegExp(`^removed voter ${dead}\\n.*\\nvoters: ${others};`))

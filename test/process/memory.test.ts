@@ -15,16 +15,19 @@ import { leaveGroup } from '../../protocol/messages/leave-group.ts'
 import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { longOnly } from '../form.ts'
+import { needsLinux } from '../systems.ts'
 import { BrokerProcess, type ProcessOptions } from './broker-process.ts'
 import { createTopic, send } from './load.ts'
 import { joined, type Member, watchedMember } from './member.ts'
 
 const SLOW_DISK = fileURLToPath(new URL('./slow-disk.js', import.meta.url))
+const ON_LINUX = needsLinux('/proc')
+const LONG_ON_LINUX = { skip: ON_LINUX.skip || longOnly.skip }
 const MIB = 2 ** 20
 const LIMIT_BYTES = 512e6
 const GIVE_UP_BYTES = 900e6
 const HEARTBEAT_MS = 1000
-const isLinux = process.platform === 'linux'
 
 /** Starts a broker and one group member that sends heartbeats to it. Watches the broker's memory. */
 async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptions' | 'set'> = {}) {
@@ -155,7 +158,7 @@ function fetchOf(topic: string, partitions: number, maxBytes: number): Buffer {
   )
 }
 
-test('memory stays within its limit if 1,000 clients fetch 50 MB and do not read', { skip: !isLinux }, async t => {
+test('memory stays within its limit if 1,000 clients fetch 50 MB and do not read', LONG_ON_LINUX, async t => {
   const { broker, connection, end } = await watchedBroker(t)
   const partitions = 8
   await createTopic(connection, 'big', partitions)
@@ -180,7 +183,7 @@ test('memory stays within its limit if 1,000 clients fetch 50 MB and do not read
   await end()
 })
 
-test('memory stays within its limit if 1,000 connections send half of a 100 MB frame', { skip: !isLinux }, async t => {
+test('memory stays within its limit if 1,000 connections send half of a 100 MB frame', ON_LINUX, async t => {
   const { broker, connection, end, figure } = await watchedBroker(t)
   await createTopic(connection, 'big', 1)
   const [head] = encodeRequest(produce, 9, 7, 'huge', {
@@ -242,7 +245,7 @@ class Half {
   }
 }
 
-test('memory stays within its limit if producers are faster than the disk', { skip: !isLinux }, async t => {
+test('memory stays within its limit if producers are faster than the disk', LONG_ON_LINUX, async t => {
   const diskBytesPerSecond = 80e6
   const env = { MOLDAU_DISK_BYTES_PER_SECOND: String(diskBytesPerSecond) }
   const { broker, connection, end } = await watchedBroker(t, { env, nodeOptions: ['--import', SLOW_DISK] })
@@ -256,40 +259,44 @@ test('memory stays within its limit if producers are faster than the disk', { sk
   await end()
 })
 
-test('memory stays within its limit if 200 connections produce 100 KiB records and consumers read slowly', {
-  skip: !isLinux
-}, async t => {
-  const { broker, connection, end } = await watchedBroker(t)
-  const partitions = 8
-  const [producers, each] = [200, 6]
-  await createTopic(connection, 'wide', partitions)
-  const records = large(100 * 1024)
-  // The broker cannot keep all these records in memory, so the readers get them from the disk.
-  for (let index = 0; index < partitions; index++) {
-    await Promise.all(Array.from({ length: 100 }, () => send(connection, { topic: 'wide', partition: index, records })))
-  }
-  const senders = await Promise.all(Array.from({ length: producers }, () => broker.connect()))
-  const readers = await openedMany(broker.port, 60)
-  let restMs = 20
-  const frame = fetchOf('wide', partitions, 50 * MIB)
-  const answers = readers.map(socket => framesOf(socket, 3, () => restMs))
-  for (const socket of readers) socket.write(Buffer.concat([frame, frame, frame]))
-  const offsets = await Promise.all(
-    senders.map((sender, index) =>
-      Promise.all(
-        Array.from({ length: each }, () => send(sender, { topic: 'wide', partition: index % partitions, records }))
+test(
+  'memory stays within its limit if 200 connections produce 100 KiB records and consumers read slowly',
+  LONG_ON_LINUX,
+  async t => {
+    const { broker, connection, end } = await watchedBroker(t)
+    const partitions = 8
+    const [producers, each] = [200, 6]
+    await createTopic(connection, 'wide', partitions)
+    const records = large(100 * 1024)
+    // The broker cannot keep all these records in memory, so the readers get them from the disk.
+    for (let index = 0; index < partitions; index++) {
+      await Promise.all(
+        Array.from({ length: 100 }, () => send(connection, { topic: 'wide', partition: index, records }))
+      )
+    }
+    const senders = await Promise.all(Array.from({ length: producers }, () => broker.connect()))
+    const readers = await openedMany(broker.port, 60)
+    let restMs = 20
+    const frame = fetchOf('wide', partitions, 50 * MIB)
+    const answers = readers.map(socket => framesOf(socket, 3, () => restMs))
+    for (const socket of readers) socket.write(Buffer.concat([frame, frame, frame]))
+    const offsets = await Promise.all(
+      senders.map((sender, index) =>
+        Promise.all(
+          Array.from({ length: each }, () => send(sender, { topic: 'wide', partition: index % partitions, records }))
+        )
       )
     )
-  )
-  for (let index = 0; index < partitions; index++) {
-    const given = offsets.filter((_, sender) => sender % partitions === index).flat()
-    t.equal(new Set(given).size, given.length, 'every record has its own offset')
+    for (let index = 0; index < partitions; index++) {
+      const given = offsets.filter((_, sender) => sender % partitions === index).flat()
+      t.equal(new Set(given).size, given.length, 'every record has its own offset')
+    }
+    restMs = 0
+    for (const bytes of await Promise.all(answers)) t.ok(bytes > 3 * records.length)
+    for (const socket of readers) socket.destroy()
+    await end()
   }
-  restMs = 0
-  for (const bytes of await Promise.all(answers)) t.ok(bytes > 3 * records.length)
-  for (const socket of readers) socket.destroy()
-  await end()
-})
+)
 
 const METADATA = Buffer.alloc(2048, 'm')
 
@@ -317,7 +324,7 @@ async function live(connection: Connection, member: Member): Promise<void> {
   }
 }
 
-test('memory stays within its limit with 1,000 groups of one member', { skip: !isLinux }, async t => {
+test('memory stays within its limit with 1,000 groups of one member', ON_LINUX, async t => {
   // Because of this delay, most of the JoinGroup requests wait in the broker at the same time.
   const { broker, connection, end, figure } = await watchedBroker(t, {
     set: { 'group.initial.rebalance.delay.ms': 1000 }

@@ -1,9 +1,9 @@
-// Starts Node.js for a test: without the test runner's hooks, and so that it can be sent signals on every system.
+// Starts Node.js for a test: without hooks, and so that it can be sent signals on every system.
 import { type ChildProcessWithoutNullStreams, type SpawnOptionsWithoutStdio, spawn } from 'node:child_process'
 import { isWindows } from '../systems.ts'
 
-/** The command that starts Node.js without NODE_OPTIONS. With this variable, the test runner loads a hook into every
- *  Node.js process of a test. The hook would use the thread pool before the broker has set the size of the pool. */
+/** The command that starts Node.js without NODE_OPTIONS. With this variable, editors load a hook into every Node.js
+ *  process. The hook would use the thread pool before the broker has set the size of the pool. */
 export const UNHOOKED: readonly [string, ...string[]] = isWindows
   ? [process.execPath]
   : ['env', '-u', 'NODE_OPTIONS', process.execPath]

@@ -1,8 +1,18 @@
-// Loaded before each test file. tap follows every promise with an async hook, only to know which test an uncaught error
-// belongs to. That doubles the time of tests that make many promises. Without the hook, such an error fails the file.
+// Loaded before each test file, to save processor time.
 import asyncHooks from 'node:async_hooks'
+import { promises, readFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 
+// tap follows every promise with an async hook, only to know which test an uncaught error belongs to. That can double
+// the time of a test that makes many promises. Without the hook, such an error fails the file.
 const { createHook } = asyncHooks
 asyncHooks.createHook = () => createHook({})
+
+// Node 20 reads each module with this function, in four steps on the thread pool. A broker has hundreds of modules.
+const { readFile } = promises
+promises.readFile = (async (path, options) => {
+  const isModule = path instanceof URL && path.pathname.endsWith('.js') && options === undefined
+  return isModule ? readFileSync(path) : readFile(path, options)
+}) as typeof readFile
+
 syncBuiltinESMExports()

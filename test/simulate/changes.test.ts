@@ -5,6 +5,7 @@ import { test } from 'tap'
 import { simulate } from '../../clients/simulate/run.ts'
 import type { Fault, FaultKind } from '../../clients/simulate/world/fault-kinds.ts'
 import { FEATURES } from '../../clients/simulate/world/layout.ts'
+import { longOnly } from '../form.ts'
 import type { Plant } from './planted.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { plant, search, verdictOf } from './plants.ts'
@@ -27,15 +28,19 @@ test('no invariant is violated while voters change, replicas move, and disks and
   }
 })
 
-test('no invariant is violated with 30 brokers under load while voters change and a directory fails', async t => {
-  const faults = faultsOf(['failed-directory', 'torn-write'], 1001)
-  const options = { seed: 1, ms: 8000, brokers: 30, features: FEATURES, kinds: [], faults }
-  const { violation, statistics } = await simulate({ ...options, clients: ['basic'] })
-  t.equal(violation?.message, undefined)
-  for (const name of ['voterChanges', 'directoryMoves', 'ackedRecords'] as const) {
-    t.ok(statistics[name] > 0, `${name}: ${statistics[name]}`)
+test(
+  'no invariant is violated with 30 brokers under load while voters change and a directory fails',
+  longOnly,
+  async t => {
+    const faults = faultsOf(['failed-directory', 'torn-write'], 1001)
+    const options = { seed: 1, ms: 8000, brokers: 30, features: FEATURES, kinds: [], faults }
+    const { violation, statistics } = await simulate({ ...options, clients: ['basic'] })
+    t.equal(violation?.message, undefined)
+    for (const name of ['voterChanges', 'directoryMoves', 'ackedRecords'] as const) {
+      t.ok(statistics[name] > 0, `${name}: ${statistics[name]}`)
+    }
   }
-})
+)
 
 test('32 brokers on 4 machines spread their replicas and leaders, and recover from the failure of a machine', async t => {
   const faults = faultsOf(['torn-write'], 100)
@@ -51,7 +56,7 @@ const FIRST_SEEDS = { 'two majorities': 1, 'still votes': 1, 'survives its trunc
 
 for (const [words, firstSeed] of Object.entries(FIRST_SEEDS)) {
   const planted = CHANGE_PLANTS.find(({ name }) => name.includes(words)) as Plant
-  test(`the simulator finds a planted bug: ${planted.name}`, async t => {
+  test(`the simulator finds a planted bug: ${planted.name}`, longOnly, async t => {
     const tree = t.testdir()
     plant(planted, tree)
     const faults = faultsOf(Array.from({ length: 15 }, () => planted.kinds ?? []).flat(), 1000)

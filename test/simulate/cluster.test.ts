@@ -4,6 +4,7 @@
 import './short-runs.ts'
 import { test } from 'tap'
 import { World } from '../../clients/simulate/world/world.ts'
+import { byForm } from '../form.ts'
 import { tellOfCluster } from './cluster-story.ts'
 import { tellOfStop } from './gap-story.ts'
 
@@ -11,6 +12,8 @@ import { tellOfStop } from './gap-story.ts'
  *  session timeout of 6 seconds or another timeout of 2 seconds. */
 const NOTICED = ['kill', 'crash', 'stop', 'reset'] as const
 const SILENT = ['power-off', 'pause', 'isolate', 'one-way'] as const
+
+const SEEDS = byForm({ short: 1, long: 3 })
 
 test('three simulated nodes form a cluster', async t => {
   const world = new World({ seed: 5, brokers: 3 })
@@ -25,7 +28,7 @@ test('three simulated nodes form a cluster', async t => {
 })
 
 test('failures that close connections lose no acknowledged record, and delay clients by under a second', async t => {
-  for (let seed = 1; seed <= 3; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const story = await tellOfCluster({ seed, rounds: 3, faults: NOTICED, longestMs: 3000 })
     t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 1000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)
@@ -91,7 +94,7 @@ test('a topic that is requested while the controller changes is created, or repo
 })
 
 test('silent node failures lose no acknowledged record, and writes resume once the broker sessions expire', async t => {
-  for (let seed = 1; seed <= 3; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const story = await tellOfCluster({ seed, rounds: 3, faults: SILENT })
     t.strictSame(story.lost, [], `seed ${seed}: no acknowledged record is lost; ${story.faults.join(', ')}`)
     t.ok(story.longestGapMs < 15_000, `seed ${seed}: longest gap ${story.longestGapMs} ms; ${story.faults.join(', ')}`)

@@ -18,6 +18,7 @@ import {
 import { Dice } from '../../clients/simulate/world/random.ts'
 import { addUp, countFaults, inFull, noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
 import { Violation } from '../../clients/simulate/world/violation.ts'
+import { longOnly } from '../form.ts'
 import { shows } from '../harness/shows.ts'
 
 const BASIC = ['basic'] as const
@@ -48,25 +49,29 @@ test('consumer, streams and share groups violate no invariant under faults; the 
   t.ok(statistics.deliveries > 50 && statistics.deadLetters > 0, 'the queue has delivered records')
 })
 
-test('no acknowledged record is lost after a long node outage, a disk failure and a total power failure', async t => {
-  // The node is down for longer than connections.max.idle.ms, and longer than the largest segment.ms of a run.
-  const downMs = 11 * MINUTE_MS
-  const faults: Fault[] = [
-    { atMs: 5_000, kind: 'kill', node: 0, other: 1, ms: downMs, dice: 7 },
-    { atMs: downMs + 35_000, kind: 'wipe', node: 1, other: 0, ms: 3_000, dice: 7 },
-    // If `dice` is even, each disk loses all data that was not synced. Otherwise each disk loses only some of it.
-    { atMs: downMs + 80_000, kind: 'power-loss-all', node: 2, other: 0, ms: 2_000, dice: 8 }
-  ]
-  const o = { seed: 2, ms: downMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, clients: BASIC }
-  const { violation, struck, statistics } = await simulate(o)
-  t.equal(violation, null, violation?.message ?? 'no invariant is violated')
-  t.strictSame(
-    struck.map(({ kind }) => kind),
-    ['kill', 'wipe', 'power-loss-all']
-  )
-  t.ok(statistics.ackedRecords > 1000, `${statistics.ackedRecords} records acknowledged`)
-  t.ok(statistics.snapshotsFetched > 0, 'the node with the empty disk has fetched a snapshot')
-})
+test(
+  'no acknowledged record is lost after a long node outage, a disk failure and a total power failure',
+  longOnly,
+  async t => {
+    // The node is down for longer than connections.max.idle.ms, and longer than the largest segment.ms of a run.
+    const downMs = 11 * MINUTE_MS
+    const faults: Fault[] = [
+      { atMs: 5_000, kind: 'kill', node: 0, other: 1, ms: downMs, dice: 7 },
+      { atMs: downMs + 35_000, kind: 'wipe', node: 1, other: 0, ms: 3_000, dice: 7 },
+      // If `dice` is even, each disk loses all data that was not synced. Otherwise each disk loses only some of it.
+      { atMs: downMs + 80_000, kind: 'power-loss-all', node: 2, other: 0, ms: 2_000, dice: 8 }
+    ]
+    const o = { seed: 2, ms: downMs + 100_000, brokers: 3, kinds: [], rest: 4, faults, clients: BASIC }
+    const { violation, struck, statistics } = await simulate(o)
+    t.equal(violation, null, violation?.message ?? 'no invariant is violated')
+    t.strictSame(
+      struck.map(({ kind }) => kind),
+      ['kill', 'wipe', 'power-loss-all']
+    )
+    t.ok(statistics.ackedRecords > 1000, `${statistics.ackedRecords} records acknowledged`)
+    t.ok(statistics.snapshotsFetched > 0, 'the node with the empty disk has fetched a snapshot')
+  }
+)
 
 test('a simulated cluster of a single broker violates no invariant under faults', async t => {
   const { violation, statistics } = await simulate({ ...WITH_ALL_FAULTS, seed: 7, brokers: 1 })

@@ -7,6 +7,7 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import { byForm } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 import { batchOf } from '../../storage/log/fixture.ts'
@@ -74,7 +75,7 @@ async function assertHas(node: DiskNode, acked: readonly string[], step: number)
 }
 
 test('a replica move survives a power loss; if a disk is lost too, the replica is intact or offline', async t => {
-  for (let step = 0; ; step++) {
+  for (let step = 0; ; step += byForm({ short: 5, long: 1 })) {
     const run = await interrupted(t, step, node => node.cutPower(step % 2 === 0 ? 'drop' : 'mixed', step))
     if (run === null) return t.ok(step > 20, `${step} steps`)
     const { node, acked } = run
@@ -91,7 +92,7 @@ test('a replica move survives a power loss; if a disk is lost too, the replica i
 
 for (const directory of ['/a', '/b']) {
   test(`a failure of ${directory} during a move from /a to /b loses nothing`, async t => {
-    for (let step = 0; ; step += step < 24 ? 6 : 1) {
+    for (let step = 0; ; step += step < 24 ? 6 : byForm({ short: 3, long: 1 })) {
       const run = await interrupted(t, step, node => node.breakDisk(directory))
       if (run === null) return t.ok(step > 20, `${step} steps`)
       const { node, acked } = run

@@ -2,11 +2,12 @@
 
 import { test } from 'tap'
 import { highWatermarkForFetch, step } from '../../../replication/quorum/step.ts'
+import { byForm } from '../../form.ts'
 import { simulateChanges } from './changing-voters.ts'
 import { leaderOf, simulate } from './simulation.ts'
 import { World } from './world.ts'
 
-const count = Number(process.env.QUORUM_SEEDS ?? 200)
+const count = Number(process.env.QUORUM_SEEDS ?? byForm({ short: 60, long: 200 }))
 const one = process.env.QUORUM_SEED
 
 test('a simulated quorum loses no committed record under random faults', async t => {

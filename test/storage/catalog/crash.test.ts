@@ -10,11 +10,12 @@ import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { byForm } from '../../form.ts'
 import { diceOf } from '../agenda.ts'
 import { batchOf, config, TestClock } from '../log/fixture.ts'
 import { settings, topicId } from './fixture.ts'
 
-const SEEDS = 200
+const SEEDS = byForm({ short: 50, long: 200 })
 const LIVES = 6
 const NAMES = ['a', 'b'] as const
 const KINDS: readonly CrashKind[] = ['keep', 'drop', 'mixed']

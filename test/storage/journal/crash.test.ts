@@ -5,9 +5,10 @@ import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { JOURNALED_BYTES_MAX } from '../../../storage/journal/feed.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import { byForm } from '../../form.ts'
 import { Machine, put, valuesOf } from './fixture.ts'
 
-const SEEDS = Number(process.env.SEEDS ?? 60)
+const SEEDS = Number(process.env.SEEDS ?? byForm({ short: 20, long: 60 }))
 const LIVES = 5
 const SEGMENT_BYTES = JOURNALED_BYTES_MAX + 3000
 const ENDS = ['kill', 'drop', 'mixed', 'mixed'] as const

@@ -1,9 +1,10 @@
 // Random runs in which a log crashes at any moment (crash-run.ts). No crash may violate the guarantees of the log.
 // `node build/test/storage/log/many-crashes.js --seed N` repeats the run with one seed.
 import { test } from 'tap'
+import { byForm } from '../../form.ts'
 import { crashRun, type Story } from './crash-run.ts'
 
-const SEEDS = 1000
+const SEEDS = byForm({ short: 200, long: 1000 })
 
 test(`a log loses no synced record in crashes with ${SEEDS} seeds`, async t => {
   const sum: Story = { crashes: 0, recoveries: 0, truncatedTails: 0, rolls: 0, failures: 0, batches: 0 }
