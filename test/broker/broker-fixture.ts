@@ -18,8 +18,9 @@ import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../protocol/records/builder.ts'
+import { RealTurnsClock } from '../harness/clock.ts'
 import type { FaultyFiles } from '../storage/catalog/fixture.ts'
-import { CatalogClock, FaultyFiles as Recorder } from '../storage/catalog/fixture.ts'
+import { FaultyFiles as Recorder } from '../storage/catalog/fixture.ts'
 
 export interface Record {
   readonly key?: string | null
@@ -29,7 +30,7 @@ export interface Record {
 
 export class World {
   readonly broker: Broker
-  readonly clock: CatalogClock
+  readonly clock: RealTurnsClock
   readonly files: FaultyFiles
   readonly lines: { readonly level: string; readonly msg: string }[]
   readonly directory: string
@@ -182,7 +183,7 @@ class Brake {
 export async function worldOf(t: Test, ...set: string[]): Promise<World> {
   // t.testdir() cannot be used: tap removes that directory before the teardown, when the broker may still be writing.
   const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
-  const clock = new CatalogClock()
+  const clock = new RealTurnsClock()
   const brake = new Brake()
   const files = brake.on(Recorder.create())
   const lines: World['lines'] = []

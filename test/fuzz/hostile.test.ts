@@ -3,7 +3,8 @@
 
 import { test } from 'tap'
 import { MoldauError } from '../../protocol/failure.ts'
-import { chance, mutate } from './mutate.ts'
+import { seededRandom } from '../harness/random.ts'
+import { mutate } from './mutate.ts'
 import { type Target, targets, wrongWith } from './targets.ts'
 
 const MUTANTS = 12
@@ -13,7 +14,7 @@ test('every decoder returns a value or throws a MoldauError for mutated bytes', 
   const wrong: string[] = []
   let count = 0
   for (const [index, target] of all.entries()) {
-    const random = chance(index + 1)
+    const random = seededRandom(index + 1).fraction
     for (const sample of target.samples) {
       for (let i = 0; i < MUTANTS; i++) {
         const bytes = mutate(sample, random)

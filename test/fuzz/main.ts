@@ -1,7 +1,8 @@
 // Feeds random bytes to every decoder for a given time, and prints the seed of each defect:
 //   node build/test/fuzz/main.js --seconds 60 [--seed N] [--only NAME]
 import { parseArgs } from 'node:util'
-import { chance, mutate } from './mutate.ts'
+import { seededRandom } from '../harness/random.ts'
+import { mutate } from './mutate.ts'
 import { targets, wrongWith } from './targets.ts'
 
 const { values } = parseArgs({
@@ -26,7 +27,7 @@ let mutants = 0
 let defects = 0
 
 for (; Date.now() < until && defects < 10 && all.length > 0; seed++) {
-  const random = chance(seed)
+  const random = seededRandom(seed).fraction
   const target = all[Math.floor(random() * all.length)] as (typeof all)[number]
   for (let i = 0; i < 200; i++) {
     const sample = target.samples[Math.floor(random() * target.samples.length)]!

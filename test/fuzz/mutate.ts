@@ -1,17 +1,6 @@
 // Changes valid bytes at random: flips bits, removes the end, inserts and repeats bytes, and sets lengths to extreme
 // values.
 
-/** Returns a generator of random numbers (mulberry32). With the same seed, it returns the same numbers. */
-export function chance(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1)
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
-  }
-}
-
 /** Extreme values of lengths and counts, also as varints. */
 const EXTREMES = [
   '7fffffff',

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { seededRandom } from '../harness/random.ts'
 import { killRounds } from './kill-rounds.ts'
 
 const { values } = parseArgs({
@@ -23,24 +24,12 @@ if (values.help) {
   process.exit(0)
 }
 
-/** A generator of random numbers (the algorithm mulberry32). With the same seed, the broker is killed after the same
- *  delays. The runs still differ, because the speed of the machine varies. */
-function seeded(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1)
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
-  }
-}
-
 const directory = mkdtempSync(join(tmpdir(), 'moldau-kill-'))
 const report = await killRounds({
   directory: join(directory, 'data'),
   rounds: Number(values.rounds),
   producers: Number(values.producers),
-  random: seeded(Number(values.seed)),
+  random: seededRandom(Number(values.seed)).fraction,
   ...(values['page-cache'] ? { set: { 'moldau.log.flush.policy': 'page-cache' } } : {}),
   onRound: (round, acked) => process.stderr.write(`\rround ${round + 1}: ${acked} batches acked`)
 })

@@ -1,20 +1,7 @@
 // Simulated system calls, which complete in a random order. A seed determines the order, so that each run can be
-// repeated. This file also contains the random generator.
+// repeated.
 import assert from 'node:assert/strict'
 import type { Dice } from '../../storage/files/memory-disk.ts'
-
-/** mulberry32, a small and fast generator. */
-export function diceOf(seed: number): Dice {
-  let state = (seed * 0x9e3779b1) >>> 0
-  return {
-    below(limit) {
-      state = (state + 0x6d2b79f5) >>> 0
-      let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
-      mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
-      return Math.floor((((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296) * limit)
-    }
-  }
-}
 
 export class Agenda {
   readonly #dice: Dice

@@ -4,8 +4,9 @@ import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../../..
 import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { chance } from '../../replication/controller/cluster.ts'
-import { CatalogClock, settings } from '../../storage/catalog/fixture.ts'
+import { settings } from '../../storage/catalog/fixture.ts'
 
 type Policy = 'group-commit' | 'page-cache'
 
@@ -25,7 +26,7 @@ class Lives {
       directory: '/data',
       nodeId: 1,
       clusterId: null,
-      clock: new CatalogClock(),
+      clock: new RealTurnsClock(),
       random: chance(1),
       settings,
       policy,

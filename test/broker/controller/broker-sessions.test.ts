@@ -6,7 +6,7 @@ import { BrokerSessions, type Caller } from '../../../broker/controller/broker-s
 import type { Address } from '../../../broker/net/network.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Stalls } from '../../../broker/runtime/stalls.ts'
-import { TestClock } from '../../storage/log/fixture.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { connection, turns } from './fixture.ts'
 
 type Found = 'answered' | 'refused' | 'silent'

@@ -19,8 +19,9 @@ import { ZERO_UUID } from '../../../protocol/types.ts'
 import { Catalog } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { chance } from '../../replication/controller/cluster.ts'
-import { CatalogClock, settings } from '../../storage/catalog/fixture.ts'
+import { settings } from '../../storage/catalog/fixture.ts'
 
 const DIRECTORY = '/data'
 export const METADATA = `${DIRECTORY}/__cluster_metadata-0`
@@ -28,7 +29,7 @@ export const METADATA = `${DIRECTORY}/__cluster_metadata-0`
 /** What survives a restart: the disk, the clock and the random numbers. */
 export class Node {
   files = new MemoryFiles()
-  readonly clock = new CatalogClock()
+  readonly clock = new RealTurnsClock()
   readonly random: ReturnType<typeof chance>
   readonly stores = new MemoryKeyStores()
   /** The network on which the controller checks whether brokers are reachable. */

@@ -8,7 +8,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
-import { TestClock } from '../../storage/log/fixture.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { turns } from './fixture.ts'
 
 const { NONE, BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH, DUPLICATE_BROKER_REGISTRATION } = ErrorCode

@@ -11,9 +11,9 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { SimulatedClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 import { until, worldOf } from '../broker-fixture.ts'
-import { SimulatedClock } from './world.ts'
 
 const member = {
   memberId: 'm',

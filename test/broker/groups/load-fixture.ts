@@ -3,7 +3,8 @@
 import { encodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { WALL_AT_START, World } from './world.ts'
+import { WALL_AT_START } from '../../harness/clock.ts'
+import { World } from './world.ts'
 
 export function offset(group: string, topic: string, partition: number, at: number | null): GroupRecord {
   const value =

@@ -7,9 +7,10 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
+import { WALL_AT_START } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 import { batchOf, commit, offset, offsetsOf, worldOn } from './load-fixture.ts'
-import { WALL_AT_START, World } from './world.ts'
+import { World } from './world.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -8,7 +8,8 @@ import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { lastOffset } from '../../../protocol/records/batch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { type MemoryLog, SimulatedClock, World } from './world.ts'
+import { SimulatedClock } from '../../harness/clock.ts'
+import { type MemoryLog, World } from './world.ts'
 
 /** Several brokers, each with a replica of the same partition. */
 class Cluster {

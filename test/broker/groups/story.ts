@@ -7,7 +7,8 @@ import type { CommitRequest } from '../../../broker/groups/state/offset-requests
 import { errorName } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { WALL_AT_START, World } from './world.ts'
+import { WALL_AT_START } from '../../harness/clock.ts'
+import { World } from './world.ts'
 
 interface Actor {
   readonly name: string

@@ -13,86 +13,9 @@ import {
   setBaseOffset,
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
-import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
+import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
+import { SimulatedClock } from '../../harness/clock.ts'
 import { TestSurroundings } from './surroundings.ts'
-
-export const WALL_AT_START: TimestampMs = 1_800_000_000_000
-
-interface Timer {
-  readonly atMs: number
-  readonly order: number
-  readonly fn: () => void
-}
-
-/** A simulated clock. Time only advances in `advance`, and timers only fire in `advance` and `settle`. */
-export class SimulatedClock {
-  #nowMs = 0
-  #stalledMs = 0
-  #order = 0
-  #timers: Timer[] = []
-  #turn: (() => void)[] = []
-  readonly nowMs = (): TimestampMs => WALL_AT_START + this.#nowMs
-  readonly monotonicMs = (): number => this.#nowMs
-  readonly awakeMs = (): number => this.#nowMs - this.#stalledMs
-
-  after(ms: number, fn: () => void): { cancel(): void } {
-    const timer = { atMs: this.#nowMs + ms, order: ++this.#order, fn }
-    this.#timers.push(timer)
-    return {
-      cancel: () => {
-        this.#timers = this.#timers.filter(each => each !== timer)
-      }
-    }
-  }
-
-  endOfTurn(fn: () => void): void {
-    this.#turn.push(fn)
-  }
-
-  get timerCount(): number {
-    return this.#timers.length
-  }
-
-  /** Runs all timers that are due, and everything that follows from them. */
-  async settle(): Promise<void> {
-    do {
-      for (const fn of this.#turn.splice(0)) fn()
-      await new Promise<void>(resolve => setImmediate(resolve))
-      const next = this.#next()
-      if (next && next.atMs <= this.#nowMs) this.#fire(next)
-    } while (this.#turn.length > 0 || (this.#next()?.atMs ?? Infinity) <= this.#nowMs)
-  }
-
-  async advance(ms: number): Promise<void> {
-    const untilMs = this.#nowMs + ms
-    await this.settle()
-    for (let next = this.#next(); next && next.atMs <= untilMs; next = this.#next()) {
-      this.#nowMs = Math.max(this.#nowMs, next.atMs)
-      this.#fire(next)
-      await this.settle()
-    }
-    this.#nowMs = untilMs
-  }
-
-  /** Simulates a paused process: time advances, but no code runs. */
-  stall(ms: number): void {
-    this.#nowMs += ms
-    this.#stalledMs += ms
-  }
-
-  #next(): Timer | undefined {
-    let first: Timer | undefined
-    for (const timer of this.#timers) {
-      if (!first || timer.atMs < first.atMs || (timer.atMs === first.atMs && timer.order < first.order)) first = timer
-    }
-    return first
-  }
-
-  #fire(timer: Timer): void {
-    this.#timers = this.#timers.filter(each => each !== timer)
-    timer.fn()
-  }
-}
 
 /** The records of one partition of __consumer_offsets. The records survive a restart. */
 export class MemoryLog {

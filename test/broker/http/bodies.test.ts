@@ -2,12 +2,12 @@
 import { test } from 'tap'
 import { Bodies, Body, CHECK_MS, SMALL_BODY_BYTES } from '../../../broker/http/bodies.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
-import { CatalogClock } from '../../storage/catalog/fixture.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 
 const MIB = 1024 * 1024
 
 function setUp() {
-  const [clock, limit] = [new CatalogClock(), new MemoryLimit(() => 4 * MIB)]
+  const [clock, limit] = [new RealTurnsClock(), new MemoryLimit(() => 4 * MIB)]
   const bodies = new Bodies(limit, clock)
   const open = (principal: string | null, bytes = MIB) => {
     const socket = {

@@ -12,8 +12,8 @@ import {
   Logins,
   REMEMBERED_MS
 } from '../../../broker/security/http/logins.ts'
+import { SimulatedClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
-import { SimulatedClock } from '../groups/world.ts'
 
 const DELAY_MS = 100
 const ALICE = { name: 'alice', password: 'right' }

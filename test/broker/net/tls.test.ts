@@ -17,8 +17,8 @@ import { alterClientQuotas } from '../../../protocol/messages/alter-client-quota
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
-import { CatalogClock } from '../../storage/catalog/fixture.ts'
 import { until, type World } from '../broker-fixture.ts'
 import {
   authority,
@@ -296,7 +296,7 @@ test('during 1,000 silent, slow and aborted handshakes, other clients are served
 })
 
 test('at the limit of pending handshakes, the oldest handshake of the busiest address is dropped', async t => {
-  const handshakes = new Handshakes(new CatalogClock())
+  const handshakes = new Handshakes(new RealTurnsClock())
   const aborted: string[] = []
   handshakes.begin('quiet', () => aborted.push('quiet'))
   handshakes.begin('busy', () => aborted.push('finished'))()

@@ -41,6 +41,7 @@ import type { MetadataRecord } from '../../../replication/metadata/records.ts'
 import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import {
   chance,
   cluster,
@@ -49,7 +50,7 @@ import {
   register,
   run
 } from '../../replication/controller/cluster.ts'
-import { CatalogClock, settings } from '../../storage/catalog/fixture.ts'
+import { settings } from '../../storage/catalog/fixture.ts'
 import { HeldSyncs } from './held-syncs.ts'
 import { Link, type SentRequest } from './link.ts'
 
@@ -70,7 +71,7 @@ export class Node {
   readonly config: BrokerConfig
   readonly held = new HeldSyncs()
   disk = new MemoryFiles()
-  clock = new CatalogClock(1_000)
+  clock = new RealTurnsClock(1_000)
   brokerEpoch = -1
   /** If true, this broker receives no new metadata. */
   isDeaf = false
@@ -238,7 +239,7 @@ export class Node {
     this.clock.forget()
     this.#stores.crash(count => count)
     const ms = this.clock.ms
-    this.clock = new CatalogClock(ms)
+    this.clock = new RealTurnsClock(ms)
     this.brokerEpoch = -1
     await turn()
   }

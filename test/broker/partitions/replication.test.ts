@@ -7,6 +7,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { shows } from '../../harness/shows.ts'
 import type { Node } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
@@ -257,11 +258,7 @@ test('a leader that was paused ignores fenced replicas and fetches with a stale 
 
 test('no acknowledged record is lost or changed during random changes of leaders and links', async t => {
   const cluster = await clusterOf(t, { min: 2, set: ['replica.lag.time.max.ms=2000'] })
-  let seed = 7
-  const below = (limit: number): number => {
-    seed = (Math.imul(seed, 1103515245) + 12345) >>> 1
-    return seed % limit
-  }
+  const { below } = seededRandom(7)
   const acked = new Map<number, string>()
   let next = 0
   const down = new Set<number>()

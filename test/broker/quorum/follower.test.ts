@@ -6,7 +6,7 @@ import type { Job } from '../../../broker/quorum/runner.ts'
 import { metadataBatch, snapshotBatches } from '../../../replication/metadata/batches.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import type { Input } from '../../../replication/quorum/inputs.ts'
-import { TestClock } from '../../storage/log/fixture.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { turns } from '../controller/fixture.ts'
 
 type Options = ConstructorParameters<typeof QuorumFollower>[0]

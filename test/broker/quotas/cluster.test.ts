@@ -16,20 +16,20 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
-import { CatalogClock } from '../../storage/catalog/fixture.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { creating, fetching, producing, setQuotas } from './fixture.ts'
 
 const NODE_IDS = [1, 2, 3]
 
 /** Advances the clock until `work` is done. Elections and registrations need timers. */
-function passing<T>(clock: CatalogClock, work: Promise<T>): Promise<T> {
+function passing<T>(clock: RealTurnsClock, work: Promise<T>): Promise<T> {
   const ticks = setInterval(() => clock.advance(2), 1)
   return work.finally(() => clearInterval(ticks))
 }
 
 async function three(t: Test) {
   const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
-  const clock = new CatalogClock()
+  const clock = new RealTurnsClock()
   const ports = await freePorts(6)
   const starting = NODE_IDS.map(id => {
     const set = [

@@ -6,7 +6,7 @@ import { ConnectionRates, WAITING_MAX } from '../../../broker/quotas/connection-
 import { Limits } from '../../../broker/quotas/limits.ts'
 import { GENERATION_SIZE, Meters } from '../../../broker/quotas/meters.ts'
 import { SampledRate, TokenBucket } from '../../../broker/quotas/rates.ts'
-import { CatalogClock } from '../../storage/catalog/fixture.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { entityOf, type Names } from './fixture.ts'
 
 const WINDOW = { samples: 11, sampleMs: 1000 }
@@ -139,7 +139,7 @@ test('with very many client ids, only the rate meters of inactive clients are ev
 })
 
 function ratesOf(limits: { address?: number; broker?: number }) {
-  const clock = new CatalogClock()
+  const clock = new RealTurnsClock()
   const rates = new ConnectionRates({
     clock,
     window: WINDOW,

@@ -27,8 +27,8 @@ import { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
-import { CatalogClock } from '../../storage/catalog/fixture.ts'
 import { AUTHORIZER, aclOf, DENY } from './users.ts'
 
 const ALICE = { principal: 'User:alice', clientHost: '10.0.0.1' }
@@ -77,7 +77,7 @@ function authorizerOf(isOpen: boolean) {
   const settings = { ...AUTHORIZER, 'super.users': SUPER_USERS, 'allow.everyone.if.no.acl.found': isOpen }
   const { config } = loadConfig({ set: Object.entries(settings).map(each => each.join('=')) })
   const cache = new MetadataCache(new MetadataImage(), 0, new MetadataDelta())
-  const clock = new CatalogClock()
+  const clock = new RealTurnsClock()
   const lines: object[] = []
   const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
   return { authorizer: new Authorizer({ config, metadata: cache, logger, clock }), cache, clock, lines }

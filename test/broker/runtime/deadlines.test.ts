@@ -3,22 +3,15 @@
 // are added while others expire.
 import { test } from 'tap'
 import { Deadlines } from '../../../broker/runtime/deadlines.ts'
-import { SimulatedClock } from '../groups/world.ts'
+import { SimulatedClock } from '../../harness/clock.ts'
+import { seededRandom } from '../../harness/random.ts'
 
 const GRANULARITY_MS = 5
 const LATEST_MS = GRANULARITY_MS + 1
 
-function numbers(seed: number): (below: number) => number {
-  let state = seed
-  return below => {
-    state = (Math.imul(state, 1664525) + 1013904223) >>> 0
-    return state % below
-  }
-}
-
 test('a thousand deadlines share one timer, and each deadline expires once and on time', async t => {
   for (const seed of [1, 2, 3]) {
-    const below = numbers(seed)
+    const { below } = seededRandom(seed)
     const clock = new SimulatedClock()
     const deadlines = new Deadlines(clock, GRANULARITY_MS)
     const waiting = new Map<number, { dueMs: number; cancel: () => void }>()

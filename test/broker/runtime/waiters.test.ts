@@ -2,45 +2,8 @@
 // that are woken in one turn of the event loop are examined together.
 import { test } from 'tap'
 import { WokenFetches } from '../../../broker/fetch/woken.ts'
-import type { Clock } from '../../../broker/runtime/clock.ts'
 import { PacedWaiters, Waiters, type Waiting, waitersFor } from '../../../broker/runtime/waiters.ts'
-
-/** A clock whose time the test advances. The test also decides when a turn of the event loop ends. */
-function handClock() {
-  let nowMs = 1000
-  let timers: { dueMs: number; fn: () => void }[] = []
-  let atEnd: (() => void)[] = []
-  const clock: Clock = {
-    nowMs: () => nowMs,
-    monotonicMs: () => nowMs,
-    after(ms, fn) {
-      const timer = { dueMs: nowMs + ms, fn }
-      timers.push(timer)
-      return {
-        cancel() {
-          timers = timers.filter(each => each !== timer)
-        }
-      }
-    },
-    endOfTurn: fn => void atEnd.push(fn)
-  }
-  return {
-    clock,
-    timers: () => timers.length,
-    advance(ms: number) {
-      nowMs += ms
-      const due = timers.filter(each => each.dueMs <= nowMs)
-      timers = timers.filter(each => each.dueMs > nowMs)
-      for (const each of due) each.fn()
-    },
-    endTurn() {
-      const due = atEnd
-      atEnd = []
-      for (const each of due) each()
-      return due.length
-    }
-  }
-}
+import { TestClock } from '../../harness/clock.ts'
 
 /** A waiter that counts how often it is woken. It removes itself when it is first woken. */
 class Reader implements Waiting {
@@ -74,7 +37,7 @@ class Reader implements Waiting {
 const wakesOf = (readers: readonly Reader[]) => readers.map(each => each.wakes)
 
 test('if only a few consumers are waiting, every append wakes all of them', async t => {
-  const { clock, timers } = handClock()
+  const clock = new TestClock(1000)
   const consumers = new PacedWaiters(clock)
   const few = Array.from({ length: 7 }, () => new Reader(consumers))
   for (let end = 1; end <= 3; end++) {
@@ -83,11 +46,11 @@ test('if only a few consumers are waiting, every append wakes all of them', asyn
     t.equal(consumers.restMs(end), 0)
     for (const each of few) each.again()
   }
-  t.equal(timers(), 0)
+  t.equal(clock.timerCount, 0)
 })
 
 test('many waiting consumers are woken at once if appends are rare, and at intervals if they are frequent', async t => {
-  const { clock, timers, advance } = handClock()
+  const clock = new TestClock(1000)
   const consumers = new PacedWaiters(clock)
   const crowd = Array.from({ length: 20 }, () => new Reader(consumers))
   consumers.moved(10)
@@ -98,28 +61,28 @@ test('many waiting consumers are woken at once if appends are rare, and at inter
   for (const each of crowd.slice(15)) consumers.addResting(each)
   for (let end = 11; end < 15; end++) consumers.moved(end)
   t.strictSame(wakesOf(crowd), Array(20).fill(1), 'no consumer is woken between rounds')
-  t.equal(timers(), 1)
-  advance(consumers.restMs(15))
+  t.equal(clock.timerCount, 1)
+  clock.advance(consumers.restMs(15))
   t.strictSame(wakesOf(crowd), Array(20).fill(2), 'the next round wakes all of them')
   t.ok(consumers.restMs(14) > 0)
   t.equal(consumers.restMs(13), 0)
-  advance(100)
+  clock.advance(100)
   for (const each of crowd.slice(0, 3)) each.again()
   consumers.moved(20)
   t.strictSame(wakesOf(crowd.slice(0, 3)), [3, 3, 3], 'few consumers are woken at once, without rounds')
   t.equal(consumers.restMs(20), 0)
-  t.equal(timers(), 0)
+  t.equal(clock.timerCount, 0)
 })
 
 test('a consumer whose wake-up was deferred is woken later, even without another append', async t => {
-  const { clock, advance } = handClock()
+  const clock = new TestClock(1000)
   const consumers = new PacedWaiters(clock)
   const crowd = Array.from({ length: 50 }, () => new Reader(consumers))
   consumers.moved(1)
   const late = new Reader(new Waiters())
   consumers.addResting(late)
   t.equal(consumers.restMs(1), 5, 'the longest time between rounds')
-  advance(5)
+  clock.advance(5)
   t.equal(late.wakes, 1)
   for (const each of crowd) each.again()
   consumers.moved(2)
@@ -133,18 +96,18 @@ test('a consumer whose wake-up was deferred is woken later, even without another
 })
 
 test('all fetches woken in the same event-loop turn are examined in one callback at the end of the turn', async t => {
-  const { clock, endTurn } = handClock()
+  const clock = new TestClock(1000)
   const looks = new WokenFetches(clock)
   const readers = [new Reader(new Waiters()), new Reader(new Waiters())]
   for (const each of readers) looks.add(each)
-  t.equal(endTurn(), 1)
+  t.equal(clock.endTurn(), 1)
   t.strictSame(
     readers.map(each => each.looks),
     [1, 1]
   )
-  t.equal(endTurn(), 0)
+  t.equal(clock.endTurn(), 0)
   looks.add(readers[0]!)
-  t.equal(endTurn(), 1, 'a later turn has its own callback')
+  t.equal(clock.endTurn(), 1, 'a later turn has its own callback')
 })
 
 test('all fetches that wait for the same abort signal are woken by one listener', async t => {

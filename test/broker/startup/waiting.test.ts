@@ -6,8 +6,8 @@ import type { QuorumFacts } from '../../../broker/quorum/facts.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Progress } from '../../../broker/startup/progress.ts'
 import { type Stage, tellWhileWaiting, waitingFor } from '../../../broker/startup/waiting.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
-import { CatalogClock } from '../../storage/catalog/fixture.ts'
 
 const voters = [
   { nodeId: 1, host: 'a', port: 9093 },
@@ -74,7 +74,7 @@ test('a starting broker reports the node or the quorum that it waits for', async
 })
 
 test('a broker that is waiting to start logs the reason after three seconds, then every thirty seconds', async t => {
-  const clock = new CatalogClock()
+  const clock = new RealTurnsClock()
   const lines: Record<string, unknown>[] = []
   const logger = createLogger({ level: 'warn', to: { write: line => lines.push(JSON.parse(line)) } })
   let why: string | null = 'waiting for somebody'
@@ -98,7 +98,7 @@ test('a broker that is waiting to start logs the reason after three seconds, the
 })
 
 test('a broker is ready when it is registered, unfenced, in contact with a controller, and not stopping', async t => {
-  const clock = new CatalogClock()
+  const clock = new RealTurnsClock()
   const { config } = loadConfig({ set: ['broker.session.timeout.ms=6000'] })
   const self = { brokerEpoch: 7, fenced: false }
   const brokers = new Map<number, object>([[1, self]])

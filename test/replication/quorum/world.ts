@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Effect, Input } from '../../../replication/quorum/step.ts'
+import { type SeededRandom, seededRandom } from '../../harness/random.ts'
 import { Invariants } from './invariants.ts'
 import { type FetchAnswer, type FetchRequest, QuorumNode, type Step } from './node.ts'
 
@@ -48,7 +49,7 @@ export class World {
   fetchRecords = 20
   nowMs = 0
   events = 0
-  #state: number
+  readonly #random: SeededRandom
   #sequence = 0
   #tokens = 0
   #values = 0
@@ -56,7 +57,7 @@ export class World {
   readonly #waiting = new Map<number, (answer: Answer) => void>()
 
   constructor({ seed, voters, observers = 0, isFormatted, step, isCalm }: WorldOptions) {
-    this.#state = Math.imul(seed, 0x9e3779b1) >>> 0
+    this.#random = seededRandom(seed)
     this.voters = Array.from({ length: voters }, (_, index) => index + 1)
     this.isFormatted = isFormatted
     this.step = step
@@ -64,16 +65,12 @@ export class World {
     this.nodes = Array.from({ length: voters + observers }, (_, index) => new QuorumNode(index + 1, this))
   }
 
-  /** The random number generator mulberry32. */
   chance(): number {
-    this.#state = (this.#state + 0x6d2b79f5) >>> 0
-    let mixed = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state)
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296
+    return this.#random.fraction()
   }
 
   below(limit: number): number {
-    return Math.floor(this.chance() * limit)
+    return this.#random.below(limit)
   }
 
   diskMs(): number {

@@ -11,8 +11,9 @@ import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { byForm } from '../../form.ts'
-import { diceOf } from '../agenda.ts'
-import { batchOf, config, TestClock } from '../log/fixture.ts'
+import { TestClock } from '../../harness/clock.ts'
+import { seededRandom } from '../../harness/random.ts'
+import { batchOf, config } from '../log/fixture.ts'
 import { settings, topicId } from './fixture.ts'
 
 const SEEDS = byForm({ short: 50, long: 200 })
@@ -52,7 +53,7 @@ class Story {
 
   constructor(seed: number) {
     this.#seed = seed
-    this.#dice = diceOf(seed)
+    this.#dice = seededRandom(seed)
   }
 
   async tell(): Promise<void> {

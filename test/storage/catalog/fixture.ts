@@ -9,14 +9,8 @@ import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { withUnixRules } from '../../../storage/files/files-windows.ts'
 import { discard } from '../../../storage/log/close.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import { batchOf, TestClock } from '../log/fixture.ts'
-
-/** The test controls the time: timers run only when it advances the clock. `endOfTurn` works as usual. */
-export class CatalogClock extends TestClock {
-  override endOfTurn(fn: () => void): void {
-    setImmediate(fn)
-  }
-}
+import { RealTurnsClock } from '../../harness/clock.ts'
+import { batchOf } from '../log/fixture.ts'
 
 type Operation = keyof Files
 
@@ -89,7 +83,7 @@ export const settings: CatalogSettings = {
 export class Life {
   readonly directory: string
   readonly files = FaultyFiles.create()
-  readonly clock = new CatalogClock()
+  readonly clock = new RealTurnsClock()
   readonly stores = new MemoryKeyStores()
   readonly events: { level: string; event: string; data: Record<string, unknown> }[] = []
   readonly offline: Error[] = []

@@ -12,13 +12,13 @@ import { discard } from '../../../storage/log/close.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
+import { seededRandom } from '../../harness/random.ts'
 import {
-  Clock,
   clean,
   compacted,
   contents,
   DIRECTORY,
-  dice,
   fill,
   filled,
   misplaced,
@@ -99,7 +99,7 @@ test('random sequences of appends and compactions retain the newest record of ea
 })
 
 function fillMore(log: Log, seed: number): Written[] {
-  const random = dice(seed)
+  const random = seededRandom(seed)
   return Array.from({ length: 15 }, () => {
     const key = `key-${random.below(12)}`
     const value = `more-${random.below(1000)}`
@@ -113,7 +113,7 @@ function fillMore(log: Log, seed: number): Written[] {
 test('after compaction, reads return the retained records, and no stale batches from the tail cache', async t => {
   const files = new MemoryFiles()
   const tailCache = new TailCache(2 ** 20)
-  const log = await openLog(files, new Clock(), { tailCache })
+  const log = await openLog(files, new RealTurnsClock(), { tailCache })
   const written = fill(log, 12, 60)
   await settle(log)
   t.ok(log.state.tail.read(0, { maxBytes: 100, upto: 100, minOneMessage: true }), 'everything is cached')
@@ -184,7 +184,7 @@ async function crashAt(
   const crashed = new Promise<void>(resolve => {
     files.onOperation = () => {
       if (++count !== at) return
-      disk = files.crash(dice(at), kind)
+      disk = files.crash(seededRandom(at), kind)
       resolve()
     }
   })
@@ -355,7 +355,9 @@ async function cutAt(t: Test, at: number): Promise<boolean> {
   const offsets = new Set(records.map(record => record.offset))
   const lost = model(kept, end, true).filter(record => !offsets.has(record.offset))
   t.strictSame(lost, [], `${at}: nothing is lost`)
-  const reopened = await openLog(files.crash(dice(at), 'drop'), clock, { recoveryPoint: log.state.recoveryPoint })
+  const reopened = await openLog(files.crash(seededRandom(at), 'drop'), clock, {
+    recoveryPoint: log.state.recoveryPoint
+  })
   t.strictSame((await contents(reopened)).records, records, `${at}: nor at the next start`)
   return true
 }

@@ -5,8 +5,9 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { Cleaner, type CleanerSettings } from '../../../storage/cleaner/cleaner.ts'
 import { Log } from '../../../storage/log/log.ts'
+import type { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
-import { type Clock, compacted, contents, DIRECTORY, fill, filled, model, START, settle } from './fixture.ts'
+import { compacted, contents, DIRECTORY, fill, filled, model, START, settle } from './fixture.ts'
 
 await prepareCompression()
 
@@ -20,7 +21,7 @@ const settings: CleanerSettings = {
 }
 /** Creates a cleaner for some logs. `recorded` shows how far each log is compacted, and `events` what the cleaner has
  *  reported. */
-function cleanerOver(clock: Clock, logs: Record<string, Log>, changes: Partial<CleanerSettings> = {}) {
+function cleanerOver(clock: RealTurnsClock, logs: Record<string, Log>, changes: Partial<CleanerSettings> = {}) {
   const recorded = new Map<string, number>()
   const events: [string, string][] = []
   const cleaner = new Cleaner({
@@ -85,7 +86,7 @@ test('the cleaner runs periodically, and starts with the log that has the highes
   const { cleaner, recorded, events } = cleanerOver(clock, { 'accounts-0': log, 'b-0': smaller })
   recorded.set('accounts-0', log.state.segments.at(1)?.baseOffset as number)
   cleaner.start()
-  t.equal(clock.timers.length, 1)
+  t.equal(clock.timerCount, 1)
   clock.advance(15000)
   while (events.length === 0) await new Promise(resolve => setImmediate(resolve))
   await cleaner.stop()
@@ -116,7 +117,7 @@ test('the cleaner reads and writes at most the configured bytes per second', asy
   let waited = 0
   while (events.length === 0 && waited < 10000) {
     await new Promise(resolve => setImmediate(resolve))
-    if (clock.timers.some(timer => timer.at > clock.ms)) clock.advance(1000)
+    if (clock.hasFutureTimer) clock.advance(1000)
     waited++
   }
   await done

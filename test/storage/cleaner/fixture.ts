@@ -12,46 +12,13 @@ import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
 import type { LogConfig } from '../../../storage/log/segments/config.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 export const START = 1700000000000
 export const DIRECTORY = '/data/accounts-0'
 const TOPIC = { topic: 'accounts', partition: 0 }
-
-/** A random generator (mulberry32). The same seed gives the same numbers. */
-export function dice(seed: number): { below(limit: number): number } {
-  let state = seed
-  return {
-    below(limit) {
-      state = (state + 0x6d2b79f5) | 0
-      let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
-      mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
-      return ((mixed ^ (mixed >>> 14)) >>> 0) % limit
-    }
-  }
-}
-
-export class Clock {
-  ms = START
-  timers: { at: number; fn: () => void }[] = []
-  nowMs = () => this.ms
-  monotonicMs = () => this.ms
-  endOfTurn = (fn: () => void) => void setImmediate(fn)
-  after(ms: number, fn: () => void) {
-    const timer = { at: this.ms + ms, fn }
-    this.timers.push(timer)
-    return { cancel: () => this.cancel(timer) }
-  }
-  cancel(timer: { at: number; fn: () => void }): void {
-    this.timers = this.timers.filter(other => other !== timer)
-  }
-  advance(ms: number): void {
-    this.ms += ms
-    const due = this.timers.filter(timer => timer.at <= this.ms)
-    this.timers = this.timers.filter(timer => timer.at > this.ms)
-    for (const timer of due) timer.fn()
-  }
-}
 
 export const compacted = sampleConfig({ compacts: true, deletes: false, segmentBytes: 2000, deleteRetentionMs: 1000 })
 
@@ -63,7 +30,7 @@ export interface Opened {
   tailCache?: TailCache
 }
 
-export function openLog(files: MemoryFiles, clock: Clock, o: Opened = {}): Promise<Log> {
+export function openLog(files: MemoryFiles, clock: RealTurnsClock, o: Opened = {}): Promise<Log> {
   return Log.open({
     files,
     openFiles: new OpenFiles(files),
@@ -71,7 +38,7 @@ export function openLog(files: MemoryFiles, clock: Clock, o: Opened = {}): Promi
     // cache, the cleaner must have removed it.
     tailCache: new TailCache(1e6),
     clock,
-    random: dice(1),
+    random: seededRandom(1),
     policy: 'group-commit',
     diskSpace: { isLow: false },
     directory: o.directory ?? DIRECTORY,
@@ -96,7 +63,7 @@ export interface Written {
 /** Appends batches of up to four records. There are only 12 keys, some records are tombstones, and some producers are
  *  idempotent. */
 export function fill(log: Log, seed: number, batches: number, codec?: batch.Codec): Written[] {
-  const random = dice(seed)
+  const random = seededRandom(seed)
   const written: Written[] = []
   const sequences = new Map<number, number>()
   for (let i = 0; i < batches; i++) {
@@ -198,7 +165,7 @@ export async function settle(log: Log): Promise<void> {
 
 export async function filled(seed: number, batches = 60, codec?: batch.Codec) {
   const files = new MemoryFiles()
-  const clock = new Clock()
+  const clock = new RealTurnsClock(START)
   const log = await openLog(files, clock)
   const written = fill(log, seed, batches, codec)
   await settle(log)

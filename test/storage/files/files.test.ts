@@ -7,6 +7,7 @@ import type { Files } from '../../../storage/files/files.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { WindowsFiles, withUnixRules } from '../../../storage/files/files-windows.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { shows } from '../../harness/shows.ts'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
@@ -203,13 +204,7 @@ test('a failed sync of the in-memory disk loses data, and a later sync does not 
 test('a crash of the in-memory disk loses random sectors of files, and the latest directory changes', async t => {
   const seen = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
-    let state = seed * 7919 + 1
-    const dice = {
-      below(limit: number) {
-        state = (state * 1103515245 + 12345) % 2147483648
-        return Math.floor((state / 2147483648) * limit)
-      }
-    }
+    const dice = seededRandom(seed)
     const files = new MemoryFiles()
     const fd = files.open('/f', 'create')
     await files.fdatasync(fd)

@@ -1,7 +1,7 @@
 // A limited number of tasks run at a time. Even if the tasks never wait, the event loop can do other work.
 import { test } from 'tap'
 import { Slots } from '../../../storage/files/slots.ts'
-import { TestClock } from '../log/fixture.ts'
+import { TestClock } from '../../harness/clock.ts'
 
 /** Resolves when all promises that do not depend on the test clock have settled. */
 const settled = (): Promise<void> => new Promise(resolve => setImmediate(resolve))

@@ -7,9 +7,11 @@ import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import type { CrashKind, Dice } from '../../../storage/files/memory-disk.ts'
 import type { Log } from '../../../storage/log/log.ts'
-import { Agenda, diceOf } from '../agenda.ts'
+import { TestClock } from '../../harness/clock.ts'
+import { seededRandom } from '../../harness/random.ts'
+import { Agenda } from '../agenda.ts'
 import { settings, topicId } from '../catalog/fixture.ts'
-import { batchOf, config, TestClock } from '../log/fixture.ts'
+import { batchOf, config } from '../log/fixture.ts'
 
 export const segmentOf = (partition: number): string => `/data/t-${partition}/${'0'.repeat(20)}.log`
 
@@ -29,7 +31,7 @@ export class Machine {
 
   constructor(options: Partial<CatalogOptions> = {}, seed = 1) {
     this.#options = options
-    this.dice = diceOf(seed)
+    this.dice = seededRandom(seed)
     this.agenda = new Agenda(this.dice)
     this.files = new MemoryFiles({ later: complete => this.agenda.add(complete) })
     this.clock.endOfTurn = fn => this.agenda.add(fn)

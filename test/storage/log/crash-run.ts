@@ -15,10 +15,12 @@ import { discard } from '../../../storage/log/close.ts'
 import { Log, type LogOptions } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
-import { Agenda, diceOf } from '../agenda.ts'
+import { TestClock } from '../../harness/clock.ts'
+import { seededRandom } from '../../harness/random.ts'
+import { Agenda } from '../agenda.ts'
 import { sampleConfig } from '../sample-config.ts'
 import { Model } from './crash-model.ts'
-import { batchOf, TestClock } from './fixture.ts'
+import { batchOf } from './fixture.ts'
 
 const DIRECTORY = '/data/t-0'
 const PRODUCERS = 3
@@ -65,7 +67,7 @@ class Life {
   #recorded: Recorded = { recoveryPoint: 0, syncedEnd: 0, logStartOffset: 0, isClean: false, isSuspect: false }
 
   constructor(seed: number) {
-    this.#dice = diceOf(seed)
+    this.#dice = seededRandom(seed)
     this.#policy = this.#dice.below(4) === 0 ? 'page-cache' : 'group-commit'
     this.#config = sampleConfig({
       segmentBytes: 2400 + this.#dice.below(4000),

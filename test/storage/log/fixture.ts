@@ -1,68 +1,14 @@
-// What the tests of logs share: a clock that the test controls, settings, and batches.
+// What the tests of logs share: settings and batches.
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { OpenFiles } from '../../../storage/files/open-files.ts'
-import type { StorageClock } from '../../../storage/files/storage-clock.ts'
 import type { LogFailure, LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { sampleConfig } from '../sample-config.ts'
 
 /** Kafka's defaults, but with segments of 1 MiB. */
 export const config = sampleConfig({ segmentBytes: 1024 * 1024 })
-
-/** A clock that the test controls. `advance` moves the time, and `endTurn` runs the functions passed to `endOfTurn`. */
-export class TestClock implements StorageClock {
-  ms: number
-  #turn: (() => void)[] = []
-  #timers: { at: number; fn: () => void }[] = []
-
-  constructor(ms = 1_700_000_000_000) {
-    this.ms = ms
-  }
-
-  nowMs(): number {
-    return this.ms
-  }
-
-  monotonicMs(): number {
-    return this.ms
-  }
-
-  endOfTurn(fn: () => void): void {
-    this.#turn.push(fn)
-  }
-
-  after(ms: number, fn: () => void): { cancel(): void } {
-    const timer = { at: this.ms + ms, fn }
-    this.#timers.push(timer)
-    return {
-      cancel: () => {
-        this.#timers = this.#timers.filter(other => other !== timer)
-      }
-    }
-  }
-
-  get timerCount(): number {
-    return this.#timers.length
-  }
-
-  endTurn(): void {
-    for (const fn of this.#turn.splice(0)) fn()
-  }
-
-  /** Called when the simulated process has ended. Pending callbacks and timers never run. */
-  forget(): void {
-    this.#turn = []
-    this.#timers = []
-  }
-
-  advance(ms: number): void {
-    this.ms += ms
-    const due = this.#timers.filter(timer => timer.at <= this.ms)
-    this.#timers = this.#timers.filter(timer => timer.at > this.ms)
-    for (const timer of due) timer.fn()
-  }
-}
 
 export interface BatchOptions {
   timestamp?: number

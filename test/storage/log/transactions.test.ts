@@ -13,23 +13,13 @@ import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
 import { readForConsumer } from '../../../storage/log/state/consumer-read.ts'
 import { settleLeftovers } from '../../../storage/log/state/leftovers.ts'
-import {
-  Clock,
-  clean,
-  compacted,
-  contents,
-  DIRECTORY,
-  dice,
-  filled,
-  openLog,
-  START,
-  settle
-} from '../cleaner/fixture.ts'
+import { RealTurnsClock } from '../../harness/clock.ts'
+import { type SeededRandom, seededRandom } from '../../harness/random.ts'
+import { clean, compacted, contents, DIRECTORY, filled, openLog, START, settle } from '../cleaner/fixture.ts'
 import { committedRecords } from './committed-records.ts'
 
 /** One batch with one record. The index in the history is its offset. A producer id of -1 means no transaction. */
 type Entry = { producerId: number; key: string } | { producerId: number; commits: boolean }
-type Dice = ReturnType<typeof dice>
 
 const INDEX = `${DIRECTORY}/${'0'.repeat(20)}.txnindex`
 
@@ -47,7 +37,7 @@ function append(log: Log, ...entries: Entry[]): void {
   }
 }
 
-function grow(log: Log, history: Entry[], random: Dice): void {
+function grow(log: Log, history: Entry[], random: SeededRandom): void {
   for (let count = random.below(30); count > 0; count--) {
     const producerId = random.below(4) - 1
     const ends = producerId >= 0 && random.below(3) === 0
@@ -82,16 +72,16 @@ async function readCommitted(log: Log, start = 0, maxBytes = 700): Promise<numbe
   return offsets
 }
 
-async function crash(log: Log, files: MemoryFiles, random: Dice): Promise<{ log: Log; files: MemoryFiles }> {
+async function crash(log: Log, files: MemoryFiles, random: SeededRandom): Promise<{ log: Log; files: MemoryFiles }> {
   const { recoveryPoint, durableEndOffset: syncedEnd } = log.state
   const after = files.crash(random)
-  return { files: after, log: await openLog(after, new Clock(), { recoveryPoint, syncedEnd }) }
+  return { files: after, log: await openLog(after, new RealTurnsClock(), { recoveryPoint, syncedEnd }) }
 }
 
 test('consumers get exactly the committed records after any crashes and truncations', async t => {
   let aborts = 0
   for (let seed = 1; seed <= 40; seed++) {
-    const random = dice(seed)
+    const random = seededRandom(seed)
     let { log, files } = await filled(seed, 0)
     const history: Entry[] = []
     for (let round = 0; round < 10; round++) {
@@ -120,7 +110,7 @@ test('consumers get exactly the committed records after any crashes and truncati
 test('compaction keeps the newest committed record of each key, and never exposes an aborted record', async t => {
   let removed = 0
   for (let seed = 1; seed <= 25; seed++) {
-    const random = dice(seed)
+    const random = seededRandom(seed)
     let { log, files } = await filled(seed, 0)
     const history: Entry[] = []
     let recorded = 0
@@ -254,5 +244,5 @@ test('recovery does not reopen a transaction whose marker was removed by compact
   for (const afterMs of [0, 1, 5000]) await clean(log, { nowMs: START + afterMs })
   await log.state.snapshots.delete(log.logEndOffset)
   await files.syncDirectory(DIRECTORY)
-  t.strictSame(await readCommitted((await crash(log, files, dice(1))).log), [4])
+  t.strictSame(await readCommitted((await crash(log, files, seededRandom(1))).log), [4])
 })

@@ -5,7 +5,7 @@ import { ConnectionMemory, FIRST_BYTES } from '../../../../broker/net/memory/con
 import { LOOK_MS } from '../../../../broker/net/memory/progress-watch.ts'
 import { ResponseReservation } from '../../../../broker/net/memory/responses.ts'
 import { WaitingLine } from '../../../../broker/net/memory/waiting-line.ts'
-import { TestClock } from '../../../storage/log/fixture.ts'
+import { TestClock } from '../../../harness/clock.ts'
 
 const MIB = 2 ** 20
 const PRODUCE = 0

@@ -7,7 +7,8 @@ import { Asn1 } from '../../../../broker/security/certificates/asn1.ts'
 import { readKeyStore, readTrustStore, type Store } from '../../../../broker/security/certificates/stores.ts'
 import { createAuthority, issue } from '../../../../clients/admin/secure/authority.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
-import { chance, mutate } from '../../../fuzz/mutate.ts'
+import { mutate } from '../../../fuzz/mutate.ts'
+import { seededRandom } from '../../../harness/random.ts'
 import { shows } from '../../../harness/shows.ts'
 import { testFile } from './test-stores.ts'
 
@@ -127,7 +128,7 @@ test('the ASN.1 parser accepts indefinite lengths and split strings, but limits 
 })
 
 test('a damaged store is either read or refused with a one-line error, and causes no other exception', async () => {
-  const random = chance(1)
+  const random = seededRandom(1).fraction
   // Without the store's password the integrity check is skipped, so the damaged bytes reach the parser.
   const samples = [
     store(testFile('unencrypted.p12'), null),

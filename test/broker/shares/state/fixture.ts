@@ -6,7 +6,8 @@ import type { Operation, OperationResult } from '../../../../broker/shares/state
 import type { SharePartitionKey, StateBatch, StateWrite } from '../../../../broker/shares/state/persister.ts'
 import { errorName } from '../../../../protocol/errors.ts'
 import { MemoryLimit } from '../../../../protocol/memory-limit.ts'
-import { MemoryLog, MemorySnapshots, SimulatedClock } from '../../groups/world.ts'
+import { SimulatedClock } from '../../../harness/clock.ts'
+import { MemoryLog, MemorySnapshots } from '../../groups/world.ts'
 
 export const KEY: SharePartitionKey = { groupId: 'g', topicId: 'AQIDBAUGBwgREhMUFRYXGA', partition: 0 }
 export const PRUNE_MS = 60_000

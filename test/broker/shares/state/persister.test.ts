@@ -5,8 +5,8 @@ import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { DONE, failure, type OperationResult } from '../../../../broker/shares/state/operations.ts'
 import { OrderedPersister, RETRY_LIMIT_MS } from '../../../../broker/shares/state/ordered-persister.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { SimulatedClock } from '../../../harness/clock.ts'
 import { shows } from '../../../harness/shows.ts'
-import { SimulatedClock } from '../../groups/world.ts'
 import { KEY, writeOf } from './fixture.ts'
 
 const UNAVAILABLE = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
