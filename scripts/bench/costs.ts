@@ -1,4 +1,4 @@
-// Measures the figures of docs/CONSOLE.md, docs/metrics.md and docs/TESTING.md. Needs Linux, and Chromium for the parts
+// Measures the figures of docs/console.md, docs/metrics.md and docs/testing.md. Needs Linux, and Chromium for the parts
 // `idle` and `search`.
 //   node build/scripts/bench/costs.js [start] [scrape] [idle] [search] [load]     all parts by default
 import { execFileSync } from 'node:child_process'

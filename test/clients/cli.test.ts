@@ -91,9 +91,9 @@ test('moldau config lists the settings as text, as JSON, and as the documented p
     }
   )
   t.equal(
-    readFileSync('docs/SETTINGS.md', 'utf8'),
+    readFileSync('docs/settings.md', 'utf8'),
     settingsAsMarkdown(),
-    'docs/SETTINGS.md is the output of moldau config --markdown'
+    'docs/settings.md is the output of moldau config --markdown'
   )
 })
 

@@ -8,7 +8,7 @@ import { HANDLERS } from '../../broker/handlers/index.ts'
 import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
 import { eventsIn } from './log-events.ts'
 
-const COMPATIBILITY = 'docs/COMPATIBILITY.md'
+const COMPATIBILITY = 'docs/compatibility.md'
 const LOG_EVENTS = 'docs/log-events.md'
 const METRICS = 'docs/metrics.md'
 const README_LINES = 150
@@ -44,7 +44,7 @@ test('the documented table of APIs equals the list in the ApiVersions response',
 })
 
 test('the documented rights equal the table that the broker enforces', t => {
-  checkGenerated(t, 'docs/SECURITY.md', 'rights', rightsAsMarkdown().trim())
+  checkGenerated(t, 'docs/security.md', 'rights', rightsAsMarkdown().trim())
   t.end()
 })
 

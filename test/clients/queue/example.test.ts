@@ -10,7 +10,7 @@ const BLOCK = /<!-- queue -->.*?<!-- \/queue -->/gs
 const PARTS = /```js\n(?<program>.*?)```.*printf '(?<input>.*?)'.*\$ node worker.mjs\n(?<output>.*?)```/s
 
 test('the documentation shows the actual output of its queue example', async t => {
-  const blocks = ['docs/QUEUES.md', 'README.md'].flatMap(path => readFileSync(path, 'utf8').match(BLOCK) ?? [])
+  const blocks = ['docs/queues.md', 'README.md'].flatMap(path => readFileSync(path, 'utf8').match(BLOCK) ?? [])
   t.equal(new Set(blocks).size, 1, 'all pages show the same example')
   const { program = '', input = '', output } = PARTS.exec(blocks[0] ?? '')?.groups ?? {}
   const { broker } = await brokerWith(t, { jobs: 1 }, { settings: QUEUE_SETTINGS })
