@@ -254,7 +254,7 @@ export function effectiveMinIsr(leader: Leader): number {
 
 /** Whether a request with `brokerEpoch` comes from an earlier process of broker `id`. That is the case if the metadata,
  *  or an earlier fetch from that broker, shows a higher broker epoch (KIP-903). */
-export function isOfEarlierLife(leader: Leader, id: BrokerId, brokerEpoch: number): boolean {
+export function isStaleBrokerEpoch(leader: Leader, id: BrokerId, brokerEpoch: number): boolean {
   if (brokerEpoch === -1) return false
   return brokerEpoch < Math.max(leader.followers.get(id)?.brokerEpoch ?? -1, leader.eligible.get(id) ?? -1)
 }
@@ -278,7 +278,7 @@ export function highWatermarkOnceSynced(leader: Leader, ownEndOffset: Offset): O
 }
 
 /** True if a write with acks=all would time out, because too few in-sync replicas have disk space. */
-export function hasTooFewTakers(leader: Leader): boolean {
+export function hasTooFewWritableReplicas(leader: Leader): boolean {
   let writable = leader.isr.size
   for (const [id, { takesRecords }] of leader.followers) if (!takesRecords && leader.isr.has(id)) writable--
   return writable < effectiveMinIsr(leader)
@@ -309,7 +309,7 @@ function advance(leader: Leader, effects: Effect[]): void {
 function fetched(leader: Leader, input: Input & { kind: 'fetched' }, effects: Effect[]): void {
   const follower = leader.followers.get(input.by)
   if (!follower || input.from > leader.logEndOffset) return
-  if (isOfEarlierLife(leader, input.by, input.brokerEpoch)) return
+  if (isStaleBrokerEpoch(leader, input.by, input.brokerEpoch)) return
   if (!leader.isr.has(input.by) && hasRestartedOrLostRecords(follower, input)) {
     follower.lastCaughtUpMs = Number.NEGATIVE_INFINITY
     follower.lastFetchMs = -1

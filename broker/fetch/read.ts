@@ -8,7 +8,7 @@ import type { Holds } from '../../protocol/memory-pool.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { isAwaited, isOfEarlierLife } from '../../replication/leader.ts'
+import { isAwaited, isStaleBrokerEpoch } from '../../replication/leader.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Log, ReadResult, SpanRead } from '../../storage/log/log.ts'
 import { type ResponseMemory, SMALL_ANSWER_BYTES, SPAN_BYTES_PER_BYTE } from '../net/memory/responses.ts'
@@ -397,7 +397,7 @@ function readShared(
 function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition): boolean {
   if (replicaId < 0) return true
   if (leadership === null || !leadership.followers.has(replicaId)) return false
-  return !isOfEarlierLife(leadership, replicaId, request.replicaState.replicaEpoch)
+  return !isStaleBrokerEpoch(leadership, replicaId, request.replicaState.replicaEpoch)
 }
 
 /** Reports to the partition that the follower has synced the leader's records up to the fetch offset. This must happen

@@ -7,7 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import {
-  hasTooFewTakers,
+  hasTooFewWritableReplicas,
   highWatermarkOnceSynced,
   type Input,
   isUnderMinIsr,
@@ -143,7 +143,7 @@ export class Partition {
 
   /** Like `hasTooFewReplicas`, but replicas with a full disk do not count, because they cannot accept records. */
   get hasTooFewTakers(): boolean {
-    return this.#leader !== null && hasTooFewTakers(this.#leader)
+    return this.#leader !== null && hasTooFewWritableReplicas(this.#leader)
   }
 
   get hasFollowers(): boolean {

@@ -1,6 +1,6 @@
 // While the disk of a follower is full, the follower asks for zero bytes in its fetches.
 import { test } from 'tap'
-import { hasTooFewTakers, type Input, isUnderMinIsr, step } from '../../replication/leader.ts'
+import { hasTooFewWritableReplicas, type Input, isUnderMinIsr, step } from '../../replication/leader.ts'
 import { advance, fetched, leaderOf, propose } from './leader-fixture.ts'
 
 test('a follower with a full disk leaves the ISR at once, and rejoins when it can store records again', async t => {
@@ -15,7 +15,7 @@ test('a follower with a full disk leaves the ISR at once, and rejoins when it ca
     [],
     'the follower does not join while its disk is full, even at the end of the log'
   )
-  t.notOk(hasTooFewTakers(leader))
+  t.notOk(hasTooFewWritableReplicas(leader))
   step(leader, { kind: 'synced', syncedEndOffset: 6 })
   t.strictSame(step(leader, fetched(3, 6)), [advance(6)])
   t.strictSame(step(leader, fetched(2, 6)), [propose([1, 3, 2], 8)])
@@ -29,8 +29,8 @@ test('a follower with a full disk stays in the ISR to meet min.insync.replicas, 
     [advance(5)],
     'its synced records count for the high watermark'
   )
-  t.ok(hasTooFewTakers(leader))
+  t.ok(hasTooFewWritableReplicas(leader))
   t.notOk(isUnderMinIsr(leader))
   step(leader, fetched(2, 5))
-  t.notOk(hasTooFewTakers(leader))
+  t.notOk(hasTooFewWritableReplicas(leader))
 })

@@ -7,7 +7,7 @@ import { test } from 'tap'
 import {
   effectiveMinIsr,
   type Input,
-  isOfEarlierLife,
+  isStaleBrokerEpoch,
   isUnderMinIsr,
   type Leader,
   lowWatermark,
@@ -167,13 +167,13 @@ test('the response to an older AlterPartition request does not complete a newer 
 test("the leader ignores a follower's fetches that have a stale broker epoch (KIP-903)", async t => {
   const leader = leaderOf([1, 2], { isr: [1] })
   step(leader, { kind: 'synced', syncedEndOffset: 5 })
-  t.ok(isOfEarlierLife(leader, 2, 11), 'the registered epoch is 12')
+  t.ok(isStaleBrokerEpoch(leader, 2, 11), 'the registered epoch is 12')
   step(leader, { ...fetched(2, 5), brokerEpoch: 11 } as Input)
   t.equal(leader.followers.get(2)?.logEndOffset, -1)
   step(leader, { ...fetched(2, 4), brokerEpoch: 13 } as Input)
-  t.ok(isOfEarlierLife(leader, 2, 12), 'the fetch with epoch 13 counts before the metadata contains it')
-  t.notOk(isOfEarlierLife(leader, 2, 13))
-  t.notOk(isOfEarlierLife(leader, 2, -1))
+  t.ok(isStaleBrokerEpoch(leader, 2, 12), 'the fetch with epoch 13 counts before the metadata contains it')
+  t.notOk(isStaleBrokerEpoch(leader, 2, 13))
+  t.notOk(isStaleBrokerEpoch(leader, 2, -1))
   t.equal(leader.proposal, null, 'a follower does not join before the metadata contains its registration')
 })
 
@@ -209,10 +209,10 @@ test('the leader shrinks its in-sync set only when the change arrives in the met
 })
 
 test('the high watermark does not wait for a follower that has restarted and lost its records', async t => {
-  for (const isNewReign of [false, true]) {
+  for (const isNewLeadership of [false, true]) {
     const leader = leaderOf([1, 2], { end: 5 })
     step(leader, { kind: 'synced', syncedEndOffset: 5 })
-    if (!isNewReign) t.strictSame(step(leader, fetched(2, 5)), [advance(5)])
+    if (!isNewLeadership) t.strictSame(step(leader, fetched(2, 5)), [advance(5)])
     const eligible = new Map([
       [1, 11],
       [2, 20]

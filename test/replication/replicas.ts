@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { askOf, type FetchAsk, type Follower, follow, type Input, step } from '../../replication/follower.ts'
 import {
-  isOfEarlierLife,
+  isStaleBrokerEpoch,
   type Leader,
   type Effect as LeaderEffect,
   type Input as LeaderInput,
@@ -173,7 +173,7 @@ export class Cluster {
       const none = { highWatermark: -1, logStartOffset: -1, divergingEpoch: null, ownEnd: null, errorCode: 0 }
       node.inbox.push({ input: { kind: 'answered', ask, hasRecords: items.length > 0, ...none, ...o }, items })
     }
-    if (!from?.leader || isOfEarlierLife(from.leader, by, brokerEpoch)) {
+    if (!from?.leader || isStaleBrokerEpoch(from.leader, by, brokerEpoch)) {
       response({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
       return
     }
