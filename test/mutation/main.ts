@@ -57,21 +57,20 @@ const { values: options, positionals } = parseArgs({
   }
 })
 
-interface Run {
+interface Run extends Report {
+  /** Also true if the test file was ended at its limit. */
   readonly hasPassed: boolean
-  readonly cpuSeconds: number
 }
 
 /** A test file that passes without a bug, and the bugs whose code it executes. */
-interface Baseline {
+interface Baseline extends Report {
   readonly test: string
-  readonly cpuSeconds: number
   readonly reached: ReadonlySet<Mutant>
 }
 
 let totalCpuSeconds = 0
 
-function run(copy: string, test: string, env: NodeJS.ProcessEnv = {}): Run {
+function run(copy: string, test: string, seconds: number, env: NodeJS.ProcessEnv = {}): Run {
   const preloads = ['test/mutation/cpu-limit.js']
   if (readFileSync(path.join(copy, test), 'utf8').includes("'fast-check'")) preloads.push('test/runner/fixed-seed.js')
   const flags = preloads.map(file => `--import=${pathToFileURL(path.join(copy, file))}`)
@@ -84,12 +83,12 @@ function run(copy: string, test: string, env: NodeJS.ProcessEnv = {}): Run {
   if (error !== undefined) console.log(`${test}: ${error.message}`)
   const { cpuSeconds = 0, hasReachedLimit = false }: Partial<Report> = JSON.parse(output[3]?.toString() || '{}')
   totalCpuSeconds += cpuSeconds
-  return { hasPassed: status === 0 || hasReachedLimit, cpuSeconds }
+  return { hasPassed: status === 0 || hasReachedLimit, hasReachedLimit, cpuSeconds }
 }
 
 function baselineOf(copy: string, test: string, mutants: readonly Mutant[]): Baseline[] {
   const directory = mkdtempSync(path.join(copy, 'coverage-'))
-  const { hasPassed, cpuSeconds } = run(copy, test, { NODE_V8_COVERAGE: directory })
+  const { hasPassed, ...report } = run(copy, test, Number(options.seconds), { NODE_V8_COVERAGE: directory })
   const scripts = readdirSync(directory).flatMap(
     (name): Profiler.ScriptCoverage[] => JSON.parse(readFileSync(path.join(directory, name), 'utf8')).result
   )
@@ -102,7 +101,7 @@ function baselineOf(copy: string, test: string, mutants: readonly Mutant[]): Bas
     const url = pathToFileURL(path.join(copy, file)).href
     return scripts.some(script => script.url === url && isExecuted(script, start))
   })
-  return [{ test, cpuSeconds, reached: new Set(reached) }]
+  return [{ test, ...report, reached: new Set(reached) }]
 }
 
 /** V8's ranges are nested, and the innermost one has the count. An operator belongs to the range of its right operand,
@@ -113,6 +112,14 @@ function isExecuted({ functions }: Profiler.ScriptCoverage, position: number): b
     .filter(({ startOffset, endOffset }) => startOffset < position && position <= endOffset)
     .sort((left, right) => left.endOffset - left.startOffset - (right.endOffset - right.startOffset))
   return (around[0]?.count ?? 0) > 0
+}
+
+/** A test file that ends without the bug, and takes three times as long with it, waits for something that never
+ *  happens. That counts as a failure. */
+function fails(copy: string, { test, cpuSeconds, hasReachedLimit }: Baseline): boolean {
+  if (hasReachedLimit) return !run(copy, test, Number(options.seconds)).hasPassed
+  const result = run(copy, test, 3 * cpuSeconds)
+  return !result.hasPassed || result.hasReachedLimit
 }
 
 /** Returns true if a test finds the bug. The test file with the name of the source file runs first, then the quickest. */
@@ -126,9 +133,9 @@ function isFound(copy: string, mutant: Mutant, baselines: readonly Baseline[]): 
   const name = `${mutant.id} ${mutant.file}:${mutant.line}`
   let passed = 0
   writeFileSync(file, mutated(text, mutant))
-  const finder = reaching.find(({ test }) => {
+  const finder = reaching.find(baseline => {
     if (totalCpuSeconds >= lastStart) return false
-    if (!run(copy, test).hasPassed) return true
+    if (fails(copy, baseline)) return true
     passed++
     return false
   })
