@@ -142,7 +142,7 @@ export class Partition {
   }
 
   /** Like `hasTooFewReplicas`, but replicas with a full disk do not count, because they cannot accept records. */
-  get hasTooFewTakers(): boolean {
+  get hasTooFewWritableReplicas(): boolean {
     return this.#leader !== null && hasTooFewWritableReplicas(this.#leader)
   }
 

@@ -80,7 +80,7 @@ export class DeadLetterTopics {
 
   async #appendHere(partition: Partition, batch: Buffer): Promise<string | null> {
     const { dataClock, measures } = this.#parts
-    if (partition.hasTooFewTakers) return errorMessage(ErrorCode.NOT_ENOUGH_REPLICAS)
+    if (partition.hasTooFewWritableReplicas) return errorMessage(ErrorCode.NOT_ENOUGH_REPLICAS)
     const result = await appendFromClient(partition, batch, dataClock)
     if (result.kind === 'refused') return faultOf(result)
     const counts = measures.topic(partition.topicPartition.topic)

@@ -250,7 +250,8 @@ function append(topic: TopicRequest, { index, records }: PartitionRequest, pendi
   const refusal = refusalOf(located, records, pending)
   if (refusal !== null) return fail(response, refusal.errorCode, refusal.message, located)
   const { partition } = located as { partition: Partition }
-  if (request.acks === ACKS_ALL && partition.hasTooFewTakers) return fail(response, ErrorCode.NOT_ENOUGH_REPLICAS)
+  if (request.acks === ACKS_ALL && partition.hasTooFewWritableReplicas)
+    return fail(response, ErrorCode.NOT_ENOUGH_REPLICAS)
   const appendValid =
     request.transactionalId !== null && isTransactional(records as Buffer, 0)
       ? appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
