@@ -75,7 +75,7 @@ function run(copy: string, test: string, seconds: number, env: NodeJS.ProcessEnv
   if (readFileSync(path.join(copy, test), 'utf8').includes("'fast-check'")) preloads.push('test/runner/fixed-seed.js')
   const flags = preloads.map(file => `--import=${pathToFileURL(path.join(copy, file))}`)
   const { error, status, output } = spawnSync(process.execPath, [...flags, path.join(copy, test)], {
-    env: { ...process.env, ...env, TEST_LONG: '1', TAP_BAIL: '1', MUTATION_CPU_SECONDS: options.seconds },
+    env: { ...process.env, ...env, TEST_LONG: '1', TAP_BAIL: '1', MUTATION_CPU_SECONDS: String(seconds) },
     stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
     timeout: TIMEOUT_MS,
     killSignal: 'SIGKILL'
