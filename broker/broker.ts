@@ -5,7 +5,7 @@
 
 import { MoldauError } from '../protocol/failure.ts'
 import { prepareCompression } from '../protocol/records/compression.ts'
-import { type OpenKeyStore, openLevelStore } from '../storage/catalog/snapshot-cache.ts'
+import { type OpenKeyStore, openLevelStore } from '../storage/catalog/directory/snapshot-cache.ts'
 import type { Files } from '../storage/files/files.ts'
 import { NodeFiles } from '../storage/files/files-node.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'

@@ -1,5 +1,5 @@
 // The follower's side of one partition: what to fetch from the leader, and how to handle the response. This file only
-// computes: it takes inputs and returns effects, which broker/partitions/following.ts performs on the log. Invariants:
+// computes: it takes inputs and returns effects, which broker/partitions/partition/following.ts performs on the log. Invariants:
 // (1) The fetch offset is the end of the synced records, because the leader counts all records before that offset as
 // replicated.
 // (2) The log is truncated only where epochs prove a difference from the leader's log, and never just to the high

@@ -1,5 +1,5 @@
 // The leader's side of one partition: which replicas are in sync, and up to which offset records are committed. This
-// file only computes: it takes inputs and returns effects, which broker/partitions/partition.ts performs. Invariant:
+// file only computes: it takes inputs and returns effects, which broker/partitions/partition/partition.ts performs. Invariant:
 // the high watermark never decreases. All records below it are synced on every broker that the controller may count as
 // in sync. A partition with one replica uses the same code.
 import assert from 'node:assert/strict'

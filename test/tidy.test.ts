@@ -24,8 +24,8 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
 const ROOMS: Record<string, readonly string[]> = {
   fastify: ['broker/http/', 'clients/console/'],
   preact: ['clients/console/page/'],
-  level: ['storage/catalog/catalog.ts', 'storage/catalog/snapshot-cache.ts'],
-  'classic-level': ['storage/catalog/catalog.ts', 'storage/catalog/snapshot-cache.ts'],
+  level: ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
+  'classic-level': ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
   msgpackr: ['storage/'],
   kafkajs: ['clients/'],
   'node:fs': ['storage/files/files-node.ts', 'storage/files/spare-descriptors.ts', 'clients/cli.ts', 'clients/'],

@@ -32,5 +32,5 @@ jobs:
       - run: npm run lint
       - run: npm run build
       - name: One broker, the package's functions, and three brokers
-        run: node build/test/interop/main-job-here.js
+        run: node build/test/interop/systems/main-job-here.js
       - run: npm test -- --long

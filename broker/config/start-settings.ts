@@ -2,7 +2,7 @@
 // images. If the data directory already belongs to another cluster, the variable is ignored with a warning. This module
 // reads meta.properties to check for that case.
 import path from 'node:path'
-import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/checkpoints.ts'
+import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/directory/checkpoints.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type LoadedConfig, loadConfig } from './config.ts'
 import { clusterIdVariable, withoutClusterId } from './sources/environment.ts'

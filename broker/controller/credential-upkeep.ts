@@ -1,8 +1,8 @@
 // Background work of the active controller on credentials: it creates the users of moldau.first.users, and removes
 // expired delegation tokens.
 import { isFailure } from '../../protocol/failure.ts'
-import { decideRemoveExpiredTokens } from '../../replication/controller/delegation-tokens.ts'
-import { decideFirstUsers } from '../../replication/controller/scram-users.ts'
+import { decideRemoveExpiredTokens } from '../../replication/controller/security/delegation-tokens.ts'
+import { decideFirstUsers } from '../../replication/controller/security/scram-users.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'

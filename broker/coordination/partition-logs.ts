@@ -1,7 +1,7 @@
 // Implements the CoordinatorLog interface (ports.ts) for this broker's leader and follower replicas of a coordinator's
 // internal topic.
 import type { LeaderEpoch, Offset } from '../../protocol/types.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { RoleListener } from '../partitions/role-changes.ts'
 import { wholeBatches } from '../partitions/whole-batches.ts'
 import type { Coordinator, ShardRoles } from './coordinator.ts'

@@ -4,7 +4,7 @@
 // wakes waiting followers, after a request that names it, and at the latest after a short time. Retention wakes no
 // follower, so a log start offset that retention has moved can reach the follower that much later.
 import type { BrokerId, LeaderEpoch, Offset } from '../../protocol/types.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Waiters, type Waiting } from '../runtime/waiters.ts'
 

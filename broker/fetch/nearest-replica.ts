@@ -3,7 +3,7 @@
 import type { BrokerId, Offset } from '../../protocol/types.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 
 export const NO_REPLICA = -1
 

@@ -15,7 +15,7 @@ import { type ResponseMemory, SMALL_ANSWER_BYTES, SPAN_BYTES_PER_BYTE } from '..
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../partitions/local-replica.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Located, Partitions } from '../partitions/partitions.ts'
 import type { ByteLimit, ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -405,7 +405,7 @@ function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition):
 function noteFollower({ request, replicaId }: FetchPlan, target: FetchTarget, partition: Partition): void {
   const { fetchOffset: from, logStartOffset, partitionMaxBytes } = target
   const { replicaEpoch: brokerEpoch } = request.replicaState
-  // A follower with a full disk asks for 0 bytes (broker/partitions/replica-fetcher.ts).
+  // A follower with a full disk asks for 0 bytes (broker/partitions/fetchers/replica-fetcher.ts).
   partition.followerFetched({ by: replicaId, from, logStartOffset, brokerEpoch, takesRecords: partitionMaxBytes > 0 })
 }
 

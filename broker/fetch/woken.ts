@@ -1,7 +1,7 @@
 // Retries delayed fetches after an append. All fetches that were woken in one iteration of the event loop are retried
 // together at the end of that iteration. If several fetches ask for the same records, the records are read only once.
 import type { Offset } from '../../protocol/types.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Waiting } from '../runtime/waiters.ts'
 

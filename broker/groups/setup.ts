@@ -2,7 +2,7 @@
 // broker leads or follows.
 import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { SnapshotCache } from '../../storage/catalog/snapshot-cache.ts'
+import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { groupConfigs } from '../config/group-config.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'

@@ -6,7 +6,7 @@ import { baseTimestamp, isControl, maxTimestamp, timestampTypeOf } from '../../p
 import { linkTo } from '../controller/links.ts'
 import type { ListedGroup } from '../groups/describe.ts'
 import type { Services } from '../handlers/base/services.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { escaped, metricOf } from './exposition.ts'

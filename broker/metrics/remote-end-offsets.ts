@@ -4,7 +4,7 @@ import { LATEST } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
-import type { ReplicaLink } from '../partitions/leader-link.ts'
+import type { ReplicaLink } from '../partitions/fetchers/leader-link.ts'
 
 export interface DistantPartition {
   readonly topic: string

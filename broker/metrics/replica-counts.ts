@@ -2,7 +2,7 @@
 // kept. The states are defined as in Kafka (Partition.scala, isUnderReplicated, isUnderMinIsr, isAtMinIsr).
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Services } from '../handlers/base/services.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 
 export type Figured = Pick<Services, 'nodeId' | 'metadata'> & {
   readonly partitions: Pick<Services['partitions'], 'get' | 'isOffline'>

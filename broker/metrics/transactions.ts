@@ -1,7 +1,7 @@
 // Metrics of the transactions that this broker coordinates, and of the transactions in the partitions that this broker
 // leads.
 import type { Services } from '../handlers/base/services.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import { counter, gauge, metricOf } from './exposition.ts'
 import type { Replicas } from './replica-counts.ts'
 

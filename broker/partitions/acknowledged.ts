@@ -3,7 +3,7 @@
 // watermark only advances after the sync.
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { Partition } from './partition.ts'
+import type { Partition } from './partition/partition.ts'
 import type { Partitions } from './partitions.ts'
 
 interface Needs {

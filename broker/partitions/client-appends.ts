@@ -5,7 +5,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { AppendResult } from '../../storage/log/log.ts'
 import { validateQuickly } from '../../storage/log/write/validate.ts'
 import type { Clock } from '../runtime/clock.ts'
-import type { Partition } from './partition.ts'
+import type { Partition } from './partition/partition.ts'
 import { validateInThread } from './validation-thread.ts'
 
 /** For each partition with waiting batches, a promise that resolves after the last of those batches. */

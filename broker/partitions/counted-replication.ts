@@ -5,9 +5,9 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import type { Api, ResponseOf } from '../../protocol/schema.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Measures } from '../runtime/measures.ts'
-import type { IsrUpdatesOptions } from './isr-updates.ts'
-import type { ReplicaLink } from './leader-link.ts'
-import type { ReplicationOptions } from './replica-fetchers.ts'
+import type { ReplicaLink } from './fetchers/leader-link.ts'
+import type { ReplicationOptions } from './fetchers/replica-fetchers.ts'
+import type { IsrUpdatesOptions } from './partition/isr-updates.ts'
 
 type AlterPartition = IsrUpdatesOptions['alterPartition']
 

@@ -6,7 +6,7 @@ import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
-import { parseDirectoryName, partitionName } from '../../storage/catalog/partition-names.ts'
+import { parseDirectoryName, partitionName } from '../../storage/catalog/directory/partition-names.ts'
 import type { Logger } from '../runtime/logger.ts'
 
 /** Problems that a live broker reports to the controller, so that other replicas take over. */

@@ -8,14 +8,14 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
-import { partitionName } from '../../storage/catalog/partition-names.ts'
+import { partitionName } from '../../storage/catalog/directory/partition-names.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { LogConfig } from '../../storage/log/segments/config.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
-import type { IsrUpdates } from './isr-updates.ts'
-import { Partition, type PartitionOptions } from './partition.ts'
+import type { IsrUpdates } from './partition/isr-updates.ts'
+import { Partition, type PartitionOptions } from './partition/partition.ts'
 
 export interface OpenPartitionsOptions {
   readonly nodeId: number

@@ -5,10 +5,10 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { Topic } from '../../replication/metadata/partition.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../runtime/logger.ts'
-import type { IsrUpdates } from './isr-updates.ts'
-import type { Partition } from './partition.ts'
-import type { ReplicaFetchers } from './replica-fetchers.ts'
-import { leaderRole } from './roles.ts'
+import type { ReplicaFetchers } from './fetchers/replica-fetchers.ts'
+import type { IsrUpdates } from './partition/isr-updates.ts'
+import type { Partition } from './partition/partition.ts'
+import { leaderRole } from './partition/roles.ts'
 
 /** Notified when this broker starts or stops leading a partition of a coordinator's topic. */
 export interface RoleListener {

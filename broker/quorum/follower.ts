@@ -20,9 +20,9 @@ import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { QuorumPeers } from './peers.ts'
-import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
-import type { Uncommitted } from './uncommitted.ts'
+import type { QuorumLog } from './stored/quorum-log.ts'
+import type { Uncommitted } from './stored/uncommitted.ts'
 
 // Fetches a snapshot from the leader in parts (KIP-630), until all bytes that the leader announced have arrived. The
 // caller checks the whole snapshot before creating the file.

@@ -16,10 +16,10 @@ import {
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { Logger } from '../runtime/logger.ts'
-import { growthMarkFile, hasGrowthMark } from './growth-mark.ts'
-import type { LoadedSnapshot } from './metadata-snapshots.ts'
 import type { QuorumSetup } from './setup.ts'
-import { forgetQuorumState, quorumStateFile } from './state-file.ts'
+import { growthMarkFile, hasGrowthMark } from './stored/growth-mark.ts'
+import type { LoadedSnapshot } from './stored/metadata-snapshots.ts'
+import { forgetQuorumState, quorumStateFile } from './stored/state-file.ts'
 
 export interface LoadOptions {
   readonly log: Log

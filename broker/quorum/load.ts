@@ -13,9 +13,9 @@ import type { VoterHistory } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
 import { type LoadedVote, type LoadOptions, loadVote, loadVoters } from './load-voters.ts'
-import type { MetadataSnapshots } from './metadata-snapshots.ts'
-import { readQuorumState } from './state-file.ts'
-import { UncommittedBatches } from './uncommitted.ts'
+import type { MetadataSnapshots } from './stored/metadata-snapshots.ts'
+import { readQuorumState } from './stored/state-file.ts'
+import { UncommittedBatches } from './stored/uncommitted.ts'
 
 const READ_BYTES = 1 << 20
 

@@ -25,11 +25,11 @@ import type { FetchedSnapshot } from './follower.ts'
 import { KnownOffsets } from './known-offsets.ts'
 import { type LoadedMetadata, loadBootstrap, loadMetadata } from './load.ts'
 import type { LoadOptions } from './load-voters.ts'
-import { MetadataSnapshots } from './metadata-snapshots.ts'
 import { Participant } from './participant.ts'
-import { QuorumLog } from './quorum-log.ts'
-import { SnapshotSchedule } from './snapshot-schedule.ts'
-import type { UncommittedBatches } from './uncommitted.ts'
+import { MetadataSnapshots } from './stored/metadata-snapshots.ts'
+import { QuorumLog } from './stored/quorum-log.ts'
+import { SnapshotSchedule } from './stored/snapshot-schedule.ts'
+import type { UncommittedBatches } from './stored/uncommitted.ts'
 
 const NO_LISTENER: QuorumListener = { lead() {}, resign() {}, committed() {} }
 

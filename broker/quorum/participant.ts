@@ -23,16 +23,16 @@ import { QuorumAddresses, type RegisteredControllers } from './addresses.ts'
 import { QuorumAnswers } from './answers.ts'
 import type { QuorumFacts } from './facts.ts'
 import { type FollowerOptions, QuorumFollower } from './follower.ts'
-import { writeGrowthMark } from './growth-mark.ts'
 import { LeaderSearch } from './leader-search.ts'
 import { NamedCluster } from './named-cluster.ts'
 import { OwnEntry } from './own-entry.ts'
 import { QuorumPeers } from './peers.ts'
-import type { QuorumLog } from './quorum-log.ts'
 import { QuorumRunner } from './runner.ts'
 import { QuorumServer, type QuorumView } from './serve-fetch.ts'
 import type { QuorumSetup } from './setup.ts'
-import { writeQuorumState } from './state-file.ts'
+import { writeGrowthMark } from './stored/growth-mark.ts'
+import type { QuorumLog } from './stored/quorum-log.ts'
+import { writeQuorumState } from './stored/state-file.ts'
 import { VoterRequests } from './voter-requests.ts'
 
 /** The callbacks through which the metadata log is notified of quorum events, in order. */
@@ -222,7 +222,7 @@ export class Participant {
     const { files, log } = this.#o
     const { isController, voterSet } = this.quorum
     // End offset 0 means that the voter set comes from the settings or from `format`, not from the log. That voter set
-    // needs no marker file (growth-mark.ts).
+    // needs no marker file (stored/growth-mark.ts).
     if (this.#isGrowthMarked || !isController || voterSet.endOffset === 0 || isOnlyVoter(voterSet, this.quorum)) return
     this.#isGrowthMarked = true
     this.runner.run(() => writeGrowthMark(files, log.directory).then(() => []))

@@ -13,8 +13,8 @@ import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import { highWatermarkForFetch, type Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'
-import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
+import type { QuorumLog } from './stored/quorum-log.ts'
 
 /** The maximum delay of a response, even if the request allows more. */
 const MAX_WAIT_MS = 500

@@ -17,10 +17,10 @@ import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import type { QuorumPeers } from './peers.ts'
-import type { QuorumLog } from './quorum-log.ts'
 import type { QuorumRunner } from './runner.ts'
 import { leaderFault, type QuorumView } from './serve-fetch.ts'
 import type { QuorumSetup } from './setup.ts'
+import type { QuorumLog } from './stored/quorum-log.ts'
 
 export interface VoterRequestsOptions {
   readonly quorum: Quorum

@@ -2,7 +2,7 @@
 // a delay. Connections that exceed the limit of the broker or the listener wait, and are accepted one after the other.
 // As in Kafka, each delay lasts at most one sample window.
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
-import { ADDRESS_QUOTA } from '../../replication/controller/client-quotas.ts'
+import { ADDRESS_QUOTA } from '../../replication/controller/security/client-quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Meters } from './meters.ts'
 import { SampledRate, type Window } from './rates.ts'

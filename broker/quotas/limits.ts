@@ -1,7 +1,11 @@
 // Finds the quota that applies to a client or an address, and the clients that share this quota (KIP-55). Each kind of
 // quota is looked up separately, so the limits of one client may come from different entities.
 import { addressOf } from '../../protocol/address-ranges.ts'
-import { ADDRESS_QUOTA, type ClientQuota, type QuotaEntity } from '../../replication/controller/client-quotas.ts'
+import {
+  ADDRESS_QUOTA,
+  type ClientQuota,
+  type QuotaEntity
+} from '../../replication/controller/security/client-quotas.ts'
 import type { RequestContext } from '../net/request-context.ts'
 
 export type Client = Pick<RequestContext, 'principal' | 'clientId'>

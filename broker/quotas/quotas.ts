@@ -1,7 +1,7 @@
 // The quotas of one broker: their limits from the metadata, and what each client has used. Every broker measures
 // independently, so a client may use its whole quota on each broker.
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
-import { CLIENT_QUOTAS, type ClientQuota } from '../../replication/controller/client-quotas.ts'
+import { CLIENT_QUOTAS, type ClientQuota } from '../../replication/controller/security/client-quotas.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { namesFor } from '../config/settings/of-listener.ts'

@@ -1,6 +1,6 @@
 // Counts how often and for how long each kind of quota has throttled clients (for /metrics), and logs each throttled
 // client. The counters have no client names, because clients could then create any number of time series.
-import { ADDRESS_QUOTA, CLIENT_QUOTAS } from '../../replication/controller/client-quotas.ts'
+import { ADDRESS_QUOTA, CLIENT_QUOTAS } from '../../replication/controller/security/client-quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'

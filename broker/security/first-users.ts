@@ -3,7 +3,7 @@
 // never quote the text, because the text contains passwords.
 import { randomBytes } from 'node:crypto'
 import { credentialOf, isScram, MIN_ITERATIONS, SCRAM, SCRAM_MECHANISMS, saltPassword } from '../../protocol/scram.ts'
-import { credentialFault } from '../../replication/controller/scram-users.ts'
+import { credentialFault } from '../../replication/controller/security/scram-users.ts'
 import type { DraftOfType } from '../../replication/metadata/records.ts'
 import { failSetting } from '../config/security-properties.ts'
 

@@ -4,7 +4,7 @@ import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
 import { decodeRecords, isBadBatch, type LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { positionsIn } from '../../storage/log/segments/scan.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Archiving } from './window/status.ts'
 
 /** The maximum size of one read, and of the keys and values that are copied from that read. */

@@ -9,7 +9,7 @@ import { linkTo } from '../controller/links.ts'
 import type { PeerLink } from '../net/peers.ts'
 import { whenCommitted } from '../partitions/acknowledged.ts'
 import { appendFromClient } from '../partitions/client-appends.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { ShareParts } from './parts.ts'
 
 const ENABLE = 'errors.deadletterqueue.group.enable'

@@ -3,7 +3,7 @@
 import { backoffMs } from '../../protocol/backoff.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { batchOfLetters, type Letter, withOriginals } from './dead-letter-records.ts'
 import type { DeadLetterTopics } from './dead-letter-topics.ts'

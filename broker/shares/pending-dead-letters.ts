@@ -4,7 +4,7 @@ import { INTERNAL_TOPICS, ResourceType, SHARE_GROUP_STATE } from '../../protocol
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
 import { DONE } from '../../replication/controller/decision.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'
 import type { SharePartitions } from './share-partitions.ts'

@@ -2,7 +2,7 @@
 import type { Offset } from '../../protocol/types.ts'
 import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
 import { whenAcknowledgedIsCommitted } from '../partitions/acknowledged.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { ShareParts } from './parts.ts'
 import type { Rules } from './window/status.ts'
 

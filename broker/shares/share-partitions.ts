@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
-import type { Partition } from '../partitions/partition.ts'
+import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { DeadLetterTopics } from './dead-letter-topics.ts'

@@ -7,9 +7,13 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { FEATURES, featureFault } from '../../replication/controller/features.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { CLEAN_SHUTDOWN } from '../../storage/catalog/checkpoints.ts'
-import { METADATA_LOG, type SurveyedDirectory, surveyDirectories } from '../../storage/catalog/directory-set.ts'
-import { takeStock } from '../../storage/catalog/partition-names.ts'
+import { CLEAN_SHUTDOWN } from '../../storage/catalog/directory/checkpoints.ts'
+import {
+  METADATA_LOG,
+  type SurveyedDirectory,
+  surveyDirectories
+} from '../../storage/catalog/directory/directory-set.ts'
+import { takeStock } from '../../storage/catalog/directory/partition-names.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, dynamicComplaints, loadConfig } from '../config/config.ts'

@@ -3,7 +3,7 @@
 // the first users or the first voters, or to start Apache Kafka on the directory.
 
 import { MoldauError } from '../../protocol/failure.ts'
-import { formatDirectories } from '../../storage/catalog/directory-set.ts'
+import { formatDirectories } from '../../storage/catalog/directory/directory-set.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { loadConfig } from '../config/config.ts'

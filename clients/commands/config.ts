@@ -6,9 +6,15 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { checkResource, checkSettingNames } from '../admin/settings.ts'
 import { alterSettings, type Resource, settingsOf, titleOf } from '../remote/configs.ts'
 import { hintFor } from '../remote/topics.ts'
-import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
-import { printJson, printLine, printTable } from './print.ts'
-import { collectSettings, type TypedSetting } from './settings-text.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from './base/connection-flags.ts'
+import { printJson, printLine, printTable } from './base/print.ts'
+import { collectSettings, type TypedSetting } from './base/settings-text.ts'
 
 const OF = 'topic:NAME, broker:ID, broker (the defaults of all brokers), or group:NAME'
 

@@ -5,8 +5,14 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Finding } from '../admin/checks/finding.ts'
 import { CHECKS } from '../admin/checks/index.ts'
 import { isDenied } from '../remote/denied.ts'
-import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
-import { printJson, printLine } from './print.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from './base/connection-flags.ts'
+import { printJson, printLine } from './base/print.ts'
 
 /** Short timeouts, so that an unreachable broker does not hold up the checks of the other brokers. */
 const LIMITS = { requestTimeoutMs: 5000, apiTimeoutMs: 2000 }

@@ -15,8 +15,8 @@ import { readInputFile } from '../input-file.ts'
 import { addressText } from '../remote/addresses.ts'
 import { Remote, ResponseError } from '../remote/remote.ts'
 import { listenerProblem, whatAnswers } from '../remote/what-answers.ts'
-import { printLine } from './print.ts'
-import { collectWords } from './settings-text.ts'
+import { printLine } from './base/print.ts'
+import { collectWords } from './base/settings-text.ts'
 
 const LIMIT_MS = 2000
 /** The endpoint type of controllers in DescribeCluster. */

@@ -13,7 +13,7 @@ export const COMMANDS: readonly Definition[] = [
   {
     name: 'group',
     description: 'List, describe, configure, move or delete groups and queues.',
-    load: () => import('./group.ts')
+    load: () => import('./groups/group.ts')
   },
   {
     name: 'transaction',
@@ -23,18 +23,34 @@ export const COMMANDS: readonly Definition[] = [
   {
     name: 'secure',
     description: 'Switch on TLS, logins and ACLs: make certificates and an administrator, and change the settings.',
-    load: () => import('./secure.ts')
+    load: () => import('./security/secure.ts')
   },
-  { name: 'user', description: 'List, add or delete users.', load: () => import('./user.ts') },
-  { name: 'acl', description: 'List, add, remove or check the rights of users.', load: () => import('./acl.ts') },
-  { name: 'quota', description: 'List, set or remove the limits of clients.', load: () => import('./quota.ts') },
+  { name: 'user', description: 'List, add or delete users.', load: () => import('./security/user.ts') },
+  {
+    name: 'acl',
+    description: 'List, add, remove or check the rights of users.',
+    load: () => import('./security/acl.ts')
+  },
+  {
+    name: 'quota',
+    description: 'List, set or remove the limits of clients.',
+    load: () => import('./security/quota.ts')
+  },
   {
     name: 'cluster',
     description: 'Show the brokers, or balance, drain or replace them.',
-    load: () => import('./cluster.ts')
+    load: () => import('./cluster/cluster.ts')
   },
-  { name: 'quorum', description: 'Show, add or remove the voters of a cluster.', load: () => import('./quorum.ts') },
-  { name: 'features', description: 'List or upgrade the features of a cluster.', load: () => import('./features.ts') },
+  {
+    name: 'quorum',
+    description: 'Show, add or remove the voters of a cluster.',
+    load: () => import('./cluster/quorum.ts')
+  },
+  {
+    name: 'features',
+    description: 'List or upgrade the features of a cluster.',
+    load: () => import('./cluster/features.ts')
+  },
   {
     name: 'doctor',
     description: 'Find out what is wrong with a cluster, and what to do.',
@@ -53,17 +69,17 @@ export const COMMANDS: readonly Definition[] = [
   {
     name: 'consume',
     description: 'Print the records of topics: new ones as they arrive, or older ones with --from.',
-    load: () => import('./consume.ts')
+    load: () => import('./records/consume.ts')
   },
   {
     name: 'produce',
     description: 'Write records: lines of standard input, JSON lines, or a file.',
-    load: () => import('./produce.ts')
+    load: () => import('./records/produce.ts')
   },
   {
     name: 'replay',
     description: 'Copy a range of records to another topic, or append it to the same topic again.',
-    load: () => import('./replay.ts')
+    load: () => import('./records/replay.ts')
   }
 ]
 

@@ -9,9 +9,15 @@ import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
 import { topicsOf } from '../remote/topics.ts'
-import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
-import { printJson, printLine, printTable } from './print.ts'
-import { collectSettings, collectWords, type TypedSetting } from './settings-text.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from './base/connection-flags.ts'
+import { printJson, printLine, printTable } from './base/print.ts'
+import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
 
 type Flags = ConnectionFlags & OutputFlags
 

@@ -6,8 +6,14 @@ import { ageText } from '../admin/quantities.ts'
 import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../admin/transactions.ts'
 import type { Remote } from '../remote/remote.ts'
 import { abortRecords, fence } from '../remote/transactions.ts'
-import { type ConnectionFlags, type OutputFlags, withConnection, withOutput, withRemote } from './connection-flags.ts'
-import { printJson, printLine, printTable } from './print.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from './base/connection-flags.ts'
+import { printJson, printLine, printTable } from './base/print.ts'
 
 export function define(command: Command): void {
   withOutput(withConnection(command.command('list')))

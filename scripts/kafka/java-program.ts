@@ -26,5 +26,5 @@ export function launchJava(
   options: { output?: string } = {}
 ): ChildProcess {
   const flags = ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-cp', classPath.join(delimiter)]
-  return launch('java', [...flags, resolve(`test/interop/${name}.java`), ...args], options)
+  return launch('java', [...flags, resolve(`test/interop/programs/${name}.java`), ...args], options)
 }

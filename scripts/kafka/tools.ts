@@ -173,7 +173,7 @@ export class Tools {
 /** Compiles the Java programs of this folder into a temporary folder, which is then added to the boot class path. */
 async function compile(): Promise<string> {
   const classes = mkdtempSync(join(tmpdir(), 'moldau-tools-'))
-  const sources = ownPrograms.map(name => resolve(`test/interop/${name}.java`))
+  const sources = ownPrograms.map(name => resolve(`test/interop/programs/${name}.java`))
   const outcome = await run('javac', ['-d', classes, ...sources])
   if (outcome.code !== 0) throw new Error(`javac: ${outcome.stderr}`)
   return classes

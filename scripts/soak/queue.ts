@@ -4,8 +4,8 @@
 import { systemClock } from '../../broker/runtime/clock.ts'
 import { type Job, queue } from '../../clients/index.ts'
 import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
-import { Deliveries, type QueueRules } from '../../clients/simulate/checkers/deliveries.ts'
-import { demandSoon } from '../../clients/simulate/checkers/settled.ts'
+import { Deliveries, type QueueRules } from '../../clients/simulate/checkers/groups/deliveries.ts'
+import { demandSoon } from '../../clients/simulate/checkers/groups/settled.ts'
 import { createOwnTopic, deliver } from '../../clients/simulate/models/delivery.ts'
 import {
   alwaysFails,

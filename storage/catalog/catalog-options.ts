@@ -11,7 +11,7 @@ import type { StorageClock } from '../files/storage-clock.ts'
 import { type ProducerLimits, ProducerMemory } from '../log/producers/producer-memory.ts'
 import { TailCache } from '../log/state/tail-cache.ts'
 import type { FlushPolicy } from '../log/write/writer.ts'
-import type { OpenKeyStore } from './snapshot-cache.ts'
+import type { OpenKeyStore } from './directory/snapshot-cache.ts'
 
 /** The catalog reads each setting again at every use. Pass getters for settings that may change while the broker
  *  runs. */
@@ -89,12 +89,12 @@ export interface CatalogOptions {
   readonly isWithoutMetadata?: boolean
   readonly bootstrapCheckpoint: () => Uint8Array
   /** Directories outside of the log directory, preferably on other disks. The file that lists logs with a failed sync
-   *  is also written to these directories, in case the failed disk refuses the write (suspects.ts). */
+   *  is also written to these directories, in case the failed disk refuses the write (directory/suspects.ts). */
   readonly markPlaces?: readonly string[]
   readonly openKeyStore?: OpenKeyStore
   readonly onEvent: (level: 'info' | 'warn' | 'error', event: CatalogEvent, data: object) => void
   /** Called once when the log directory has failed. If a sync failed, the log has already been marked as suspect
-   *  (suspects.ts). */
+   *  (directory/suspects.ts). */
   readonly onOffline: (error: MoldauError) => void
 }
 

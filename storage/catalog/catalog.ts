@@ -1,5 +1,5 @@
 // All logs of one log directory. Opens, creates, renames and deletes them, and writes their offsets to checkpoint files
-// (catalog-files.ts). Invariants: in these files, the recovery point and the synced end of a log are never ahead of the
+// (directory/catalog-files.ts). Invariants: in these files, the recovery point and the synced end of a log are never ahead of the
 // log; the offsets of a removed log are deleted before a new log gets the same name. The first failed write or sync
 // takes the whole directory offline.
 
@@ -17,15 +17,21 @@ import type { Log } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { type CatalogParts, catalogParts } from './catalog-parts.ts'
-import { readTopicId } from './checkpoints.ts'
+import { readTopicId } from './directory/checkpoints.ts'
+import { endUse } from './directory/in-use.ts'
+import { type LogDirectory, markCleanShutdown } from './directory/log-directory.ts'
+import {
+  type DirectoryFate,
+  fateName,
+  parseDirectoryName,
+  partitionName,
+  takeStock
+} from './directory/partition-names.ts'
+import type { ShortLogs } from './directory/short-logs.ts'
+import { SnapshotCache } from './directory/snapshot-cache.ts'
+import { Spellings } from './directory/spellings.ts'
 import { asFailure } from './directory-failure.ts'
 import { type FoundDirectory, loadDirectory } from './directory-loading.ts'
-import { endUse } from './in-use.ts'
-import { type LogDirectory, markCleanShutdown } from './log-directory.ts'
-import { type DirectoryFate, fateName, parseDirectoryName, partitionName, takeStock } from './partition-names.ts'
-import type { ShortLogs } from './short-logs.ts'
-import { SnapshotCache } from './snapshot-cache.ts'
-import { Spellings } from './spellings.ts'
 
 export type { CatalogOptions, CatalogSettings } from './catalog-options.ts'
 
@@ -59,7 +65,7 @@ export class Catalog {
   /** True if a sync failed in an earlier process, and the affected logs were not copied to new files before this
    *  start. */
   readonly hadSuspects: boolean
-  /** True if logs may lack records that were in a lost journal (short-logs.ts). */
+  /** True if logs may lack records that were in a lost journal (directory/short-logs.ts). */
   readonly hadShortLogs: boolean
   /** True if no earlier process has stored a log here. */
   readonly wasUnused: boolean

@@ -6,9 +6,9 @@ import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { Log } from '../log/log.ts'
 import { Catalog } from './catalog.ts'
 import { type CatalogOptions, cachesOf } from './catalog-options.ts'
-import { checkDirectories, type DirectorySet, otherDirectories } from './directory-set.ts'
-import type { DirectoryFate } from './partition-names.ts'
-import type { SnapshotCache } from './snapshot-cache.ts'
+import { checkDirectories, type DirectorySet, otherDirectories } from './directory/directory-set.ts'
+import type { DirectoryFate } from './directory/partition-names.ts'
+import type { SnapshotCache } from './directory/snapshot-cache.ts'
 
 /** `onOffline` is called only when the node cannot continue. */
 export type CatalogsOptions = CatalogOptions & DirectorySet

@@ -1,5 +1,5 @@
 // Handles the failure of a log directory. The first failed write or sync takes the directory offline until the broker
-// is restarted. If a sync has failed, the affected log is first marked as suspect (suspects.ts). Then the failure is
+// is restarted. If a sync has failed, the affected log is first marked as suspect (directory/suspects.ts). Then the failure is
 // logged, and `onOffline` is called once. A shortage of file descriptors does not count as a disk failure: the affected
 // operation is refused or retried later.
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
@@ -7,8 +7,8 @@ import type { TopicPartition } from '../../protocol/types.ts'
 import { isOutOfSpace } from '../files/files.ts'
 import type { LogFailure } from '../log/state/options.ts'
 import type { CatalogOptions } from './catalog-options.ts'
-import { partitionName } from './partition-names.ts'
-import type { Suspects } from './suspects.ts'
+import { partitionName } from './directory/partition-names.ts'
+import type { Suspects } from './directory/suspects.ts'
 
 export interface DirectoryFailureOptions extends Pick<CatalogOptions, 'onEvent' | 'onOffline'> {
   readonly directory: string

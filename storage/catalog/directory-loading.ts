@@ -7,15 +7,21 @@ import { ignoresCase } from '../files/name-rules.ts'
 import type { ReserveFile } from '../files/reserve-file.ts'
 import { ReservingFiles } from '../files/reserving-files.ts'
 import { hasVersion1Journal } from '../journal/journal-directory.ts'
-import { CatalogFiles } from './catalog-files.ts'
 import type { CatalogOptions } from './catalog-options.ts'
-import { beginUse, wasLeftInUse } from './in-use.ts'
+import { CatalogFiles } from './directory/catalog-files.ts'
+import { beginUse, wasLeftInUse } from './directory/in-use.ts'
+import {
+  explained,
+  holdsNoLog,
+  type LogDirectory,
+  openLogDirectory,
+  readCleanShutdown
+} from './directory/log-directory.ts'
+import { takeStock } from './directory/partition-names.ts'
+import { ShortLogs } from './directory/short-logs.ts'
+import { type OpenKeyStore, openLevelStore } from './directory/snapshot-cache.ts'
+import { Suspects } from './directory/suspects.ts'
 import { replayJournal } from './journal-replay.ts'
-import { explained, holdsNoLog, type LogDirectory, openLogDirectory, readCleanShutdown } from './log-directory.ts'
-import { takeStock } from './partition-names.ts'
-import { ShortLogs } from './short-logs.ts'
-import { type OpenKeyStore, openLevelStore } from './snapshot-cache.ts'
-import { Suspects } from './suspects.ts'
 
 /** Kafka accepts a directory only inside that of a partition, so only the metadata directory has spare files. */
 const SPARE_FILES = path.join(`${METADATA_TOPIC}-0`, 'moldau-spare-files')

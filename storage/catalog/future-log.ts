@@ -10,9 +10,9 @@ import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
 import { SET_ASIDE_SUFFIX } from '../log/state/set-aside.ts'
 import type { Catalog } from './catalog.ts'
+import { partitionName } from './directory/partition-names.ts'
 import { asFailure } from './directory-failure.ts'
 import { LogCopy, type Pace } from './log-copy.ts'
-import { partitionName } from './partition-names.ts'
 
 /** The log is copied in rounds. The copy counts as caught up when a round has copied at most this many bytes. */
 const CAUGHT_UP_BYTES = 4 * 1024 * 1024

@@ -11,9 +11,9 @@ import { checkpoint } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
 import { deleteOldSegments } from '../log/retention.ts'
 import { CHEAP_TO_WALK_BYTES } from '../log/state/recovery.ts'
-import type { CatalogFiles } from './catalog-files.ts'
 import type { CatalogSettings } from './catalog-options.ts'
-import { partitionName } from './partition-names.ts'
+import type { CatalogFiles } from './directory/catalog-files.ts'
+import { partitionName } from './directory/partition-names.ts'
 
 /** If a log advances its recovery point between two periodic checkpoints, the recovery points are written to their file
  *  after this delay. */

@@ -19,10 +19,10 @@ import { replaceByCopy } from '../log/segments/segment-files.ts'
 import { setAsidePath } from '../log/state/set-aside.ts'
 import { isValidBatch } from '../log/state/walk.ts'
 import type { CatalogOptions } from './catalog-options.ts'
-import { readTopicId } from './checkpoints.ts'
+import { readTopicId } from './directory/checkpoints.ts'
+import { parseDirectoryName, takeStock } from './directory/partition-names.ts'
+import type { Suspects } from './directory/suspects.ts'
 import { asFailure } from './directory-failure.ts'
-import { parseDirectoryName, takeStock } from './partition-names.ts'
-import type { Suspects } from './suspects.ts'
 
 /** Number of logs that are restored concurrently. */
 const AT_ONCE = 16
@@ -35,7 +35,7 @@ export interface ReplayOptions extends Pick<CatalogOptions, 'files' | 'clock' | 
   readonly suspects: Suspects
   /** True after a clean shutdown. A remaining journal is then older than the segments, and nothing is restored. */
   readonly wasStopped: boolean
-  /** True if no other program has used the directory since the crash (in-use.ts). */
+  /** True if no other program has used the directory since the crash (directory/in-use.ts). */
   readonly wasLeftInUse: boolean
   /** Durably records that these logs may lack acknowledged records. */
   readonly onShort: (names: readonly string[], reason: string) => Promise<void>

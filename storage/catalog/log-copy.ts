@@ -7,7 +7,7 @@ import type { Files } from '../files/files.ts'
 import { EPOCHS_FILE, fileName, parseFileName } from '../log/segments/file-names.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import type { LogState } from '../log/state/state.ts'
-import { PARTITION_METADATA } from './checkpoints.ts'
+import { PARTITION_METADATA } from './directory/checkpoints.ts'
 
 const CHUNK_BYTES = 1024 * 1024
 /** The copy is synced after this many bytes, because one long sync would delay the other logs of its disk. */

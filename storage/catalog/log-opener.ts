@@ -12,10 +12,10 @@ import { Log, type LogFailure, type SharedStorage } from '../log/log.ts'
 import type { LogConfig } from '../log/segments/config.ts'
 import { fileName } from '../log/segments/file-names.ts'
 import type { LogOptions } from '../log/state/options.ts'
-import type { CatalogFiles } from './catalog-files.ts'
-import { writeTopicId } from './checkpoints.ts'
-import { partitionName } from './partition-names.ts'
-import type { Suspects } from './suspects.ts'
+import type { CatalogFiles } from './directory/catalog-files.ts'
+import { writeTopicId } from './directory/checkpoints.ts'
+import { partitionName } from './directory/partition-names.ts'
+import type { Suspects } from './directory/suspects.ts'
 
 /** Number of directories that are created concurrently. */
 const MADE_AT_ONCE = 16

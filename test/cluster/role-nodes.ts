@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { end, launch, run } from '../../scripts/kafka/process.ts'
-import { until } from '../interop/suite.ts'
+import { until } from '../interop/frame/suite.ts'
 import { withSlashes } from '../systems.ts'
 
 const MOLDAU = resolve(import.meta.dirname, '../../bin/moldau.cjs')

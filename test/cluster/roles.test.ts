@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { longOnly } from '../form.ts'
 import { shows } from '../harness/shows.ts'
-import { until } from '../interop/suite.ts'
+import { until } from '../interop/frame/suite.ts'
 import { needsUnix } from '../systems.ts'
 import { moldau, RoleNodes } from './role-nodes.ts'
 

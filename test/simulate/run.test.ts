@@ -1,6 +1,6 @@
 // Tests whole runs of the simulator. A seed determines the run. Some fixed seeds with every kind of fault violate no
 // invariant. Other tests cover the random choice of faults, the search for fewer faults that cause the same violation
-// (shrink.ts), and the statistics. The checkers are tested in checkers.test.ts.
+// (shrink.ts), and the statistics. The checkers are tested in checkers/checkers.test.ts.
 import './short-runs.ts'
 import { type Test, test } from 'tap'
 import { optionsFrom, simulateSeeds } from '../../clients/simulate/command.ts'

@@ -22,7 +22,7 @@ const IMAGE_VARIABLES =
 const SERVICE_VARIABLES = /^(KAFKA|MOLDAU)_(\w+_)?(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/
 const SERVICE_ADDRESS = /^(tcp|udp|sctp):\/\//
 
-/** This variable contains the address to which the moldau commands connect (clients/commands/connection-flags.ts). */
+/** This variable contains the address to which the moldau commands connect (clients/commands/base/connection-flags.ts). */
 const BOOTSTRAP_VARIABLE = 'MOLDAU_BOOTSTRAP'
 
 /** In older container images, this variable contains the topics to create at the start. */

@@ -13,7 +13,7 @@ import {
   type Expiry,
   hmacOfToken,
   type TokenFacts
-} from '../../../replication/controller/delegation-tokens.ts'
+} from '../../../replication/controller/security/delegation-tokens.ts'
 import { ANONYMOUS, type RequestContext, splitPrincipal } from '../../net/request-context.ts'
 import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'

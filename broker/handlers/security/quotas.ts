@@ -11,7 +11,7 @@ import {
   ENTITY_TYPES,
   inAnswerOrder,
   type QuotaEntity
-} from '../../../replication/controller/client-quotas.ts'
+} from '../../../replication/controller/security/client-quotas.ts'
 import type { Refuse } from '../base/answer.ts'
 import { guardCluster, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'

@@ -8,7 +8,7 @@ import {
   type ScramCredential,
   type ScramMechanism
 } from '../../../protocol/scram.ts'
-import { type DelegationToken, hmacOfToken } from '../../../replication/controller/delegation-tokens.ts'
+import { type DelegationToken, hmacOfToken } from '../../../replication/controller/security/delegation-tokens.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { isSameSecret } from './mechanism.ts'
 import type { ScramAccount } from './scram.ts'

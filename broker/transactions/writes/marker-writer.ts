@@ -10,7 +10,7 @@ import type { writeTxnMarkers } from '../../../protocol/messages/write-txn-marke
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
-import type { Partition } from '../../partitions/partition.ts'
+import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { inSlices } from '../../runtime/slices.ts'

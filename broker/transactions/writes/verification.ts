@@ -5,7 +5,7 @@ import { EPOCH_PER_TRANSACTION, type Marker } from '../../../protocol/cluster/ma
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { NO_SEQUENCE } from '../../../protocol/records/batch.ts'
 import type { LeaderEpoch, TopicPartition } from '../../../protocol/types.ts'
-import type { Partition } from '../../partitions/partition.ts'
+import type { Partition } from '../../partitions/partition/partition.ts'
 import { isIdTooLong } from '../limits.ts'
 import type { Producer } from '../transaction.ts'
 

@@ -3,7 +3,7 @@
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
+import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 
 const LOCK_FILE = '.lock'
 /** LevelDB provides the lock, and needs a directory for it. */

@@ -2,7 +2,7 @@
 // ignored. Operations that have already begun are finished, as the operating system does for a killed process. Then the
 // broker's files are closed and its lock is released.
 
-import type { KeyStore, OpenKeyStore } from '../../../storage/catalog/snapshot-cache.ts'
+import type { KeyStore, OpenKeyStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import type { Files } from '../../../storage/files/files.ts'
 import type { Life } from './life.ts'
 

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join, resolve } from 'node:path'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { META_PROPERTIES } from '../../../storage/catalog/checkpoints.ts'
+import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
 import { BROKER_STEP } from '../../admin/secure/node-settings.ts'
 import { propertiesText } from '../../admin/secure/properties-edit.ts'
 import { isFree, reservePorts } from './free-ports.ts'

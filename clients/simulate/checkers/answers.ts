@@ -4,9 +4,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { BATCH_HEADER_BYTES, batchesOf, checkBatch } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { demand, Violation } from '../world/violation.ts'
-import type { History, Send } from './history.ts'
-import type { Ledger } from './ledger.ts'
-import { fingerprintAt, rowAt, shown } from './rows.ts'
+import type { History, Send } from './replicas/history.ts'
+import type { Ledger } from './replicas/ledger.ts'
+import { fingerprintAt, rowAt, shown } from './replicas/rows.ts'
 
 /** Checks a produce response that has no error. */
 export function checkAck(ledger: Ledger, send: Send, offset: Offset): void {

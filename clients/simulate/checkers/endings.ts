@@ -2,7 +2,7 @@
 // batch is in a log. The batches of an idempotent producer are in the order in which the producer sent them.
 
 import { demand } from '../world/violation.ts'
-import type { History, Send } from './history.ts'
+import type { History, Send } from './replicas/history.ts'
 
 /** `readTo` contains the offset up to which each partition was read at the end of the run. Every batch that was read
  *  there was compared with the committed batches. */

@@ -3,7 +3,7 @@
 // agree. The checker does not read any coordinator's state.
 import type { Offset } from '../../../protocol/types.ts'
 import { demand } from '../world/violation.ts'
-import { type Row, shown } from './rows.ts'
+import { type Row, shown } from './replicas/rows.ts'
 
 export type Result = 'commit' | 'abort'
 

@@ -2,10 +2,10 @@
 // and commits need a majority of that set, and a change never allows two majorities without a common voter.
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import { demand } from '../world/violation.ts'
-import type { Ledger } from './ledger.ts'
-import type { Mirror } from './mirror.ts'
-import { type Row, shown } from './rows.ts'
-import { idOfVoter, isVoter, majorityOf, type VoterKey } from './voter-keys.ts'
+import type { Ledger } from './replicas/ledger.ts'
+import type { Mirror } from './replicas/mirror.ts'
+import { type Row, shown } from './replicas/rows.ts'
+import { idOfVoter, isVoter, majorityOf, type VoterKey } from './replicas/voter-keys.ts'
 
 /** The state of the quorum, as one node reports it. */
 export interface QuorumView {

@@ -2,7 +2,7 @@
 // sync, and every replica has all committed batches.
 
 import type { SimNode } from '../world/node.ts'
-import type { Ledger } from './ledger.ts'
+import type { Ledger } from './replicas/ledger.ts'
 
 /** Returns null if the cluster is whole. Otherwise returns the reason why it is not. */
 export function lackOf(nodes: readonly SimNode[], ledgers: Iterable<Ledger>): string | null {

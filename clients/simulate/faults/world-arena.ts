@@ -1,8 +1,8 @@
 // Causes faults in a simulated cluster.
 import type { Fault as DiskFault } from '../../../storage/files/disk-faults.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
-import { checkFailedAlone } from '../checkers/directories.ts'
-import type { Ledger } from '../checkers/ledger.ts'
+import { checkFailedAlone } from '../checkers/replicas/directories.ts'
+import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { DATA_DIRECTORY } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'

@@ -11,7 +11,7 @@ import { decodeRecords, type LogRecord } from '../../../protocol/records/records
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { checkFetched } from '../checkers/answers.ts'
-import type { Ledger } from '../checkers/ledger.ts'
+import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Transactions } from '../checkers/transactions.ts'
 import { type Courier, sleep } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
-import type { Ledger } from '../checkers/ledger.ts'
+import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Group } from './group.ts'
 

@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { checkProducerId } from '../checkers/answers.ts'
-import type { History } from '../checkers/history.ts'
+import type { History } from '../checkers/replicas/history.ts'
 import { type Courier, sleep } from '../world/courier.ts'
 
 export interface ProducerId {

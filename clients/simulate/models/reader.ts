@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { checkFetched } from '../checkers/answers.ts'
-import type { Ledger } from '../checkers/ledger.ts'
+import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { type Courier, sleep } from '../world/courier.ts'
 import { Violation } from '../world/violation.ts'
 

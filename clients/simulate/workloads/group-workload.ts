@@ -1,7 +1,7 @@
 // The consumer and streams groups of one run, and an administrator that changes the groups' topics and moves their
 // offsets. These clients use only the Kafka protocol, so the soak with real processes runs them too.
 
-import { demandSoon } from '../checkers/settled.ts'
+import { demandSoon } from '../checkers/groups/settled.ts'
 import type { CommitListeners } from '../faults/at-commit.ts'
 import { ChangingGroup, type GroupCounts, type GroupId } from '../models/groups/changing-group.ts'
 import { FEED_CHANGES, Feeds } from '../models/groups/feeds.ts'

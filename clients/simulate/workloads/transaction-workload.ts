@@ -2,8 +2,8 @@
 // for each output. At the end all outputs are read from the beginning and compared with the input.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
-import type { Ledger } from '../checkers/ledger.ts'
-import { shown } from '../checkers/rows.ts'
+import type { Ledger } from '../checkers/replicas/ledger.ts'
+import { shown } from '../checkers/replicas/rows.ts'
 import { checkEffects, Transactions } from '../checkers/transactions.ts'
 import type { Watch } from '../checkers/watch.ts'
 import { CommittedReader, type Delivered } from '../models/committed-reader.ts'

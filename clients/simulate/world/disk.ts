@@ -3,7 +3,7 @@
 // cache are on this disk too.
 
 import { dirname } from 'node:path'
-import { MemoryKeyStores, type OpenKeyStore } from '../../../storage/catalog/snapshot-cache.ts'
+import { MemoryKeyStores, type OpenKeyStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import type { FailingOperation, Fault } from '../../../storage/files/disk-faults.ts'
 import type { Files } from '../../../storage/files/files.ts'
 import { MemoryFiles, type System, unixPath } from '../../../storage/files/files-memory.ts'

@@ -9,7 +9,7 @@ const CONNECTIONS = 'test/broker/config/effects-connections.test.ts'
 const TOPICS = 'test/broker/config/effects-topics.test.ts'
 const GROUPS = 'test/broker/config/effects-groups.test.ts'
 const TRANSACTIONS = 'test/broker/transactions/settings.test.ts'
-const CONSUMERS = 'test/broker/groups/consumer-groups.test.ts'
+const CONSUMERS = 'test/broker/groups/consumer/consumer-groups.test.ts'
 const STREAMS = 'test/broker/groups/streams-groups.test.ts'
 const DISKS = 'test/broker/directories/disks.test.ts'
 const CONFIG = 'test/broker/config/config.test.ts'
@@ -125,7 +125,7 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'group.consumer.max.size': [CONSUMERS],
   'group.consumer.session.timeout.ms': [CONSUMERS],
   'moldau.group.rebalance.heartbeat.interval.ms': [CONSUMERS],
-  'group.consumer.migration.policy': ['test/broker/groups/migration.test.ts'],
+  'group.consumer.migration.policy': ['test/broker/groups/consumer/migration.test.ts'],
   'group.streams.initial.rebalance.delay.ms': [STREAMS],
   'group.streams.num.standby.replicas': [STREAMS],
   'group.streams.rack.aware.assignment.tags': [STREAMS],
@@ -133,8 +133,8 @@ const BROKER_EFFECTS: Record<string, [path: string, word?: string]> = {
   'share.coordinator.state.topic.replication.factor': ['test/broker/shares/state/brokers.test.ts'],
   'share.coordinator.state.topic.min.isr': ['test/broker/shares/state/brokers.test.ts'],
   'share.coordinator.snapshot.update.records.per.snapshot': ['test/broker/shares/state/brokers.test.ts'],
-  'group.share.max.size': ['test/broker/share-groups/requests.test.ts'],
-  'group.share.session.timeout.ms': ['test/broker/share-groups/requests.test.ts'],
+  'group.share.max.size': ['test/broker/groups/share/requests.test.ts'],
+  'group.share.session.timeout.ms': ['test/broker/groups/share/requests.test.ts'],
   'group.share.record.lock.duration.ms': ['test/broker/shares/records.test.ts'],
   'group.share.delivery.count.limit': ['test/broker/shares/records.test.ts'],
   'group.share.partition.max.record.locks': ['test/broker/shares/records.test.ts'],

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../../../broker/controller/broker-epoch.ts'
 import { Catalogs } from '../../../storage/catalog/catalogs.ts'
-import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
+import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { chance } from '../../replication/controller/cluster.ts'

@@ -1,7 +1,7 @@
 // Brokers with several log directories: the choice of a directory, and directories that fail, fill up or disappear.
 import { type Test, test } from 'tap'
 import { Replicas } from '../../../broker/metrics/replica-counts.ts'
-import { ReplicaDirectories } from '../../../broker/partitions/directories.ts'
+import { ReplicaDirectories } from '../../../broker/partitions/directories/directories.ts'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'

@@ -1,7 +1,7 @@
 // Measures how long a coordinator with an in-memory log takes to assign 10,000 partitions to 1,000 members of a
 // consumer group. Reports the time until the new target assignment is appended, and the longest event loop turn during
 // that time. The figures are medians, except for the first assignment of a group.
-import { beatTogether, Consumer, Scene } from './consumer-fixture.ts'
+import { beatTogether, Consumer, Scene } from './consumer/consumer-fixture.ts'
 
 const MEMBERS = 1_000
 const PARTITIONS = 10_000

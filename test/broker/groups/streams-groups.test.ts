@@ -10,7 +10,7 @@ import type { TopicCreator } from '../../../broker/groups/streams/statuses.ts'
 import { layoutOf, StatusCode as S, type Subtopology, topologyFault } from '../../../broker/groups/streams/topology.ts'
 import { ErrorCode as E } from '../../../protocol/errors.ts'
 import { shows } from '../../harness/shows.ts'
-import { CLIENT, ClassicConsumer, Scene } from './consumer-fixture.ts'
+import { CLIENT, ClassicConsumer, Scene } from './consumer/consumer-fixture.ts'
 import { TestSurroundings } from './surroundings.ts'
 
 const internal = (name: string, partitions = 0) => ({ name, partitions, replicationFactor: 0, topicConfigs: [] })

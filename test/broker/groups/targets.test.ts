@@ -6,7 +6,7 @@ import {
   type StreamsResponse,
   streamsHeartbeat
 } from '../../../broker/groups/streams/heartbeat.ts'
-import { CLIENT, Scene } from './consumer-fixture.ts'
+import { CLIENT, Scene } from './consumer/consumer-fixture.ts'
 
 test('a seek keeps the target assignment, so the group computes no new one', async t => {
   const scene = await Scene.open({ 'group.consumer.assignment.interval.ms': 1000 })

@@ -1,7 +1,7 @@
 // A connection between two brokers of replication-fixture.ts. Tests can cut the connection.
 import { setMaxListeners } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
-import type { ReplicaLink } from '../../../broker/partitions/leader-link.ts'
+import type { ReplicaLink } from '../../../broker/partitions/fetchers/leader-link.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 

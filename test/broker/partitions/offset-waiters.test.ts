@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
-import { OffsetWaiters } from '../../../broker/partitions/offset-waiters.ts'
+import { OffsetWaiters } from '../../../broker/partitions/partition/offset-waiters.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 
 test('each request is called back once, in the order of the offsets and then of the arrival', async t => {

@@ -1,6 +1,6 @@
 // What many replication tests have in common: three brokers with one topic, and a check that the replicas are equal.
 import type { Test } from 'tap'
-import type { Partition } from '../../../broker/partitions/partition.ts'
+import type { Partition } from '../../../broker/partitions/partition/partition.ts'
 import { wholeBatches } from '../../../broker/partitions/whole-batches.ts'
 import { Cluster, type Node } from './replication-fixture.ts'
 

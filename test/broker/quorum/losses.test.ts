@@ -2,8 +2,8 @@
 // other node. The node must not vote for a candidate that it would have refused with its complete log.
 
 import { test } from 'tap'
-import type { MetadataSnapshots } from '../../../broker/quorum/metadata-snapshots.ts'
-import { QuorumLog } from '../../../broker/quorum/quorum-log.ts'
+import type { MetadataSnapshots } from '../../../broker/quorum/stored/metadata-snapshots.ts'
+import { QuorumLog } from '../../../broker/quorum/stored/quorum-log.ts'
 import { staticVoters, VoterHistory } from '../../../replication/quorum/voters.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'

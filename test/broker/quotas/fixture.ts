@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Connection } from '../../../clients/connection.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import type { QuotaEntity } from '../../../replication/controller/client-quotas.ts'
+import type { QuotaEntity } from '../../../replication/controller/security/client-quotas.ts'
 
 /** The name for each entity type of a quota. Null stands for the default entity. */
 export type Names = Readonly<Record<string, string | null>>

@@ -15,7 +15,7 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { until } from '../../interop/suite.ts'
+import { until } from '../../interop/frame/suite.ts'
 import { securedCluster } from './fixture.ts'
 import { AUTHORIZER, aclOf, addAcls, createResources, errorsIn, oneRecordTo } from './users.ts'
 

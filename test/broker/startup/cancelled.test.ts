@@ -6,7 +6,7 @@ import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
-import { CLEAN_SHUTDOWN } from '../../../storage/catalog/checkpoints.ts'
+import { CLEAN_SHUTDOWN } from '../../../storage/catalog/directory/checkpoints.ts'
 
 test('a node that is stopped while it waits for its quorum does not count as crashed', async t => {
   const nodes = await layOutAnywhere({ directory: t.testdir(), brokers: 3 })

@@ -1,7 +1,7 @@
 // The meaning of the flags of `moldau acl`, and the answers of `moldau acl check`.
 import { test } from 'tap'
 import { type AccessRules, answerFrom } from '../../../clients/admin/access-check.ts'
-import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/acl-flags.ts'
+import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/security/acl-flags.ts'
 import { javaHost, type NamedAcl } from '../../../clients/remote/acls.ts'
 import { shows } from '../../harness/shows.ts'
 

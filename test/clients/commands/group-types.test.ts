@@ -8,7 +8,7 @@ import type { Remote } from '../../../clients/remote/remote.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/suite.ts'
+import { until } from '../../interop/frame/suite.ts'
 import { LIMIT_MS, numbers, QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
 import { brokerWith, run } from './command-process.ts'
 

@@ -1,6 +1,6 @@
 // What the commands print depends on the system in a few places.
 import { test } from 'tap'
-import { shellWord } from '../../../clients/commands/print.ts'
+import { shellWord } from '../../../clients/commands/base/print.ts'
 
 test('a text is quoted in the way that the shells of the system understand', async t => {
   t.equal(shellWord('secrets/admin.properties', 'linux'), 'secrets/admin.properties')

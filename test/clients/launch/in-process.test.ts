@@ -12,7 +12,7 @@ import { Links } from '../../../clients/launch/in-process/links.ts'
 import { LifeNetwork } from '../../../clients/launch/in-process/network.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
-import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
+import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 
 /** A server on node 2 and a client on node 1. Each of them can be killed and paused, and the link between them can be

@@ -12,7 +12,7 @@ import { groupInfo } from '../../../clients/remote/groups.ts'
 import { END, listedOffsets } from '../../../clients/remote/topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/suite.ts'
+import { until } from '../../interop/frame/suite.ts'
 import { SCENARIOS, surviveFaults } from './scenarios.ts'
 import { LIMIT_MS, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
 

@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import kafkajs from 'kafkajs'
 import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
-import { until } from '../../interop/suite.ts'
+import { until } from '../../interop/frame/suite.ts'
 import { LIMIT_MS, numbers, type Stage, titleOf } from './stage.ts'
 
 /** Runs a `for await` loop over queue() with this body in a child process. Resolves when that process has exited by

@@ -4,7 +4,7 @@ import { Value } from 'typebox/value'
 import { Group } from '../../../clients/console/contract/groups.ts'
 import { queue } from '../../../clients/index.ts'
 import { shows } from '../../harness/shows.ts'
-import { until } from '../../interop/suite.ts'
+import { until } from '../../interop/frame/suite.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
 import { LIMIT_MS, QUEUE_SETTINGS } from './stage.ts'
 

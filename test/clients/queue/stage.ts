@@ -8,7 +8,7 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import type { Codec } from '../../../protocol/records/batch.ts'
-import { until } from '../../interop/suite.ts'
+import { until } from '../../interop/frame/suite.ts'
 
 export const LIMIT_MS = 60_000
 /** Broker settings that speed up the creation of groups and their assignments. */

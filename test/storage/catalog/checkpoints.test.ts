@@ -13,8 +13,8 @@ import {
   parsePartitionMetadata,
   readOffsets,
   writeOffsets
-} from '../../../storage/catalog/checkpoints.ts'
-import { fateName, parseDirectoryName, partitionName } from '../../../storage/catalog/partition-names.ts'
+} from '../../../storage/catalog/directory/checkpoints.ts'
+import { fateName, parseDirectoryName, partitionName } from '../../../storage/catalog/directory/partition-names.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { shows } from '../../harness/shows.ts'
 

@@ -3,7 +3,7 @@
 import { appendFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { formatPartitionMetadata } from '../../../storage/catalog/checkpoints.ts'
+import { formatPartitionMetadata } from '../../../storage/catalog/directory/checkpoints.ts'
 import { checkAges } from '../../../storage/cleaner/trusted-timestamp.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { deleteOldSegments } from '../../../storage/log/retention.ts'

@@ -3,7 +3,7 @@
 import type { Test } from 'tap'
 import type { Offset } from '../../../protocol/types.ts'
 import { Catalog, type CatalogOptions, type CatalogSettings } from '../../../storage/catalog/catalog.ts'
-import { MemoryKeyStores } from '../../../storage/catalog/snapshot-cache.ts'
+import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { type Files, storageFailure } from '../../../storage/files/files.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { withUnixRules } from '../../../storage/files/files-windows.ts'

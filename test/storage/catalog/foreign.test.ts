@@ -7,7 +7,7 @@ import {
   RECOVERY_POINTS,
   writeOffsets,
   writeTopicId
-} from '../../../storage/catalog/checkpoints.ts'
+} from '../../../storage/catalog/directory/checkpoints.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import { fileName } from '../../../storage/log/segments/file-names.ts'
 import { Machine, segmentOf, valuesOf } from '../journal/fixture.ts'

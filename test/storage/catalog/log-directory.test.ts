@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'tap'
-import { beginUse } from '../../../storage/catalog/in-use.ts'
+import { beginUse } from '../../../storage/catalog/directory/in-use.ts'
 import {
   BOOTSTRAP_SNAPSHOT,
   type LogDirectoryOptions,
@@ -22,8 +22,8 @@ import {
   openLogDirectory,
   readCleanShutdown,
   STATE_DIRECTORY
-} from '../../../storage/catalog/log-directory.ts'
-import { openLevelStore } from '../../../storage/catalog/snapshot-cache.ts'
+} from '../../../storage/catalog/directory/log-directory.ts'
+import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { NodeFiles, shortPathTo } from '../../../storage/files/files-node.ts'
 import { shows } from '../../harness/shows.ts'
 import { isWindows, needsUnix } from '../../systems.ts'

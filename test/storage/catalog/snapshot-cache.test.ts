@@ -8,7 +8,7 @@ import {
   type OpenKeyStore,
   openLevelStore,
   SnapshotCache
-} from '../../../storage/catalog/snapshot-cache.ts'
+} from '../../../storage/catalog/directory/snapshot-cache.ts'
 
 const endOfTurn = (fn: () => void) => void setImmediate(fn)
 

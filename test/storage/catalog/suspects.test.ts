@@ -1,7 +1,7 @@
 // A log whose sync has failed is marked as suspect. The mark survives every crash, and is removed only when the
 // affected data has been copied durably.
 import { test } from 'tap'
-import { Suspects } from '../../../storage/catalog/suspects.ts'
+import { Suspects } from '../../../storage/catalog/directory/suspects.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { shows } from '../../harness/shows.ts'
 

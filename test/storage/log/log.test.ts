@@ -1,4 +1,4 @@
-// A log on a working disk. Crashes are in crash.test.ts, disk failures in failure.test.ts, and restarts in
+// A log on a working disk. Crashes are in crash/crash.test.ts, disk failures in failure.test.ts, and restarts in
 // recovery.test.ts.
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'

@@ -1,8 +1,8 @@
 // A group whose members start, leave and crash all the time. Two of its four members are static. In the migrating group,
 // the members change between the classic and the consumer protocol, so that the group is converted in both directions.
 
-import { Ownership } from '../../checkers/ownership.ts'
-import { unsettledIn } from '../../checkers/settled.ts'
+import { Ownership } from '../../checkers/groups/ownership.ts'
+import { unsettledIn } from '../../checkers/groups/settled.ts'
 import type { CommitListeners } from '../../faults/at-commit.ts'
 import { type Courier, sleep } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'

@@ -1,6 +1,6 @@
 // The requests of a member of a consumer group (KIP-848). It subscribes by names or by a regular expression.
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
-import { byTopic } from '../../checkers/partition-keys.ts'
+import { byTopic } from '../../checkers/groups/partition-keys.ts'
 import type { Dice } from '../../world/random.ts'
 import type { CoordinatorLink } from '../coordinator-link.ts'
 import { FIXED_FEED, GROWING_FEED, LATE_FEED } from './feeds.ts'

@@ -1,6 +1,6 @@
 // The topics to which the members of consumer and streams groups subscribe. These topics have no records. During a run,
 // one topic gets more partitions, and another topic is created.
-import { allKeysOf } from '../../checkers/partition-keys.ts'
+import { allKeysOf } from '../../checkers/groups/partition-keys.ts'
 import type { Courier } from '../../world/courier.ts'
 import { addPartitions, createOwnTopic } from '../delivery.ts'
 

@@ -1,7 +1,7 @@
 // What the protocols of classic, consumer, streams and share groups have in common for a model member.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Api } from '../../../../protocol/schema.ts'
-import { keysOf } from '../../checkers/partition-keys.ts'
+import { keysOf } from '../../checkers/groups/partition-keys.ts'
 import type { CoordinatorLink } from '../coordinator-link.ts'
 
 export const HEARTBEAT_MS = 700

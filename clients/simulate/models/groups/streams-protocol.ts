@@ -1,7 +1,7 @@
 // The requests of a member of a streams group (KIP-1071). Each subtopology has the name of the topic that it reads, so
 // a task and its input partition have the same key.
 import { streamsGroupHeartbeat } from '../../../../protocol/messages/streams-group-heartbeat.ts'
-import { byTopic, keysOf } from '../../checkers/partition-keys.ts'
+import { byTopic, keysOf } from '../../checkers/groups/partition-keys.ts'
 import type { CoordinatorLink } from '../coordinator-link.ts'
 import { FIXED_FEED, GROWING_FEED, REPARTITION_TOPIC } from './feeds.ts'
 import { type Assignment, HeartbeatProtocol, type HeartbeatResult, REBALANCE_MS } from './group-protocol.ts'

@@ -6,7 +6,7 @@ import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledg
 import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
-import type { Deliveries, Lock, Verdict } from '../../checkers/deliveries.ts'
+import type { Deliveries, Lock, Verdict } from '../../checkers/groups/deliveries.ts'
 import type { CommitListeners } from '../../faults/at-commit.ts'
 import { type Courier, sleep } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'

@@ -1,7 +1,7 @@
 // A member of a share group (KIP-932), with a share session for each broker. From time to time it leaves or crashes, and
 // starts again with a new member id.
 import { shareGroupHeartbeat } from '../../../../protocol/messages/share-group-heartbeat.ts'
-import { byTopic } from '../../checkers/partition-keys.ts'
+import { byTopic } from '../../checkers/groups/partition-keys.ts'
 import { sleep } from '../../world/courier.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { HEARTBEAT_MS, HeartbeatProtocol, type HeartbeatResult, NOTHING } from '../groups/group-protocol.ts'

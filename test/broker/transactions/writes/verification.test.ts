@@ -1,7 +1,7 @@
 // A transactional write waits until the coordinator has verified the write. Tests what happens if a marker, a newer
 // producer epoch or a leader change arrives first.
 import { test } from 'tap'
-import type { Partition } from '../../../../broker/partitions/partition.ts'
+import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
 import { MarkerConnections } from '../../../../broker/transactions/writes/marker-connections.ts'
 import { type Verdict, Verification } from '../../../../broker/transactions/writes/verification.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'

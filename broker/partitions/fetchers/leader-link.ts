@@ -1,0 +1,146 @@
+// The connection of a replica fetcher to a leader: sends the requests and enforces their timeouts. If the fetcher gets
+// new partitions while a fetch waits at the leader, the fetch is interrupted.
+import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import type { Holds } from '../../../protocol/memory-pool.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
+import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerId, LeaderEpoch, Offset, TopicPartition } from '../../../protocol/types.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Clock, Timer } from '../../runtime/clock.ts'
+
+/** A connection to a leader, such as a PeerLink. Rejects with ERR_REFUSED, ERR_DISCONNECTED, ERR_TIMEOUT or
+ *  ERR_CLOSED. */
+export interface ReplicaLink {
+  /** With `holds`, the bytes of the response are valid until `holds` is released. */
+  send<A extends Api>(
+    api: A,
+    version: number,
+    request: RequestDraft<A>,
+    timeoutMs?: number,
+    holds?: Holds
+  ): Promise<ResponseOf<A>>
+  close(): void
+}
+
+export interface LeaderLinkOptions {
+  readonly nodeId: BrokerId
+  readonly openLink: () => ReplicaLink
+  readonly config: BrokerConfig
+  readonly clock: Clock
+}
+
+/** Where the leader's log begins and ends. */
+export interface LogBounds {
+  readonly startOffset: Offset
+  readonly endOffset: Offset
+}
+
+const FETCH_VERSION = 18
+const LIST_OFFSETS_VERSION = 11
+/** The maximum wait time of a fetch that omits partitions whose logs are being synced or truncated. The wait is short,
+ *  so that the next fetch can soon include those partitions. */
+export const SHORT_WAIT_MS = 20
+/** How long the follower waits for a response beyond the fetch's maxWaitMs before it closes the connection. This is
+ *  much shorter than replica.socket.timeout.ms. Large responses and slow networks may need more time, so the value
+ *  doubles after a timeout, and once more after a second consecutive timeout. */
+const RESPONSE_MARGIN_MS = 3_000
+const DOUBLED_AT_MOST = 2
+/** When partitions are added, a fetch that waits at the leader is interrupted after INTERRUPT_AFTER_MS, but not more
+ *  often than every INTERRUPT_EVERY_MS. */
+const INTERRUPT_AFTER_MS = 1
+const INTERRUPT_EVERY_MS = 30
+
+export class LeaderLink {
+  readonly #o: LeaderLinkOptions
+  #link: ReplicaLink | null = null
+  /** True while a fetch may be waiting at the leader for new records. */
+  #isWaiting = false
+  #interrupt: Timer | null = null
+  #interruptedMs = Number.NEGATIVE_INFINITY
+  /** Number of timeouts since the last successful fetch. */
+  #timeOuts = 0
+
+  constructor(options: LeaderLinkOptions) {
+    this.#o = options
+  }
+
+  /** Returns null if the fetch was interrupted. The records in the response are valid until `holds` is released. */
+  async fetch(request: RequestDraft<typeof fetch>, holds: Holds): Promise<ResponseOf<typeof fetch> | null> {
+    const link = this.#open()
+    this.#isWaiting = (request.maxWaitMs ?? 0) > SHORT_WAIT_MS
+    try {
+      const response = await link.send(fetch, FETCH_VERSION, request, this.#limitMs(), holds)
+      if (response.errorCode === ErrorCode.NONE) this.#timeOuts = 0
+      return response
+    } catch (error) {
+      if (this.#link !== link) return null
+      if (isFailure(error, 'ERR_TIMEOUT')) this.#timeOuts++
+      throw error
+    } finally {
+      this.#isWaiting = false
+    }
+  }
+
+  /** Asks the leader where its log begins and ends. Returns null if the leader refuses the request. */
+  async locate(partition: TopicPartition, leaderEpoch: LeaderEpoch): Promise<LogBounds | null> {
+    const offsets = [LATEST, EARLIEST].map(timestamp => this.#offsetAt(timestamp, partition, leaderEpoch))
+    const [endOffset, startOffset] = await Promise.all(offsets)
+    return endOffset == null || startOffset == null ? null : { startOffset, endOffset }
+  }
+
+  async #offsetAt(
+    timestamp: number,
+    { topic: name, partition: partitionIndex }: TopicPartition,
+    currentLeaderEpoch: LeaderEpoch
+  ): Promise<Offset | null> {
+    const { topics } = await this.#open().send(
+      listOffsets,
+      LIST_OFFSETS_VERSION,
+      {
+        replicaId: this.#o.nodeId,
+        isolationLevel: 0,
+        topics: [{ name, partitions: [{ partitionIndex, currentLeaderEpoch, timestamp }] }]
+      },
+      this.#limitMs()
+    )
+    const found = topics[0]?.partitions[0]
+    return found?.errorCode === ErrorCode.NONE && found.offset >= 0 ? found.offset : null
+  }
+
+  /** Interrupts a fetch that waits at the leader, because newly added partitions would have to wait for its response.
+   *  First waits briefly, in case more partitions are added. Then, if `isNeeded` still returns true, closes the
+   *  connection. The next fetch contains all partitions. */
+  interruptSoon(isNeeded: () => boolean): void {
+    if (!this.#isWaiting || this.#interrupt !== null) return
+    const waited = this.#o.clock.monotonicMs() - this.#interruptedMs
+    this.#interrupt = this.#o.clock.after(Math.max(INTERRUPT_AFTER_MS, INTERRUPT_EVERY_MS - waited), () => {
+      this.#interrupt = null
+      if (!this.#isWaiting || !isNeeded()) return
+      this.#interruptedMs = this.#o.clock.monotonicMs()
+      const link = this.#link
+      this.#link = null
+      link?.close()
+    })
+  }
+
+  close(): void {
+    this.#interrupt?.cancel()
+    this.#link?.close()
+  }
+
+  #open(): ReplicaLink {
+    this.#link ??= this.#o.openLink()
+    return this.#link
+  }
+
+  /** The time limit for every request on this connection. It includes the waiting time of a fetch, because responses
+   *  come in order, so any request may have to wait behind a fetch. */
+  #limitMs(): number {
+    const { config } = this.#o
+    const marginMs = RESPONSE_MARGIN_MS * 2 ** Math.min(DOUBLED_AT_MOST, this.#timeOuts)
+    return Math.min(config.get('replica.fetch.wait.max.ms') + marginMs, config.get('replica.socket.timeout.ms'))
+  }
+}

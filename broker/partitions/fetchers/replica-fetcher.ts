@@ -1,0 +1,360 @@
+// Fetches from one leader, with one connection, one fetch at a time, and one fetch session (KIP-227), so that requests
+// contain only changed partitions. A partition is left out of the fetch while its log is busy (records not synced yet,
+// or a truncation) and during a pause after a failure. The other partitions continue. The next fetch waits until the
+// records of the last response are synced, but only briefly if a log is slow. If a partition has changed since a
+// request was sent, its part of the response is ignored (broker/partitions/partition/following.ts).
+
+import { backoffMs } from '../../../protocol/backoff.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { Holds } from '../../../protocol/memory-pool.ts'
+import type { fetch } from '../../../protocol/messages/fetch.ts'
+import { INT64_MAX, type RequestDraft, type ResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import { selectsReplicas } from '../../config/settings/replication.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import { PeerDenials } from '../../security/acls/peer-denials.ts'
+import type { Following } from '../partition/following.ts'
+import type { Partition } from '../partition/partition.ts'
+import { LeaderLink, type LogBounds, type ReplicaLink, SHORT_WAIT_MS } from './leader-link.ts'
+import { ReplicaSession, type SessionMember } from './replica-session.ts'
+import { ReplicaThrottling, type ReplicaThrottlingOptions } from './replica-throttling.ts'
+
+export interface ReplicaFetcherOptions extends ReplicaThrottlingOptions {
+  readonly leaderId: BrokerId
+  /** The epoch of this broker's registration. The leader refuses requests that have the epoch of an earlier
+   *  registration (KIP-903). */
+  readonly brokerEpoch: () => number
+  readonly openLink: () => ReplicaLink
+  readonly logger: Logger
+}
+
+interface Entry extends SessionMember {
+  readonly partition: Partition
+  following: Following
+  /** The value of `following.backOff` from which `retryAtMs` was computed. */
+  backOff: number
+  retryAtMs: number
+  isLocating: boolean
+}
+
+const SHORTEST_BACK_OFF_MS = 20
+/** The shortest backoff after a fetch fails for one partition. It is short because the usual cause passes quickly: the
+ *  new leader has not applied the latest metadata yet. */
+const SHORTEST_PARTITION_BACK_OFF_MS = 2
+/** While the disk is short of space, no records are fetched. The leader is asked only for its log start offset, at this
+ *  interval. */
+const ROOM_BACK_OFF_MS = 500
+/** After a response, the next fetch waits at most this long until the fetched records are synced. */
+const SYNC_ROUND_MS = 50
+
+export class ReplicaFetcher {
+  readonly leaderId: BrokerId
+  readonly #o: ReplicaFetcherOptions
+  readonly #denials: PeerDenials
+  readonly #entries = new Map<string, Entry>()
+  /** Partitions whose fetch parameters may have changed, and have to be updated in the fetch session. */
+  readonly #changed = new Set<Entry>()
+  readonly #backingOff = new Set<Entry>()
+  readonly #busy = new Set<Entry>()
+  /** Partitions for which the current fetch asks for 0 bytes, because their disk is full. These partitions are removed
+   *  from the session after the response. */
+  readonly #short = new Set<Entry>()
+  /** Partitions of the last response whose records are not synced yet. The next fetch waits briefly for those syncs. */
+  readonly #round = new Set<Entry>()
+  readonly #session = new ReplicaSession()
+  readonly #leader: LeaderLink
+  readonly #throttling: ReplicaThrottling<Entry>
+  #failures = 0
+  #retriesNow = false
+  #wake: (() => void) | null = null
+  #isRunning = false
+  #isStopped = false
+
+  constructor(options: ReplicaFetcherOptions) {
+    this.#o = options
+    this.#denials = new PeerDenials(options)
+    this.leaderId = options.leaderId
+    this.#leader = new LeaderLink(options)
+    this.#throttling = new ReplicaThrottling(options)
+  }
+
+  get isIdle(): boolean {
+    return this.#entries.size === 0
+  }
+
+  follow(partition: Partition, following: Following): void {
+    const { topicId } = partition
+    const index = partition.topicPartition.partition
+    const key = keyOf(topicId, index)
+    const known = this.#entries.get(key)
+    if (known?.partition === partition && known.following === following) return
+    if (known) this.unfollow(known.partition)
+    const entry: Entry = {
+      topicId,
+      index,
+      partition,
+      following,
+      sent: null,
+      maxBytes: 0,
+      highWatermark: INT64_MAX,
+      backOff: 0,
+      retryAtMs: 0,
+      isLocating: false
+    }
+    this.#entries.set(key, entry)
+    following.onChange = () => this.#refresh(entry)
+    this.#retriesNow = true
+    this.#refresh(entry)
+    this.#leader.interruptSoon(() => this.#changed.size > 0)
+    if (this.#isRunning) return
+    this.#isRunning = true
+    // The first fetch is prepared at the end of the turn, so that it includes all partitions that are added in this
+    // turn.
+    this.#o.clock.endOfTurn(() => void this.#run())
+  }
+
+  unfollow(partition: Partition): void {
+    const key = keyOf(partition.topicId, partition.topicPartition.partition)
+    const entry = this.#entries.get(key)
+    if (entry?.partition !== partition) return
+    this.#entries.delete(key)
+    entry.following.onChange = () => {}
+    for (const set of [this.#changed, this.#backingOff, this.#busy, this.#short, this.#round]) set.delete(entry)
+    this.#throttling.delete(entry)
+    this.#session.set(entry, null)
+    this.#wake?.()
+  }
+
+  /** Retries the failed partitions at once, because the cause of their failure may be gone. */
+  retryNow(): void {
+    for (const entry of this.#backingOff) {
+      entry.retryAtMs = 0
+      this.#changed.add(entry)
+    }
+    this.#retriesNow = true
+    this.#wake?.()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const entry of this.#entries.values()) entry.following.onChange = () => {}
+    this.#entries.clear()
+    this.#leader.close()
+    this.#wake?.()
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isStopped) {
+      const request = this.#prepare()
+      if (request === null) await this.#pause(this.#untilRetryMs(), () => this.#changed.size > 0)
+      else if (await this.#exchange(request)) await this.#pause(SYNC_ROUND_MS, () => this.#round.size === 0)
+      else
+        await this.#pause(
+          backoffMs(this.#failures, SHORTEST_BACK_OFF_MS, this.#longestBackOffMs()),
+          () => this.#retriesNow
+        )
+      this.#retriesNow = false
+    }
+  }
+
+  /** Resolves when `until` returns true, or after `limitMs`. */
+  #pause(limitMs: number, until: () => boolean): Promise<void> {
+    if (limitMs <= 0 || until() || this.#isStopped) return Promise.resolve()
+    return new Promise(resolve => {
+      const done = (): void => {
+        timer?.cancel()
+        this.#wake = null
+        resolve()
+      }
+      const timer = Number.isFinite(limitMs) ? this.#o.clock.after(limitMs, done) : null
+      this.#wake = () => {
+        if (until() || this.#isStopped) done()
+      }
+    })
+  }
+
+  /** Updates what to fetch for a partition. */
+  #refresh(entry: Entry): void {
+    const { following } = entry
+    if (following.backOff !== entry.backOff) {
+      entry.backOff = following.backOff
+      const waitMs = backoffMs(entry.backOff, SHORTEST_PARTITION_BACK_OFF_MS, this.#longestBackOffMs())
+      entry.retryAtMs = entry.backOff === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
+    }
+    const isBusy = following.status !== 'offline' && following.ask() === null
+    if (isBusy) this.#busy.add(entry)
+    else {
+      this.#busy.delete(entry)
+      this.#round.delete(entry)
+    }
+    if (entry.retryAtMs > 0) this.#backingOff.add(entry)
+    else this.#backingOff.delete(entry)
+    this.#changed.add(entry)
+    if (following.status === 'locating' && !entry.isLocating) void this.#locate(entry, following)
+    this.#wake?.()
+  }
+
+  /** Returns the next fetch, or null if there is nothing to fetch. */
+  #prepare(): RequestDraft<typeof fetch> | null {
+    const { config, nodeId, brokerEpoch } = this.#o
+    const nowMs = this.#o.clock.monotonicMs()
+    for (const entry of this.#backingOff) {
+      if (entry.retryAtMs > nowMs) continue
+      this.#backingOff.delete(entry)
+      entry.retryAtMs = 0
+      this.#changed.add(entry)
+    }
+    if (this.#session.isFull) {
+      this.#session.restart()
+      this.#changed.clear()
+      for (const entry of this.#entries.values()) this.#changed.add(entry)
+    }
+    this.#updateSession()
+    if (this.#session.size === 0) {
+      this.#session.restart()
+      return null
+    }
+    return {
+      replicaState: { replicaId: nodeId, replicaEpoch: brokerEpoch() },
+      maxWaitMs: this.#maxWaitMs(),
+      minBytes: config.get('replica.fetch.min.bytes'),
+      maxBytes: config.get('replica.fetch.response.max.bytes'),
+      isolationLevel: 0,
+      ...this.#session.request(),
+      rackId: ''
+    }
+  }
+
+  /** Passes the changed partitions to the session. */
+  #updateSession(): void {
+    const { config } = this.#o
+    // Ask for at least 1 byte even if the setting is 0, because the leader takes 0 to mean that this follower's disk is
+    // full.
+    const wantedBytes = Math.max(1, config.get('replica.fetch.max.bytes'))
+    const servesConsumers = selectsReplicas(config.get('replica.selector.class'))
+    this.#throttling.admit(this.#changed, wantedBytes)
+    this.#short.clear()
+    for (const entry of this.#changed) {
+      const allowedBytes = this.#throttling.allowedBytes(entry, wantedBytes)
+      const ask = entry.retryAtMs > 0 || allowedBytes === 0 ? null : entry.following.ask()
+      const isShort = ask !== null && entry.following.isShortOfRoom
+      if (isShort) this.#short.add(entry)
+      const maxBytes = isShort ? 0 : allowedBytes
+      // If the byte limit has changed, remove and re-add the partition. Otherwise the session would not send the new
+      // limit until the fetch offset changes.
+      if (maxBytes !== entry.maxBytes) this.#session.set(entry, null)
+      entry.maxBytes = maxBytes
+      if (servesConsumers) entry.highWatermark = entry.following.highWatermark
+      this.#session.set(entry, ask)
+    }
+    this.#changed.clear()
+  }
+
+  /** Stops fetching records until there is space again. Meanwhile the replica falls behind and leaves the in-sync
+   *  set. */
+  #waitForRoom(entry: Entry): void {
+    entry.retryAtMs = Math.max(entry.retryAtMs, this.#o.clock.monotonicMs() + ROOM_BACK_OFF_MS)
+    this.#backingOff.add(entry)
+    this.#changed.add(entry)
+  }
+
+  #maxWaitMs(): number {
+    const longest = this.#o.config.get('replica.fetch.wait.max.ms')
+    const limit = this.#busy.size > 0 ? Math.min(longest, SHORT_WAIT_MS) : longest
+    return Math.max(0, Math.min(limit, Math.ceil(this.#untilRetryMs())))
+  }
+
+  #untilRetryMs(): number {
+    let earliest = Number.POSITIVE_INFINITY
+    for (const { retryAtMs } of this.#backingOff) earliest = Math.min(earliest, retryAtMs)
+    return Math.max(1, Math.min(earliest - this.#o.clock.monotonicMs(), this.#throttling.waitMs))
+  }
+
+  #longestBackOffMs(): number {
+    return this.#o.config.get('replica.fetch.backoff.ms')
+  }
+
+  /** Sends a fetch and applies the response. Returns false if there has to be a pause before the next fetch. */
+  async #exchange(request: RequestDraft<typeof fetch>): Promise<boolean> {
+    const holds = new Holds()
+    try {
+      const response = await this.#leader.fetch(request, holds)
+      if (response !== null) return this.#isStopped || this.#take(response)
+      this.#session.lost()
+      return true
+    } catch (error) {
+      this.#session.lost()
+      return this.#isStopped || this.#failed(error)
+    } finally {
+      // The response is not needed any more, so its pooled memory is released. The log itself holds the memory of the
+      // records that it has appended.
+      holds.letGo()
+    }
+  }
+
+  #failed(error: unknown): false {
+    const { leaderId } = this
+    if (this.#failures === 0) this.#o.logger.warn({ err: error, leaderId }, 'replica-fetch-failing')
+    this.#failures++
+    return false
+  }
+
+  #take({ errorCode, sessionId, responses }: ResponseOf<typeof fetch>): boolean {
+    if (errorCode !== ErrorCode.NONE) {
+      this.#session.refused(errorCode)
+      this.#failures++
+      // Back off only after repeated errors. The first error usually means that the leader has lost the fetch session,
+      // so the next fetch opens a new session at once.
+      return this.#failures === 1
+    }
+    if (this.#failures > 0) this.#o.logger.info({ leaderId: this.leaderId }, 'replica-fetch-recovered')
+    this.#failures = 0
+    this.#session.answered(sessionId)
+    this.#round.clear()
+    for (const { topicId, partitions } of responses) {
+      for (const answer of partitions) {
+        const entry = this.#entries.get(keyOf(topicId, answer.partitionIndex))
+        if (!entry?.sent) continue
+        this.#denials.note('Fetch', answer.errorCode, this.leaderId)
+        // If there is no disk space, the records are dropped. The other fields of the response are still applied,
+        // because the leader's high watermark, its log start offset or a truncation may free disk space.
+        const isDropped = entry.following.isShortOfRoom && (answer.records?.length ?? 0) > 0
+        entry.following.answered(entry.sent, isDropped ? { ...answer, records: null } : answer)
+        this.#throttling.answered(entry, answer)
+        this.#refresh(entry)
+        if (sessionId === 0 && (answer.records?.length ?? 0) > 0) this.#moveToEnd(entry)
+        if (isDropped) this.#waitForRoom(entry)
+        if (this.#busy.has(entry) && !this.#throttling.isThrottled(entry)) this.#round.add(entry)
+      }
+    }
+    for (const entry of this.#short) this.#waitForRoom(entry)
+    return true
+  }
+
+  /** Moves a partition to the end of the fetch order. Only the first partition with records may get an oversized batch,
+   *  so the partitions must take turns being first. Without a fetch session, the leader does not rotate the order. */
+  #moveToEnd(entry: Entry): void {
+    const key = keyOf(entry.topicId, entry.index)
+    if (this.#entries.delete(key)) this.#entries.set(key, entry)
+  }
+
+  async #locate(entry: Entry, following: Following): Promise<void> {
+    entry.isLocating = true
+    let found: LogBounds | null = null
+    try {
+      found = await this.#leader.locate(entry.partition.topicPartition, following.leaderEpoch)
+    } catch (error) {
+      this.#o.logger.debug(
+        { err: error, leaderId: this.leaderId, partition: String(entry.partition) },
+        'leader-log-not-located'
+      )
+    }
+    if (entry.following !== following) return
+    entry.isLocating = false
+    following.located(found)
+  }
+}
+
+function keyOf(topicId: Uuid, partition: number): string {
+  return `${topicId}:${partition}`
+}

@@ -1,0 +1,242 @@
+// This broker's replica of a partition while another broker leads. There is one object for each leader epoch. Applies
+// the decisions of replication/follower.ts to the log. The replica fetcher (broker/partitions/fetchers/replica-fetcher.ts) asks
+// this object what to fetch, and passes the leader's responses to it. Invariants: records are appended exactly as
+// received. After the end of the epoch, this object does not change the log, except that it finishes a truncation that
+// has begun.
+
+import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
+import { isBug, isFailure } from '../../../protocol/failure.ts'
+import type { fetch } from '../../../protocol/messages/fetch.ts'
+import { BATCH_HEADER_BYTES, baseOffset } from '../../../protocol/records/batch.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerId, LeaderEpoch, Offset } from '../../../protocol/types.ts'
+import {
+  askOf,
+  type Effect,
+  type FetchAsk,
+  type Follower,
+  type FollowerStatus,
+  follow,
+  type Input,
+  type LogState,
+  step
+} from '../../../replication/follower.ts'
+import type { Log } from '../../../storage/log/log.ts'
+import type { Logger } from '../../runtime/logger.ts'
+
+/** The leader's response for one partition. */
+export type FetchedPartition = ResponseOf<typeof fetch>['responses'][number]['partitions'][number]
+
+export interface FollowingOptions {
+  readonly log: Log
+  readonly leaderId: BrokerId
+  readonly leaderEpoch: LeaderEpoch
+  /** The high watermark that this broker knew at the start of the epoch. */
+  readonly highWatermark: Offset
+  readonly logger: Logger | null
+  readonly onHighWatermark: () => void
+  readonly onLogStart: () => void
+}
+
+export class Following {
+  readonly leaderId: BrokerId
+  readonly leaderEpoch: LeaderEpoch
+  readonly #o: FollowingOptions
+  readonly #follower: Follower
+  /** Number of consecutive responses without progress. If it is 0, the next fetch is sent at once. */
+  backOff = 0
+  /** Called when the result of `ask` may have changed. Set by the replica fetcher. */
+  onChange: () => void = () => {}
+  #hasEnded = false
+  #cutting: Promise<void> | null = null
+  /** Number of log start offset updates that are not synced to disk yet. */
+  #startsUnderWay = 0
+  /** Fetched records that can only be appended after the truncation in progress. */
+  #records: Buffer | null = null
+
+  constructor(options: FollowingOptions) {
+    this.#o = options
+    this.leaderId = options.leaderId
+    this.leaderEpoch = options.leaderEpoch
+    const { log, highWatermark } = options
+    // Drop leader epochs in which this broker led but appended no records, because no other replica knows those epochs.
+    log.epochs.truncateFromEnd(log.logEndOffset)
+    const { leaderId, leaderEpoch } = options
+    this.#follower = follow({ leaderId, leaderEpoch, log: this.#logState(), highWatermark })
+  }
+
+  get highWatermark(): Offset {
+    return this.#follower.highWatermark
+  }
+
+  get status(): FollowerStatus {
+    return this.#follower.status
+  }
+
+  /** Resolves when the log accepts appends again after a truncation. */
+  get settled(): Promise<void> {
+    return this.#cutting ?? Promise.resolve()
+  }
+
+  /** True if the free disk space has fallen below the reserved amount. Ordinary topics may not use the reserved space,
+   *  but internal topics may (storage/README.md, rule 8). */
+  get isShortOfRoom(): boolean {
+    const { log } = this.#o
+    return !INTERNAL_TOPICS.has(log.topicPartition.topic) && log.isDiskSpaceLow
+  }
+
+  /** Returns what to fetch, or null if there is nothing to fetch now. */
+  ask(): FetchAsk | null {
+    // Do not fetch while a new log start offset is not yet on disk. A fetch reports that offset, and the leader relies
+    // on it to complete DeleteRecords requests.
+    return this.#hasEnded || this.#startsUnderWay > 0 ? null : askOf(this.#follower)
+  }
+
+  /** Called with the leader's response to `ask`. The response is ignored if the log has changed since the request. */
+  answered(ask: FetchAsk, answer: FetchedPartition): void {
+    if (this.#hasEnded || this.#cutting !== null) return
+    const { log } = this.#o
+    const { records, errorCode, highWatermark, logStartOffset, divergingEpoch } = answer
+    const diverges = divergingEpoch.epoch >= 0
+    this.#records = records
+    this.#step({
+      kind: 'answered',
+      ask,
+      errorCode,
+      highWatermark,
+      logStartOffset,
+      hasRecords: records !== null && records.length > 0,
+      divergingEpoch: diverges ? divergingEpoch : null,
+      ownEnd: diverges ? log.epochs.endOffsetFor(divergingEpoch.epoch, log.logEndOffset) : null
+    })
+    // The caller reuses the buffer after this call, so records that wait for a truncation are copied.
+    this.#records = this.#cutting === null || records === null ? null : Buffer.from(records)
+  }
+
+  /** Called with the start and end of the leader's log, or with null if the request failed. */
+  located(found: { startOffset: Offset; endOffset: Offset } | null): void {
+    if (this.#hasEnded) return
+    this.#step(found === null ? { kind: 'not-located' } : { kind: 'located', ...found })
+    this.onChange()
+  }
+
+  synced(syncedEndOffset: Offset): void {
+    if (this.#hasEnded) return
+    this.#step({ kind: 'synced', syncedEndOffset })
+    this.onChange()
+  }
+
+  storageFailed(): void {
+    this.#step({ kind: 'failed' })
+    this.onChange()
+  }
+
+  end(): void {
+    this.#hasEnded = true
+    this.#records = null
+    this.onChange = () => {}
+  }
+
+  #step(input: Input): void {
+    for (const effect of step(this.#follower, input)) this.#perform(effect)
+    if (this.#follower.failures === 0) this.backOff = 0
+  }
+
+  #perform(effect: Effect): void {
+    const { log } = this.#o
+    switch (effect.kind) {
+      case 'append':
+        this.#append()
+        return
+      case 'truncate':
+        this.#cut(() => log.truncateTo(effect.to), { to: effect.to })
+        return
+      case 'restart':
+        this.#cut(() => log.truncateFullyAndStartAt(effect.at), { restartAt: effect.at })
+        return
+      case 'advance-high-watermark':
+        this.#o.onHighWatermark()
+        return
+      case 'advance-log-start':
+        log.advanceLogStartOffset(effect.to)
+        this.#o.onLogStart()
+        void this.#recordLogStart()
+        return
+      case 'back-off':
+        this.backOff = effect.failures
+        return
+      case 'locate':
+        // Nothing to do here: the replica fetcher reads the new status, and asks the leader where its log begins and
+        // ends.
+        return
+      default:
+        effect satisfies never
+    }
+  }
+
+  #append(): void {
+    const { log, logger } = this.#o
+    const records = this.#records as Buffer
+    try {
+      log.noteDiskUse(records.length)
+      log.appendAsFollower(records, this.leaderEpoch)
+      this.#step({ kind: 'appended', log: this.#logState() })
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      if (log.isOffline) {
+        this.#step({ kind: 'failed' })
+        return
+      }
+      logger?.warn({ err: error, ...this.#name(), offset: log.logEndOffset }, 'fetched-records-refused')
+      const base = records.length >= BATCH_HEADER_BYTES ? baseOffset(records, 0) : -1
+      this.#step({ kind: 'refused', log: this.#logState(), baseOffset: base })
+    }
+  }
+
+  async #recordLogStart(): Promise<void> {
+    this.#startsUnderWay++
+    try {
+      await this.#o.log.recordLogStart()
+    } catch (error) {
+      if (isBug(error)) throw error
+      this.storageFailed()
+    }
+    this.#startsUnderWay--
+    this.onChange()
+  }
+
+  #cut(cut: () => Promise<Offset>, how: object): void {
+    const { log, logger } = this.#o
+    const { highWatermark } = this.#follower
+    const from = log.logEndOffset
+    this.#cutting = cut().then(
+      end => {
+        this.#cutting = null
+        const facts = { ...this.#name(), ...how, from, end, highWatermark, leaderId: this.leaderId }
+        if (end < highWatermark) logger?.warn(facts, 'log-cut-below-high-watermark')
+        else if (end !== from) logger?.info(facts, 'log-cut')
+        if (this.#hasEnded) return
+        this.#step({ kind: 'cut', log: this.#logState() })
+        if (this.#cutting === null) this.#records = null
+        this.onChange()
+      },
+      error => {
+        // Log only programming errors. The storage layer has already reported a log that went offline.
+        if (isBug(error)) logger?.error({ err: error, ...this.#name(), ...how, from }, 'log-cut-failed')
+        this.#cutting = null
+        this.storageFailed()
+      }
+    )
+  }
+
+  #logState(): LogState {
+    const { log } = this.#o
+    const { logStartOffset, logEndOffset, syncedEndOffset } = log
+    return { logStartOffset, logEndOffset, syncedEndOffset, lastEpoch: log.epochs.latest?.epoch ?? -1 }
+  }
+
+  #name(): object {
+    const { topic, partition } = this.#o.log.topicPartition
+    return { topic, partition, leaderEpoch: this.leaderEpoch }
+  }
+}

@@ -1,0 +1,397 @@
+// One partition on this broker: its log, and whether the broker leads it, follows it, or neither. On the leader,
+// applies the decisions of replication/leader.ts; for followers see following.ts. Wakes waiting requests: Produce when
+// the high watermark rises, consumers when there are new readable records, followers after each append, coordinators
+// when their records are committed. An idle partition runs no code.
+import { strict as assert } from 'node:assert'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
+import {
+  hasTooFewWritableReplicas,
+  highWatermarkOnceSynced,
+  type Input,
+  isUnderMinIsr,
+  type Leader,
+  lead,
+  lowWatermark,
+  step
+} from '../../../replication/leader.ts'
+import type { AppendResult, Log } from '../../../storage/log/log.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Traffic } from '../../runtime/load.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import { PacedWaiters, Waiters } from '../../runtime/waiters.ts'
+import { Following } from './following.ts'
+import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
+import { OffsetWaiters, type Waiter } from './offset-waiters.ts'
+import type { FollowerRole, LeaderRole } from './roles.ts'
+
+export interface PartitionOptions {
+  readonly nodeId: number
+  readonly topicId: Uuid
+  readonly log: Log
+  readonly clock: Clock
+  /** Monotonic time that does not include pauses of this process. Used to measure the lag of followers. */
+  readonly lagMs: () => number
+  /** The checkpointed high watermark, or the log start offset if there is no checkpoint. */
+  readonly highWatermark: Offset
+  readonly logger?: Logger
+  readonly onHighWatermark: (partition: Partition) => void
+  /** Proposes an in-sync set to the controller. Missing on a single broker. */
+  readonly proposeIsr?: (
+    partition: Partition,
+    proposal: IsrProposal,
+    answered: (answer: PartitionAnswer) => void
+  ) => void
+}
+
+export class Partition {
+  readonly topicPartition: TopicPartition
+  readonly topicId: Uuid
+  readonly log: Log
+  /** Counted since this process opened the partition. */
+  readonly traffic: Traffic = { bytesIn: 0, bytesOut: 0, requests: 0 }
+  readonly #o: PartitionOptions
+  #minIsrMax = Number.POSITIVE_INFINITY
+  #leader: Leader | null = null
+  #following: Following | null = null
+  /** Resolves when a truncation that began in an earlier leader epoch is finished. */
+  #settled: Promise<void> = Promise.resolve()
+  #leaderEpoch: LeaderEpoch = -1
+  #leaderId = -1
+  /** The last high watermark that this broker knew. The value is kept while this broker does not lead, so that a later
+   *  leadership does not start below it. */
+  #highWatermark: Offset
+  readonly #committed = new OffsetWaiters()
+  readonly #written = new OffsetWaiters()
+  readonly #removed = new OffsetWaiters()
+  /** Waiting consumers. They are woken when the high watermark, the log start offset or the leadership changes. */
+  readonly consumers: PacedWaiters
+  /** Waiting followers. They are woken after each append, and when the log start offset or the leadership changes. */
+  readonly followers = new Waiters()
+  #commitListeners: Set<() => void> | null = null
+
+  constructor(options: PartitionOptions) {
+    this.topicPartition = options.log.topicPartition
+    this.topicId = options.topicId
+    this.log = options.log
+    this.#o = options
+    this.consumers = new PacedWaiters(options.clock)
+    this.#highWatermark = Math.max(
+      options.log.logStartOffset,
+      Math.min(options.highWatermark, options.log.logEndOffset)
+    )
+    this.log.onSynced(syncedEndOffset => {
+      if (this.#following) this.#following.synced(syncedEndOffset)
+      else this.#step({ kind: 'synced', syncedEndOffset })
+    })
+    this.log.onWritten(() => {
+      if (!this.#written.isEmpty) this.#written.release(this.log.writtenEndOffset)
+    })
+  }
+
+  get isLeader(): boolean {
+    return this.#leader !== null
+  }
+
+  get isFollower(): boolean {
+    return this.#following !== null
+  }
+
+  /** The state of this replica in the current leader epoch, while this broker follows. */
+  get following(): Following | null {
+    return this.#following
+  }
+
+  get leaderEpoch(): LeaderEpoch {
+    return this.#leaderEpoch
+  }
+
+  /** The leader's node id, or -1 if there is no leader. */
+  get leaderId(): number {
+    return this.#leaderId
+  }
+
+  get highWatermark(): Offset {
+    return this.#leader?.highWatermark ?? this.#following?.highWatermark ?? this.#highWatermark
+  }
+
+  /** The value that the high watermark will have once this broker has synced all records written so far. */
+  get acknowledgedEnd(): Offset {
+    return this.#leader ? highWatermarkOnceSynced(this.#leader, this.log.writtenEndOffset) : this.highWatermark
+  }
+
+  get lastStableOffset(): Offset {
+    return this.log.lastStableOffset(this.highWatermark)
+  }
+
+  get logStartOffset(): Offset {
+    return this.log.logStartOffset
+  }
+
+  get logEndOffset(): Offset {
+    return this.log.logEndOffset
+  }
+
+  get lowWatermark(): Offset {
+    return this.#leader ? lowWatermark(this.#leader) : this.log.logStartOffset
+  }
+
+  get hasTooFewReplicas(): boolean {
+    return this.#leader !== null && isUnderMinIsr(this.#leader)
+  }
+
+  /** Like `hasTooFewReplicas`, but replicas with a full disk do not count, because they cannot accept records. */
+  get hasTooFewWritableReplicas(): boolean {
+    return this.#leader !== null && hasTooFewWritableReplicas(this.#leader)
+  }
+
+  get hasFollowers(): boolean {
+    return (this.#leader?.followers.size ?? 0) > 0
+  }
+
+  /** The state of the leadership, while this broker leads. */
+  get leadership(): Readonly<Leader> | null {
+    return this.#leader
+  }
+
+  /** Called for each fetch of a follower. The follower has synced everything before the fetch offset, and its log
+   *  agrees with this log up to there. */
+  followerFetched(fetched: Omit<Extract<Input, { kind: 'fetched' }>, 'kind' | 'nowMs'>): void {
+    this.#step({ kind: 'fetched', ...fetched, nowMs: this.#o.lagMs() })
+    if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
+  }
+
+  /** The offset at which the current leader epoch began. Null if this broker is not the leader. */
+  get epochStartOffset(): Offset | null {
+    return this.#leader?.epochStartOffset ?? null
+  }
+
+  /** Resolves when no truncation is in progress. A leadership must not begin before that. */
+  get settled(): Promise<void> {
+    return this.#following?.settled ?? this.#settled
+  }
+
+  /** Begins a leadership, or applies a new in-sync set within the current one. */
+  becomeLeader(role: LeaderRole): void {
+    assert(role.leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
+    const nowMs = this.#o.lagMs()
+    this.#minIsrMax = role.minIsrMax
+    if (this.#leader !== null && this.#leaderEpoch === role.leaderEpoch) {
+      this.#configureLeader(role.replicaLagTimeMaxMs)
+      const { isr, partitionEpoch, replicas, isRecovering = false } = role
+      this.#step({ kind: 'isr-decided', isr, partitionEpoch, replicas, isRecovering, nowMs })
+      // Fetches must not skip this partition for a follower that has to rejoin the in-sync set.
+      this.followers.wake()
+      if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
+      // Notify the coordinator of the new in-sync set: a loading coordinator waits for commits only if enough replicas
+      // are in sync.
+      this.#tellCoordinator()
+      return
+    }
+    const goesOn = this.#leader !== null
+    this.#endRole(role.leaderEpoch, this.#o.nodeId)
+    this.log.epochs.assign(role.leaderEpoch, this.log.logEndOffset)
+    this.#leader = lead({
+      ...role,
+      nodeId: this.#o.nodeId,
+      minInsyncReplicas: Math.min(this.log.config.minInsyncReplicas, role.minIsrMax),
+      logStartOffset: this.log.logStartOffset,
+      logEndOffset: this.log.logEndOffset,
+      syncedEndOffset: this.log.syncedEndOffset,
+      highWatermark: this.#highWatermark,
+      nowMs
+    })
+    // If this broker also led the previous epoch, it still has all appended records and will acknowledge them, so
+    // pending Produce requests need not fail.
+    if (goesOn) this.#wakeAll()
+    else this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.#step({ kind: 'synced', syncedEndOffset: this.log.syncedEndOffset })
+  }
+
+  /** Begins to follow another broker. Changes nothing if this broker already follows that broker in this leader
+   *  epoch. */
+  becomeFollower({ leaderId, leaderEpoch }: FollowerRole): Following {
+    assert(leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
+    const present = this.#following
+    if (present !== null && present.leaderEpoch === leaderEpoch && present.leaderId === leaderId) return present
+    this.#endRole(leaderEpoch, leaderId)
+    const following = new Following({
+      log: this.log,
+      leaderId,
+      leaderEpoch,
+      highWatermark: this.#highWatermark,
+      logger: this.#o.logger ?? null,
+      onHighWatermark: () => this.#advanced(following.highWatermark),
+      onLogStart: () => this.consumers.wake()
+    })
+    this.#following = following
+    this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    return following
+  }
+
+  /** Stops leading or following the partition. Answers all waiting requests at once. */
+  resign(leaderEpoch: LeaderEpoch, leaderId: number, errorCode: number = ErrorCode.NOT_LEADER_OR_FOLLOWER): void {
+    this.#endRole(leaderEpoch, leaderId)
+    this.#fail(errorCode)
+  }
+
+  #endRole(leaderEpoch: LeaderEpoch, leaderId: BrokerId): void {
+    this.#highWatermark = this.highWatermark
+    this.#leader = null
+    if (this.#following) {
+      this.#settled = this.#following.settled
+      this.#following.end()
+      this.#following = null
+    }
+    this.#leaderEpoch = Math.max(this.#leaderEpoch, leaderEpoch)
+    this.#leaderId = leaderId
+  }
+
+  /** Called when registrations of brokers have changed. `eligible` contains each broker that may be in an in-sync set,
+   *  with its broker epoch. */
+  brokersChanged(eligible: ReadonlyMap<number, number>): void {
+    this.#step({ kind: 'brokers-changed', eligible, nowMs: this.#o.lagMs() })
+    if (!this.#removed.isEmpty) this.#removed.release(this.lowWatermark)
+  }
+
+  /** Removes followers with too much lag from the in-sync set. */
+  tick(): void {
+    this.#step({ kind: 'ticked', nowMs: this.#o.lagMs() })
+  }
+
+  /** Applies changed topic settings. */
+  configured(replicaLagTimeMaxMs: number): void {
+    this.#configureLeader(replicaLagTimeMaxMs)
+    this.#tellCoordinator()
+  }
+
+  #configureLeader(replicaLagTimeMaxMs: number): void {
+    const minInsyncReplicas = Math.min(this.log.config.minInsyncReplicas, this.#minIsrMax)
+    this.#step({ kind: 'configured', minInsyncReplicas, replicaLagTimeMaxMs })
+  }
+
+  /** Appends one batch of a client or a coordinator. The batch gets its offsets at once, but its bytes are written to
+   *  the file at the end of the turn. */
+  appendAsLeader(records: Buffer, origin: 'client' | 'coordinator', isValid = false): AppendResult {
+    assert(this.#leader !== null, 'only a leader appends')
+    const result = this.log.appendAsLeader(records, {
+      leaderEpoch: this.#leaderEpoch,
+      origin,
+      nowMs: this.#o.clock.nowMs(),
+      isValid
+    })
+    if (result.kind === 'appended') {
+      this.traffic.bytesIn += result.bytes
+      this.traffic.requests++
+      this.#step({ kind: 'appended', logEndOffset: this.log.logEndOffset })
+      this.followers.wake()
+    }
+    return result
+  }
+
+  /** Calls back when the high watermark reaches `endOffset`, or with an error if the high watermark can no longer reach
+   *  that offset on this broker. */
+  whenCommitted(endOffset: Offset, waiter: Waiter): void {
+    if (this.#leader === null) waiter.done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    else if (this.log.isOffline) waiter.done(ErrorCode.KAFKA_STORAGE_ERROR)
+    else if (endOffset <= this.highWatermark) waiter.done(ErrorCode.NONE)
+    else this.#committed.add(endOffset, waiter)
+  }
+
+  /** Like `whenCommitted`, but for acks=1: calls back once the bytes are written to the file, even if they are not
+   *  synced yet. */
+  whenWritten(endOffset: Offset, waiter: Waiter): void {
+    if (this.log.isOffline) waiter.done(ErrorCode.KAFKA_STORAGE_ERROR)
+    else if (endOffset <= this.log.writtenEndOffset) waiter.done(ErrorCode.NONE)
+    else this.#written.add(endOffset, waiter)
+  }
+
+  /** DeleteRecords: calls back once the logs of all live replicas begin at `offset` or later. */
+  whenRemoved(offset: Offset, waiter: Waiter): void {
+    if (this.#leader === null) waiter.done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    else if (this.lowWatermark >= offset) waiter.done(ErrorCode.NONE)
+    else this.#removed.add(offset, waiter)
+  }
+
+  /** DeleteRecords: everything below `offset` may be deleted. Throws ERR_OUT_OF_RANGE above the high watermark. */
+  deleteRecordsBefore(offset: Offset): void {
+    if (offset < 0 || offset > this.highWatermark) {
+      throw new MoldauError('ERR_OUT_OF_RANGE', `offset ${offset} is above the high watermark ${this.highWatermark}`)
+    }
+    this.log.advanceLogStartOffset(offset)
+    this.#step({ kind: 'start-offset', logStartOffset: this.log.logStartOffset })
+    this.#wakeAll()
+  }
+
+  /** Called when the log has failed. The log stays offline until a new leader epoch (storage/README.md, rule 1), and
+   *  waiting requests are answered with an error. */
+  storageFailed(): void {
+    this.#following?.storageFailed()
+    this.#fail(ErrorCode.KAFKA_STORAGE_ERROR)
+  }
+
+  // The interface of the log for a coordinator (broker/coordination/shard.ts).
+
+  /** Appends a batch of the coordinator. Throws a MoldauError if that is not possible. */
+  append(batch: Buffer): Offset {
+    if (this.#leader === null) throw new MoldauError('ERR_NOT_LEADER', `this broker is not the leader of ${this}`)
+    const result = this.appendAsLeader(batch, 'coordinator')
+    if (result.kind === 'refused') {
+      throw new MoldauError('ERR_LOG_OFFLINE', `${this} refused records: ${result.errorMessage ?? result.errorCode}`)
+    }
+    return this.log.logEndOffset
+  }
+
+  onHighWatermark(listener: () => void): () => void {
+    this.#commitListeners ??= new Set()
+    this.#commitListeners.add(listener)
+    return () => this.#commitListeners?.delete(listener)
+  }
+
+  toString(): string {
+    return this.log.name
+  }
+
+  #step(input: Input): void {
+    const leader = this.#leader
+    if (leader === null) return
+    for (const effect of step(leader, input)) {
+      if (effect.kind === 'advance-high-watermark') this.#advanced(effect.to)
+      else this.#propose(leader, effect)
+    }
+  }
+
+  #propose(leader: Leader, proposal: IsrProposal): void {
+    this.#o.proposeIsr?.(this, proposal, answer => {
+      const input = inputOf(proposal, answer, this.#o.lagMs())
+      if (this.#leader === leader && input !== null) this.#step(input)
+    })
+  }
+
+  #advanced(to: Offset): void {
+    this.#highWatermark = to
+    // Frees the state of ended transactions. Fetches free that state too, but a follower may never serve a fetch.
+    this.log.forgetEndedTransactions(to)
+    this.#committed.release(to)
+    this.#tellCoordinator()
+    this.consumers.moved(to)
+    this.#o.onHighWatermark(this)
+  }
+
+  #tellCoordinator(): void {
+    if (this.#commitListeners !== null) for (const listener of this.#commitListeners) listener()
+  }
+
+  #fail(errorCode: number): void {
+    this.#committed.fail(errorCode)
+    this.#written.fail(errorCode)
+    this.#removed.fail(errorCode)
+    this.#wakeAll()
+  }
+
+  #wakeAll(): void {
+    this.consumers.wake()
+    this.followers.wake()
+  }
+}

@@ -1,0 +1,103 @@
+// The connection flags shared by all commands that talk to a cluster, and the code that connects with these flags.
+import { type Command, Option } from 'commander'
+import { editDistance } from '../../../broker/config/settings/edit-distance.ts'
+import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
+import { readProperties } from '../../../broker/config/sources/properties.ts'
+import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
+import type { Network } from '../../../broker/net/network.ts'
+import { clientNetwork } from '../../../broker/security/client-network.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { readInputFile } from '../../input-file.ts'
+import { BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'
+import { Remote, type RemoteOptions } from '../../remote/remote.ts'
+import { timeLimits } from '../../remote/time-limits.ts'
+import { listenerProblem } from '../../remote/what-answers.ts'
+import { endWithReader, note } from './print.ts'
+
+export interface ConnectionFlags {
+  readonly bootstrap?: string
+  readonly config?: string
+}
+
+export interface OutputFlags {
+  readonly output: 'table' | 'json'
+}
+
+/** Settings of Kafka's clients, by name. */
+export type ClientProperties = ReadonlyMap<string, string>
+
+const SERVERS = 'bootstrap.servers'
+
+export function withConnection(command: Command): Command {
+  return command
+    .option(
+      '-b, --bootstrap <HOST:PORT>',
+      `a broker of the cluster (default: $${BOOTSTRAP_VARIABLE}, or ${DEFAULT_BOOTSTRAP})`
+    )
+    .option('--config <FILE>', "a client's Kafka properties, such as bootstrap.servers and security.protocol")
+}
+
+export function withOutput(command: Command): Command {
+  return command
+    .hook('preAction', endWithReader)
+    .addOption(new Option('-o, --output <FORMAT>', 'table or json').choices(['table', 'json']).default('table'))
+}
+
+/** Connects, runs the action, and closes the connections. `limits` are the default timeouts. */
+export async function withRemote<T>(
+  flags: ConnectionFlags,
+  action: (remote: Remote, properties: ClientProperties) => Promise<T>,
+  limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs'> = {}
+): Promise<T> {
+  const properties = flags.config === undefined ? new Map<string, string>() : readClientProperties(flags.config)
+  const remote = await Remote.connect({
+    addresses: bootstrapOf(flags, properties),
+    network: await networkOf(properties, flags.config),
+    clientId: properties.get('client.id') ?? 'moldau',
+    onWait: reason => note(`moldau: still trying: ${reason} ('moldau doctor' looks for the cause)`),
+    ...limits,
+    ...timeLimits(properties, flags.config)
+  }).catch(withAdvice)
+  try {
+    return await action(remote, properties)
+  } finally {
+    remote.close()
+  }
+}
+
+/** Rethrows the error, with advice added if no broker listens at the address. Other errors already contain advice. */
+function withAdvice(error: unknown): never {
+  if (!isFailure(error, 'ERR_DISCONNECTED')) throw error
+  const isAbsent = (['refused', 'unresolved', 'unreachable', 'unknown'] as const).some(each =>
+    error.message.endsWith(listenerProblem(each))
+  )
+  if (!isAbsent) throw error
+  throw new MoldauError('ERR_DISCONNECTED', `${error.message}; name a broker with -b HOST:PORT, or run 'moldau start'`)
+}
+
+/** A flag has priority over the file, and the file has priority over the environment. With a file, the default address
+ *  is never used: the file may contain a misspelled bootstrap.servers, and the default may be the wrong cluster. */
+function bootstrapOf({ bootstrap, config }: ConnectionFlags, properties: ClientProperties) {
+  if (bootstrap !== undefined) return parseAddresses(bootstrap, '--bootstrap')
+  const listed = properties.get(SERVERS)
+  if (listed !== undefined) return parseAddresses(listed, `${SERVERS} in ${config}`)
+  const fromEnvironment = process.env[BOOTSTRAP_VARIABLE]
+  if (fromEnvironment) return parseAddresses(fromEnvironment, BOOTSTRAP_VARIABLE)
+  if (config === undefined) return parseAddresses(DEFAULT_BOOTSTRAP, 'default')
+  const similar = [...properties.keys()].find(key => editDistance(key.toLowerCase(), SERVERS) <= 4)
+  const found = similar === undefined ? '' : `, but ${similar}`
+  throw new MoldauError('ERR_CONFIG', `${config} has no ${SERVERS}${found}; write ${SERVERS}=HOST:PORT, or use -b`)
+}
+
+function readClientProperties(path: string): ClientProperties {
+  const listed = readProperties(readSettingsFile(path, readInputFile(path, '--config')).text, path)
+  return withProvidedValues(new Map(listed.map(({ key, value }) => [key, value.trim()])), process.env)
+}
+
+async function networkOf(properties: ClientProperties, path: string | undefined): Promise<Network> {
+  try {
+    return await clientNetwork(properties)
+  } catch (error) {
+    throw isFailure(error, 'ERR_CONFIG') ? new MoldauError('ERR_CONFIG', `${path}: ${error.message}`) : error
+  }
+}

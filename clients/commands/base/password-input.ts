@@ -1,0 +1,36 @@
+// Reads a password from the terminal or from standard input. There is no flag for the password, because other users of
+// the machine can see the arguments of a process.
+import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
+import { MoldauError } from '../../../protocol/failure.ts'
+
+export async function readPassword(): Promise<string> {
+  const password = process.stdin.isTTY ? await askTwice() : (await text(process.stdin)).replace(/\r?\n$/, '')
+  if (password === '') throw new MoldauError('ERR_USAGE', 'the password is empty')
+  if (/[\r\n\0]/.test(password)) throw new MoldauError('ERR_USAGE', 'the password must be one line of text')
+  return password
+}
+
+async function askTwice(): Promise<string> {
+  // readline gets no output stream, so it does not echo the password.
+  const terminal = createInterface({ input: process.stdin, terminal: true, historySize: 0 })
+  terminal.on('SIGINT', () => {
+    terminal.close()
+    process.stderr.write('\n')
+    process.exit(130)
+  })
+  const lines = terminal[Symbol.asyncIterator]()
+  const ask = async (prompt: string): Promise<string> => {
+    process.stderr.write(prompt)
+    const { value = '' } = await lines.next()
+    process.stderr.write('\n')
+    return value
+  }
+  try {
+    const password = await ask('Password: ')
+    if (password === '' || password === (await ask('Again: '))) return password
+    throw new MoldauError('ERR_USAGE', 'the two passwords differ')
+  } finally {
+    terminal.close()
+  }
+}

@@ -1,0 +1,28 @@
+// Settings as people type them: name=value, where times and sizes may have a unit.
+import { InvalidArgumentError } from 'commander'
+import { plainValue } from '../../admin/quantities.ts'
+
+export interface TypedSetting {
+  readonly name: string
+  readonly value: string
+}
+
+/** For commander: collects repeated options or arguments. */
+export function collectSettings(text: string, earlier: readonly TypedSetting[] = []): readonly TypedSetting[] {
+  const at = text.indexOf('=')
+  if (at < 1) throw new InvalidArgumentError('It must be name=value, for example retention.ms=7d.')
+  const name = text.slice(0, at).trim()
+  return [...earlier, { name, value: plainValue(name, text.slice(at + 1).trim()) }]
+}
+
+export function collectWords(text: string, earlier: readonly string[] = []): readonly string[] {
+  return [...earlier, text]
+}
+
+/** For commander: returns a parser for a whole number within these bounds. */
+export function numberBetween(min: number, max: number): (text: string) => number {
+  return text => {
+    if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
+    throw new InvalidArgumentError(`It must be a number from ${min} to ${max}.`)
+  }
+}

@@ -1,0 +1,191 @@
+// moldau cluster balance, drain and replace: move partitions between brokers while clients work.
+import { randomUUID } from 'node:crypto'
+import { type Command, Option } from 'commander'
+import { keepingAlive, systemClock } from '../../../broker/runtime/clock.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import type { MoveProgress } from '../../admin/balance/execution.ts'
+import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts'
+import { checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
+import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
+import { stopRun } from '../../admin/balance/run-state.ts'
+import { bytesText, plainBytes, plural } from '../../admin/quantities.ts'
+import { parseAge } from '../../remote/places.ts'
+import type { Remote } from '../../remote/remote.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from '../base/connection-flags.ts'
+import { interrupts } from '../base/interrupt.ts'
+import { note, printJson, printLine } from '../base/print.ts'
+import { Progress } from '../base/progress.ts'
+import { parseCount, parsed, parsedList } from '../base/record-flags.ts'
+import { printPlan, warnOfLowRate } from './plan.ts'
+
+interface Flags extends ConnectionFlags, OutputFlags {
+  readonly dryRun?: boolean
+  readonly stop?: boolean
+  readonly throttle: number
+  readonly measure: number
+  readonly replicationFactor?: number
+  readonly remove?: boolean
+}
+
+const RATE_MIN = 1024
+const HELP = `
+Ctrl-C, or --stop from any machine, cancels the unfinished moves and keeps the
+finished ones. Repeat the command to continue, or to change the throttle.`
+
+const STEP_TEXTS: Readonly<Record<NodeStep['action'], readonly [planned: string, done: string]>> = {
+  'add voter': ['would become a voter', 'is a voter now'],
+  'remove voter': ['would no longer be a voter', 'is no longer a voter'],
+  unregister: ['would be unregistered', 'is unregistered'],
+  stop: [
+    'would stay registered, because it is running',
+    'has no replicas: stop it, and repeat this command to unregister it'
+  ]
+}
+
+export function defineMoves(cluster: Command): void {
+  const factor = parsed('--replication-factor', parseCount)
+  withMoveFlags(cluster.command('balance'))
+    .description('Spread replicas and leaders evenly over the brokers, by size and load.')
+    .option('--replication-factor <N>', 'give every partition at least N replicas, also in internal topics', factor)
+    .action(({ replicationFactor }: Flags, command: Command) => run({ kind: 'balance', replicationFactor }, command))
+  withMoveFlags(cluster.command('drain'))
+    .description('Move all replicas away from these nodes, whether they are running or not.')
+    .argument('<NODE...>', 'node ids', parsedList('NODE', parseNodeId))
+    .option('--remove', 'then remove the nodes from the voters, and unregister those that are stopped')
+    .option('--replication-factor <N>', 'replace a drained replica only if fewer than N would remain', factor)
+    .action((nodes: BrokerId[], { replicationFactor }: Flags, command: Command) =>
+      run({ kind: 'drain', nodes, replicationFactor }, command)
+    )
+  withMoveFlags(cluster.command('replace'))
+    .description('Move the replicas and the voter role of one node to another node.')
+    .argument('<OLD>', 'the id of a running or dead node', parsed('OLD', parseNodeId))
+    .argument('<NEW>', 'the id of a running node', parsed('NEW', parseNodeId))
+    .action((old: BrokerId, replacement: BrokerId, _: Flags, command: Command) =>
+      run({ kind: 'replace', old, replacement }, command)
+    )
+}
+
+function withMoveFlags(command: Command): Command {
+  const throttle = new Option('--throttle <RATE>', 'bytes per second that each broker copies, or off')
+  const measure = new Option('--measure <TIME>', 'how long the load is measured; 0s ignores the load')
+  return withOutput(withConnection(command))
+    .option('--dry-run', 'only show the plan')
+    .addOption(throttle.argParser(parsed('--throttle', parseRate)).default(parseRate('50MB'), '50MB'))
+    .addOption(measure.argParser(parsed('--measure', parseDuration)).default(parseDuration('3s'), '3s'))
+    .addOption(new Option('--stop', 'stop the running balance, drain or replace').conflicts('dryRun'))
+    .addHelpText('after', HELP)
+}
+
+function parseNodeId(text: string): BrokerId {
+  if (/^\d{1,10}$/.test(text)) return Number(text)
+  throw new MoldauError('ERR_USAGE', `'${text}' is not a node id; 'moldau cluster' lists the ids`)
+}
+
+function parseRate(text: string): number {
+  if (text === 'off') return Number.POSITIVE_INFINITY
+  const bytes = plainBytes(text.replace(/\/s$/, ''))
+  if (/^\d{1,15}$/.test(bytes) && Number(bytes) >= RATE_MIN) return Number(bytes)
+  throw new MoldauError('ERR_USAGE', `'${text}' is not a rate of at least 1KB, such as 50MB, or off`)
+}
+
+function parseDuration(text: string): number {
+  const ms = text === '0' ? 0 : parseAge(text)
+  if (ms !== null) return ms
+  throw new MoldauError('ERR_USAGE', `'${text}' is not a time such as 3s or 1m`)
+}
+
+async function run(goal: Goal, command: Command): Promise<void> {
+  // If the parent command `cluster` defines the same option, such as --bootstrap, commander stores its value on the
+  // parent command.
+  const flags = command.optsWithGlobals<Flags>()
+  await keepingAlive(withRemote(flags, remote => (flags.stop ? stop(remote, flags) : reach(remote, goal, flags))))
+}
+
+async function stop(remote: Remote, { output }: Flags): Promise<void> {
+  const cancelled = await stopRun(remote)
+  if (output === 'json') printJson({ wasRunning: cancelled !== null, cancelled: cancelled ?? 0 })
+  else if (cancelled === null) printLine('no balance, drain or replace is running')
+  else printLine(`stopped; cancelled ${plural(cancelled, 'unfinished move')}`)
+}
+
+async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
+  const interrupt = interrupts()
+  const isTable = flags.output === 'table'
+  await checkNodes(remote, goal)
+  const stepsNow = async (earlier: readonly NodeStep[]): Promise<readonly NodeStep[]> =>
+    goal.kind === 'replace' || flags.remove ? await removalSteps(remote, goal, earlier) : []
+  // If the voters cannot be changed, the command fails here, before any partition has moved.
+  const planned = await stepsNow([])
+  const steps: NodeStep[] = []
+  const perform = async (list: readonly NodeStep[]): Promise<void> => {
+    for (const step of list) {
+      if (!flags.dryRun) await performStep(remote, goal, step)
+      if (isTable) printLine(`node ${step.nodeId} ${STEP_TEXTS[step.action][flags.dryRun ? 0 : 1]}`)
+      steps.push(step)
+    }
+  }
+  // Replace the voter first, so that the quorum is not one voter short while the partitions are copied.
+  const first =
+    goal.kind === 'replace' ? planned.filter(({ action }) => action === 'add voter' || action === 'remove voter') : []
+  const result = await moveWithProgress(remote, flags, {
+    goal,
+    signal: interrupt.signal,
+    beforeMoves: () => perform(first)
+  })
+  const { outcome, plan, finished, notElected, cordoned } = result
+  if (isTable) printOutcome(result)
+  if (notElected.length > 0) note(`moldau: the planned leaders of ${namesText(notElected)} could not be elected`)
+  const isComplete = outcome === 'done' || outcome === 'planned'
+  if (isComplete) await perform(await stepsNow(planned))
+  if (!isTable) printJson({ outcome, moves: plan.moves, finishedMoves: finished.length, cordoned, steps })
+  else if (flags.dryRun) note('nothing was changed')
+  if (!isComplete) process.exitCode = interrupt.exitCode ?? 1
+}
+
+async function moveWithProgress(
+  remote: Remote,
+  flags: Flags,
+  given: Pick<RebalanceOptions, 'goal' | 'signal' | 'beforeMoves'>
+): Promise<Rebalanced> {
+  const { throttle: rate, measure: measureMs, dryRun } = flags
+  let line = new Progress(() => 'measuring the load')
+  let latest: MoveProgress | null = null
+  const onPlan = (plan: Rebalanced['plan']): void => {
+    line.stop()
+    if (flags.output === 'table') printPlan(plan, rate)
+    warnOfLowRate(plan, rate)
+  }
+  const onProgress = (progress: MoveProgress): void => {
+    const missing = progress.missing.filter(id => !latest?.missing.includes(id))
+    if (latest === null || missing.length > 0) {
+      line.stop()
+      for (const id of missing)
+        note(`moldau: waiting for broker ${id}, which does not respond; start it, or drain it too`)
+      line = new Progress(() => movesText(latest ?? progress))
+    }
+    latest = progress
+  }
+  const options = { ...given, runId: randomUUID(), rate, measureMs, dryRun, onPlan, onProgress }
+  return await rebalance({ remote, clock: systemClock }, options).finally(() => line.stop())
+}
+
+function movesText({ finishedMoves, moves, copiedBytes, bytes }: MoveProgress): string {
+  return `${finishedMoves} of ${plural(moves, 'move')}, ${bytesText(copiedBytes)} of ${bytesText(bytes)}`
+}
+
+function printOutcome({ outcome, finished, cordoned }: Rebalanced): void {
+  const moves = plural(finished.length, 'move')
+  if (outcome === 'stopped') printLine(`stopped after ${moves}; repeat the command to continue`)
+  else if (outcome === 'taken over') printLine(`another command has taken over after ${moves}`)
+  else if (finished.length > 0) printLine(`finished ${moves}, copied ${bytesText(bytesToCopy(finished))}`)
+  for (const id of cordoned) {
+    printLine(`broker ${id} gets no new replicas; to use it again: moldau config delete broker:${id} cordoned.log.dirs`)
+  }
+}

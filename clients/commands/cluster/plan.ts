@@ -1,0 +1,83 @@
+// Prints the plan of moldau cluster balance, drain and replace.
+import type { BrokerId } from '../../../protocol/types.ts'
+import { addedBy, bytesToCopy, type Move, nameOf, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
+import type { Plan } from '../../admin/balance/run.ts'
+import { ageText, bytesText, plural } from '../../admin/quantities.ts'
+import { groupedBy } from '../../remote/grouped.ts'
+import { note, printable, printLine, printTable } from '../base/print.ts'
+
+const MOVES_SHOWN = 20
+
+export function printPlan(plan: Plan, rate: number): void {
+  const { moves, resumed } = plan
+  printBrokers(plan)
+  printLine('')
+  if (moves.length === 0) {
+    printLine('no partition has to move')
+    return
+  }
+  const largest = moves.toSorted((a, b) => bytesToCopy([b]) - bytesToCopy([a])).slice(0, MOVES_SHOWN)
+  const cells = largest.map(move => {
+    const copied = addedBy(move).length === 0 ? null : bytesText(bytesToCopy([move]))
+    return [
+      move.topic,
+      move.partition,
+      changeText(`${move.from}`, `${move.to}`),
+      changeText(`${move.leader}`, `${move.to[0]}`),
+      copied
+    ]
+  })
+  printTable(['TOPIC', 'PARTITION', 'REPLICAS', 'LEADER', 'COPIES'], cells)
+  if (moves.length > largest.length) printLine(`and ${moves.length - largest.length} more (-o json lists all)`)
+  const time = Number.isFinite(rate)
+    ? `, about ${ageText((busiestBytes(moves) / rate) * 1000)} at ${bytesText(rate)}/s for each broker`
+    : ''
+  printLine(`\n${plural(moves.length, 'move')}, ${bytesText(bytesToCopy(moves))} to copy${time}`)
+  if (resumed.length > 0) printLine(`this includes ${plural(resumed.length, 'move')} that an earlier command has begun`)
+}
+
+export function warnOfLowRate({ moves }: Plan, rate: number): void {
+  const endless = moves.filter(move => move.bytesIn * addedBy(move).length >= rate)
+  if (endless.length === 0) return
+  note(`moldau: ${namesText(endless)} cannot catch up with new records at ${bytesText(rate)}/s; raise --throttle`)
+}
+
+function printBrokers({ layout: { brokers, partitions }, moves }: Plan): void {
+  const targets = new Map(moves.map(move => [nameOf(move), move.to]))
+  const planned = partitions.map(each => {
+    const replicas = targets.get(nameOf(each))
+    return replicas === undefined ? each : { ...each, replicas, leader: replicas[0]! }
+  })
+  const cells = brokers.map(({ id, rack, machine, isLive }) => {
+    const after = figuresOf(id, planned)
+    const figures = figuresOf(id, partitions).map((before, index) => changeText(before, after[index]!))
+    return [isLive ? `${id}` : `${id} (not running)`, printable(rack ?? '-'), printable(machine ?? '-'), ...figures]
+  })
+  printTable(['BROKER', 'RACK', 'MACHINE', 'LEADS', 'REPLICAS', 'DATA', 'LOAD'], cells)
+}
+
+function figuresOf(id: BrokerId, partitions: readonly PartitionFacts[]): readonly string[] {
+  const held = partitions.filter(each => each.replicas.includes(id))
+  const bytes = held.reduce((sum, each) => sum + each.bytes, 0)
+  const load = held.reduce((sum, each) => sum + (each.leader === id ? each.load : each.bytesIn), 0)
+  return [
+    `${held.filter(each => each.leader === id).length}`,
+    `${held.length}`,
+    bytesText(bytes),
+    `${bytesText(load)}/s`
+  ]
+}
+
+/** Returns the bytes that the busiest broker sends or receives. */
+function busiestBytes(moves: readonly Move[]): number {
+  const copies = moves.flatMap(move => addedBy(move).map(receiver => ({ ...move, receiver })))
+  const lists = [
+    ...groupedBy(copies, each => each.leader).values(),
+    ...groupedBy(copies, each => each.receiver).values()
+  ]
+  return Math.max(0, ...lists.map(list => list.reduce((sum, each) => sum + each.bytes, 0)))
+}
+
+function changeText(before: string, after: string): string {
+  return before === after ? before : `${before} -> ${after}`
+}

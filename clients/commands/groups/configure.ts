@@ -1,0 +1,56 @@
+// moldau group configure: settings of one group, with short options for the settings of a queue.
+import type { Command } from 'commander'
+import { DEAD_LETTER_TOPIC } from '../../admin/dead-letters.ts'
+import { configureGroup } from '../../admin/group-changes.ts'
+import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
+import { printLine } from '../base/print.ts'
+import { collectSettings, type TypedSetting } from '../base/settings-text.ts'
+
+const SETTING_OF_FLAG = {
+  deliveries: 'share.delivery.count.limit',
+  retryPause: 'moldau.share.retry.backoff.ms',
+  maxRetryPause: 'moldau.share.retry.backoff.max.ms',
+  notBefore: 'moldau.share.not.before.enable'
+} as const
+
+type SettingFlag = keyof typeof SETTING_OF_FLAG
+type Flags = ConnectionFlags & Partial<Record<SettingFlag | 'deadLetters', string | boolean>>
+
+const HELP = `
+The group need not exist yet. 'moldau config get group:NAME' shows its settings,
+and 'moldau config delete group:NAME SETTING' returns one to its default.
+
+Examples:
+  moldau group configure billing --dead-letters --retry-pause 5s
+  moldau group configure reports consumer.session.timeout.ms=60s`
+
+export function defineConfigure(command: Command): void {
+  withConnection(command)
+    .description('Change settings of a group, such as the dead letters and the retry pause of a queue.')
+    .argument('<GROUP>')
+    .argument('[name=value...]', 'any group settings', collectSettings)
+    .option('--dead-letters [TOPIC]', 'keep failed records in this topic, and create it if needed (default: dlq.GROUP)')
+    .option('--no-dead-letters', 'skip failed records')
+    .option('--deliveries <N>', 'give up on a record after this many deliveries')
+    .option('--retry-pause <TIME>', 'the first retry delay, such as 5s; doubles with each retry; 0 for none')
+    .option('--max-retry-pause <TIME>', 'the longest pause between two deliveries')
+    .option('--not-before', 'hold each record back until the time in its header moldau.not.before')
+    .addHelpText('after', HELP)
+    .action(configure)
+}
+
+async function configure(group: string, typed: readonly TypedSetting[], flags: Flags, command: Command): Promise<void> {
+  const settings: Record<string, string | null> = Object.fromEntries(typed.map(each => [each.name, each.value]))
+  for (const [flag, name] of Object.entries(SETTING_OF_FLAG)) {
+    const value = flags[flag as SettingFlag]
+    if (value !== undefined) settings[name] = String(value)
+  }
+  const { deadLetters } = flags
+  if (deadLetters === false) settings[DEAD_LETTER_TOPIC] = null
+  const deadLetterTopic = deadLetters === true ? '' : deadLetters || undefined
+  if (deadLetterTopic === undefined && Object.keys(settings).length === 0) {
+    command.error('error: say what to change, such as --dead-letters, --retry-pause 5s or name=value')
+  }
+  const lines = await withRemote(flags, remote => configureGroup(remote, group, { settings, deadLetterTopic }))
+  for (const line of lines) printLine(line)
+}

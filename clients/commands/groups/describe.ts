@@ -1,0 +1,157 @@
+// moldau group describe: the positions of a group, or the state of a queue, and the causes of rebalances.
+import type { Command } from 'commander'
+import { type DeadLetterStatus, isProgressGroup } from '../../admin/dead-letters.ts'
+import { type GroupReport, groupReport, type QueueReport } from '../../admin/group-report.ts'
+import { ageText, plural } from '../../admin/quantities.ts'
+import type { QueueRange } from '../../admin/queue-status.ts'
+import type { GroupMember } from '../../remote/group-types.ts'
+import { keyOf } from '../../remote/topics.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from '../base/connection-flags.ts'
+import { printable, printJson, printLine, printTable } from '../base/print.ts'
+
+interface Flags extends ConnectionFlags, OutputFlags {
+  readonly rebalances?: boolean
+}
+
+const RANGES_SHOWN = 20
+
+export function defineDescribe(command: Command): void {
+  withOutput(withConnection(command))
+    .description('Show the position of a group in each partition, or the records of a queue, with their members.')
+    .argument('<GROUP...>')
+    .option('--rebalances', 'also show the latest rebalances with their causes')
+    .action(describe)
+}
+
+async function describe(names: readonly string[], flags: Flags): Promise<void> {
+  const reports: GroupReport[] = []
+  await withRemote(flags, async remote => {
+    for (const name of names) reports.push(await groupReport(remote, name))
+  })
+  if (flags.output === 'json') return printJson(reports)
+  for (const [index, report] of reports.entries()) {
+    if (index > 0) printLine('')
+    printGroup(report)
+    if (flags.rebalances) printRebalances(report)
+  }
+}
+
+const ageOf = (timeMs: number | null): string | null => (timeMs === null ? null : ageText(Date.now() - timeMs))
+
+/** Returns a member's display name. The client id is prepended unless the member id already starts with the client id,
+ *  as in classic groups. */
+function nameOf({ instanceId, memberId, clientId }: GroupMember): string {
+  return instanceId ?? (memberId.startsWith(clientId) ? memberId : `${clientId} ${memberId}`)
+}
+
+function printGroup(report: GroupReport): void {
+  const { group, type, state, protocol, members, queue } = report
+  const facts = [
+    type === 'classic' ? '' : `${type} group`,
+    state,
+    plural(members.length, 'member'),
+    queue ? '' : protocol
+  ]
+  printLine(`${group}: ${facts.filter(each => each !== '').join(', ')}`)
+  if (queue === null) printPositions(report)
+  else printQueue(report, queue)
+  const idle = members.filter(each => each.partitions.length === 0).map(nameOf)
+  if (idle.length > 0) printLine(`without partitions: ${idle.join(', ')}`)
+  if (type !== 'streams' || members.length === 0) return
+  const tasks = members.map(each => [
+    nameOf(each),
+    each.tasks?.active.join(' ') || null,
+    each.tasks?.standby.join(' ') || null
+  ])
+  printLine('')
+  printTable(['MEMBER', 'ACTIVE TASKS', 'STANDBY TASKS'], tasks)
+}
+
+function printPositions({ members, partitions }: GroupReport): void {
+  const names = new Map(members.map(each => [each.memberId, nameOf(each)]))
+  const cells = partitions.map(({ topic, partition, committed, end, lag, nextTimestamp, memberId }) => {
+    return [topic, partition, committed, end, lag, ageOf(nextTimestamp), names.get(memberId ?? '')]
+  })
+  if (cells.length > 0) printTable(['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'BEHIND', 'MEMBER'], cells)
+}
+
+function printQueue({ group, type, members, partitions }: GroupReport, queue: QueueReport): void {
+  const counts = new Map(queue.partitions.map(each => [keyOf(each), each]))
+  const cells = partitions.map(each => {
+    const { waiting, delayed, inWork, accepted, returned, failed } = counts.get(keyOf(each)) ?? {}
+    return [
+      each.topic,
+      each.partition,
+      each.lag,
+      ageOf(each.nextTimestamp),
+      waiting,
+      delayed,
+      inWork,
+      accepted,
+      returned,
+      failed
+    ]
+  })
+  const headings = [
+    'TOPIC',
+    'PARTITION',
+    'LAG',
+    'OLDEST',
+    'WAITING',
+    'DELAYED',
+    'IN WORK',
+    'ACCEPTED',
+    'RETURNED',
+    'FAILED'
+  ]
+  if (cells.length > 0) printTable(headings, cells)
+  if (isProgressGroup({ group, type })) printLine("This group only stores the progress of 'moldau group redrive'.")
+  else if (queue.deadLetters !== null) printLine(`dead letters: ${deadLettersText(group, queue.deadLetters)}`)
+  for (const fault of new Set(queue.partitions.map(each => each.deadLetterFault))) {
+    if (fault !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${fault}`)
+  }
+  if (queue.ranges.length > 0) printRanges(queue.ranges, members)
+}
+
+function deadLettersText(group: string, { topic, pending }: DeadLetterStatus): string {
+  if (topic === null) return `off; 'moldau group configure ${group} --dead-letters' keeps failed records`
+  if (pending === null) return `in ${topic}`
+  return pending === 0
+    ? `none in ${topic}`
+    : `${pending} in ${topic}; 'moldau group redrive ${group} --dry-run' shows them`
+}
+
+function printRanges(ranges: readonly QueueRange[], members: readonly GroupMember[]): void {
+  const names = new Map(
+    members.map(each => [each.memberId, `${nameOf(each)} at ${each.clientHost.replace(/^\//, '')}`])
+  )
+  const cells = ranges.slice(0, RANGES_SHOWN).map(range => {
+    const { topic, partition, firstOffset, lastOffset, deliveries, memberId } = range
+    const offsets = firstOffset === lastOffset ? String(firstOffset) : `${firstOffset}-${lastOffset}`
+    return [topic, partition, offsets, deliveries, stateText(range), names.get(memberId ?? '') ?? memberId]
+  })
+  printLine('')
+  printTable(['TOPIC', 'PARTITION', 'OFFSETS', 'DELIVERIES', 'STATE', 'MEMBER'], cells)
+  if (ranges.length > RANGES_SHOWN) printLine(`-o json shows ${ranges.length - RANGES_SHOWN} more`)
+}
+
+function stateText({ state, inWorkMs, dueMs }: QueueRange): string {
+  if (inWorkMs !== null) return `${state} for ${ageText(inWorkMs)}`
+  return dueMs === null ? state : `${state}, due in ${ageText(dueMs - Date.now())}`
+}
+
+function printRebalances({ rebalances }: GroupReport): void {
+  const cells = rebalances.map(({ atMs, generation, tookMs, cause, note }) => {
+    const took = tookMs === null ? 'under way' : `${tookMs} ms`
+    return [ageOf(atMs), generation, took, printable(note === null ? cause : `${cause}; ${note}`)]
+  })
+  printLine('')
+  if (cells.length === 0) printLine('The coordinator reports no rebalance of this group.')
+  else printTable(['AGO', 'GENERATION', 'TOOK', 'CAUSE'], cells)
+}

@@ -1,0 +1,72 @@
+// moldau group: list and delete. The other subcommands have files of their own.
+import { type Command, Option } from 'commander'
+import { deleteGroup } from '../../admin/group-changes.ts'
+import { endsOf } from '../../admin/group-positions.ts'
+import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../remote/group-types.ts'
+import { knownGroup, lagOf, listedGroups } from '../../remote/groups.ts'
+import { keyOf } from '../../remote/topics.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from '../base/connection-flags.ts'
+import { printJson, printLine, printTable } from '../base/print.ts'
+import { defineConfigure } from './configure.ts'
+import { defineDescribe } from './describe.ts'
+import { defineRedrive } from './redrive.ts'
+import { defineSeek } from './seek.ts'
+
+type Flags = ConnectionFlags & OutputFlags & { readonly type?: GroupType }
+
+export function define(command: Command): void {
+  withOutput(withConnection(command.command('list')))
+    .description('List the groups of all brokers, with their lag.')
+    .addOption(new Option('--type <TYPE>', 'only groups of this type; queues are share groups').choices(GROUP_TYPES))
+    .action(list)
+  defineDescribe(command.command('describe'))
+  withConnection(command.command('delete'))
+    .description('Delete empty groups and their committed offsets.')
+    .argument('<GROUP...>')
+    .action(remove)
+  defineSeek(command.command('seek'))
+  defineConfigure(command.command('configure'))
+  defineRedrive(command.command('redrive'))
+}
+
+async function list(flags: Flags): Promise<void> {
+  const rows = await withRemote(flags, async remote => {
+    const groups = (await listedGroups(remote)).filter(each => flags.type === undefined || each.type === flags.type)
+    const ends = await endsOf(
+      remote,
+      groups.flatMap(each => each.committed)
+    )
+    return groups.map(({ group, state, type, members, committed }) => {
+      const lags = committed.flatMap(each => {
+        const end = ends.get(keyOf(each))
+        return end === undefined ? [] : [lagOf(each, end)]
+      })
+      return { group, state, type, members, lag: lags.length === 0 ? null : lags.reduce((sum, lag) => sum + lag, 0) }
+    })
+  })
+  if (flags.output === 'json') return printJson(rows)
+  if (rows.length === 0 && flags.config !== undefined) return printLine('There are no groups that this user may see.')
+  if (rows.length === 0 && flags.type !== undefined) return printLine(`There are no ${flags.type} groups.`)
+  if (rows.length === 0)
+    return printLine('There are no groups yet. Consumers create them: moldau consume TOPIC -g NAME')
+  const cells = rows.map(each => [each.group, each.state, each.type, each.members, each.lag])
+  printTable(['GROUP', 'STATE', 'TYPE', 'MEMBERS', 'LAG'], cells)
+}
+
+async function remove(names: readonly string[], flags: ConnectionFlags): Promise<void> {
+  await withRemote(flags, async remote => {
+    const groups: GroupInfo[] = []
+    // All names are checked first, so that an unknown name is reported before anything is deleted.
+    for (const name of names) groups.push(await knownGroup(remote, name))
+    for (const info of groups) {
+      await deleteGroup(remote, info)
+      printLine(`deleted ${info.group}`)
+    }
+  })
+}

@@ -1,0 +1,217 @@
+// moldau consume: prints the records of topics from a given offset or time. It follows new records or stops at the
+// current end, and it can read as a member of a group.
+import { type Command, Option } from 'commander'
+import pc from 'picocolors'
+import type { LogRecord } from '../../../protocol/records/records.ts'
+import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { allOf, FILTERS_HELP, type Filter, parseFilter } from '../../records/filter.ts'
+import {
+  jsonFormat,
+  PLACEHOLDERS,
+  parseFormat,
+  type RecordFormat,
+  terminalFormat,
+  valueFormat
+} from '../../records/record-format.ts'
+import { GroupMember } from '../../remote/group-member.ts'
+import { type Bounds, boundsOf, offsetsOf, type Place, parsePartitions } from '../../remote/places.ts'
+import { type ReadOptions, type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
+import type { Remote } from '../../remote/remote.ts'
+import { type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
+import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
+import { interrupts } from '../base/interrupt.ts'
+import { Output } from '../base/output.ts'
+import { note } from '../base/print.ts'
+import { PLACES_HELP, parseCount, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import { readAsMember } from './consume-group.ts'
+
+interface Flags extends ConnectionFlags {
+  readonly from?: Place
+  readonly to?: Place
+  readonly exit?: boolean
+  readonly partition?: readonly number[]
+  readonly number?: number
+  readonly group?: string
+  readonly filter?: readonly Filter[]
+  readonly format?: RecordFormat
+  readonly output?: 'text' | 'json'
+  readonly isolation: Isolation
+}
+
+const HELP = `
+${PLACES_HELP}
+
+${FILTERS_HELP}
+
+On a terminal, each record is a line with its partition and offset (0@42), time,
+key, value and headers. Into a pipe or a file, only the value is written, with a
+line break. -o json writes all details as JSON lines, which
+'moldau produce --json' reads back unchanged.
+
+With --group, reading begins at the offsets of the group. --from counts for
+partitions where it has none.
+
+Examples:
+  moldau consume orders                    new records, until Ctrl-C
+  moldau consume orders --from -10 --exit  the last 10 of each partition
+  moldau consume orders --from 2h --filter key=customer-1
+  moldau consume orders --exit -o json > orders.jsonl`
+
+export function define(command: Command): void {
+  withConnection(command)
+    .argument('<TOPIC...>')
+    .option(
+      '--from <PLACE>',
+      'where to begin (default: the end; with --to or --exit: the start)',
+      parsePlaceOf('--from')
+    )
+    .option('--to <PLACE>', 'end before this place', parsePlaceOf('--to'))
+    .option('--exit', 'exit after the last record that exists when the command starts')
+    .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
+    .option('-n, --number <N>', 'end after this number of records', parsed('--number', parseCount))
+    .option('-g, --group <GROUP>', 'read as a member of this group, from its offsets, and commit what was printed')
+    .option(
+      '--filter <FILTER>',
+      'only records that match, such as key=customer-1; may be repeated',
+      parsedList('--filter', parseFilter)
+    )
+    .addOption(
+      new Option('--format <FORMAT>', PLACEHOLDERS).argParser(parsed('--format', parseFormat)).conflicts('output')
+    )
+    .addOption(new Option('-o, --output <FORMAT>', 'text, or json for JSON lines').choices(['text', 'json']))
+    .addOption(
+      new Option('--isolation <LEVEL>', 'read_uncommitted also prints records of open and aborted transactions')
+        .choices(['read_committed', 'read_uncommitted'])
+        .default('read_committed')
+    )
+    .addHelpText('after', HELP)
+    .action((topics: readonly string[], flags: Flags) => {
+      if (flags.group !== undefined && flags.partition !== undefined) {
+        command.error('error: --partition cannot be used with --group: the group assigns the partitions')
+      }
+      return consume([...new Set(topics)], flags)
+    })
+}
+
+async function consume(topics: readonly string[], flags: Flags): Promise<void> {
+  const interrupt = interrupts()
+  const output = new Output()
+  const signal = AbortSignal.any([interrupt.signal, output.closed])
+  const isEndless = flags.exit !== true && flags.to === undefined
+  const printer = new Printer(output, formatOf(flags, topics), flags, signal)
+  await withRemote(flags, async remote => {
+    const spans = await spansOf(remote, topics, flags)
+    if (isEndless && process.stderr.isTTY) {
+      const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
+      note(pc.dim(`waiting for new records${older} (Ctrl-C ends)`))
+    }
+    const options = { isolation: flags.isolation, signal, onGap: noteGap }
+    if (flags.group === undefined) await printSpans(remote, spans, options, printer)
+    else {
+      const member = await GroupMember.open(remote, flags.group, topics)
+      await readAsMember(remote, member, { spans, isEndless, ...options }, printer)
+    }
+  })
+  if (interrupt.exitCode !== null) {
+    // Exits explicitly, because unread output in a pipe would keep the process running. If the command reads without a
+    // limit, the exit code is 0, because Ctrl-C is the normal way to stop it.
+    process.exit(isEndless && flags.number === undefined ? 0 : interrupt.exitCode)
+  }
+  if (!isEndless && printer.printed === 0 && process.stderr.isTTY) note(pc.dim('no records there'))
+}
+
+async function printSpans(
+  remote: Remote,
+  spans: readonly Span[],
+  options: ReadOptions,
+  printer: Printer
+): Promise<void> {
+  for await (const read of readSpans(remote, spans, options)) {
+    if (!(await printer.print(read))) return
+  }
+}
+
+function formatOf({ format, output }: Flags, topics: readonly string[]): RecordFormat {
+  if (format !== undefined) return format
+  if (output === 'json') return jsonFormat
+  return process.stdout.isTTY ? terminalFormat(pc, topics.length > 1) : valueFormat
+}
+
+async function spansOf(remote: Remote, topics: readonly string[], flags: Flags): Promise<readonly Span[]> {
+  const found = await topicsOf(remote, topics)
+  const partitions = found.flatMap(topic => {
+    const numbers = flags.partition ?? topic.partitions.map(each => each.partition)
+    return [...new Set(numbers)].map(number => {
+      return { topic: topic.name, partition: partitionOf(topic, number).partition }
+    })
+  })
+  const isBounded = flags.exit === true || flags.to !== undefined
+  const bounds = await boundsOf(remote, partitions, flags.isolation)
+  noteBeyondEnd(flags.from, bounds)
+  const from = await offsetsOf(remote, flags.from ?? { kind: isBounded ? 'start' : 'end' }, bounds, flags.isolation)
+  const to = isBounded ? await offsetsOf(remote, flags.to ?? { kind: 'end' }, bounds, flags.isolation) : null
+  return bounds.map(({ topic, partition, start }, index) => {
+    return { topic, partition, from: from[index] ?? start, to: to?.[index] ?? null }
+  })
+}
+
+/** Prints a note if the offset in --from is beyond the end of the topic. The user may have meant a time, because a date
+ *  without separators (20261218) is parsed as an offset, and so is a time in milliseconds. */
+function noteBeyondEnd(from: Place | undefined, bounds: readonly Bounds[]): void {
+  const end = Math.max(...bounds.map(each => each.end))
+  if (from?.kind !== 'offset' || from.offset <= end) return
+  note(`moldau: the offset ${from.offset} is beyond the end, ${end}; a time is written as 2026-12-18T09:00`)
+}
+
+function noteGap({
+  topic,
+  partition,
+  from,
+  to
+}: TopicPartition & { readonly from: Offset; readonly to: Offset }): void {
+  note(
+    `moldau: topic ${topic}, partition ${partition}: offsets ${from} to ${to - 1} were deleted before they were read`
+  )
+}
+
+/** Prints the records that match, up to the limit. */
+export class Printer {
+  readonly #output: Output
+  readonly #format: RecordFormat
+  readonly #matches: (record: LogRecord) => boolean
+  readonly #limit: number
+  readonly #signal: AbortSignal
+  /** Called when the operating system has accepted printed records. `nextOffset` is the offset after these records. */
+  onPrinted: (topic: string, partition: number, nextOffset: Offset) => void = () => {}
+  printed = 0
+
+  constructor(
+    output: Output,
+    format: RecordFormat,
+    { filter = [], number }: Pick<Flags, 'filter' | 'number'>,
+    signal: AbortSignal
+  ) {
+    this.#output = output
+    this.#format = format
+    this.#matches = allOf(filter)
+    this.#limit = number ?? Number.POSITIVE_INFINITY
+    this.#signal = signal
+  }
+
+  /** Resolves with false when no more records are wanted. */
+  async print({ topic, partition, records, nextOffset }: ReadRecords): Promise<boolean> {
+    for (const record of records) {
+      if (!this.#matches(record)) continue
+      const isFull = this.#output.add(this.#format(topic, partition, record))
+      this.printed++
+      const isLast = this.printed >= this.#limit
+      if (!isFull && !isLast) continue
+      if (!(await this.#output.flush(this.#signal))) return false
+      this.onPrinted(topic, partition, record.offset + 1)
+      if (isLast) return false
+    }
+    if (!(await this.#output.flush(this.#signal))) return false
+    this.onPrinted(topic, partition, nextOffset)
+    return true
+  }
+}

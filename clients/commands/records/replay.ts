@@ -1,0 +1,197 @@
+// moldau replay: copies a range of a topic to another topic, or to the same topic again.
+import { createInterface } from 'node:readline/promises'
+import type { Command } from 'commander'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { TimestampMs } from '../../../protocol/types.ts'
+import { Copy } from '../../admin/replay-copy.ts'
+import { countMatches, type Part, preview, rangesOf } from '../../admin/replay-plan.ts'
+import { createLike, whenKnown } from '../../admin/topics.ts'
+import { allOf, FILTERS_HELP, type Filter, parseFilter } from '../../records/filter.ts'
+import { parseRate, type Rate } from '../../records/rate.ts'
+import { timeText } from '../../records/record-format.ts'
+import { type Place, parsePartitions } from '../../remote/places.ts'
+import type { Remote } from '../../remote/remote.ts'
+import { checkWritable, type TopicInfo, topicsOf } from '../../remote/topics.ts'
+import {
+  type ConnectionFlags,
+  type OutputFlags,
+  withConnection,
+  withOutput,
+  withRemote
+} from '../base/connection-flags.ts'
+import { type Interrupt, interrupts } from '../base/interrupt.ts'
+import { note, printJson, shellWord, tableText } from '../base/print.ts'
+import { Progress, progressText, recordsText } from '../base/progress.ts'
+import { PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+
+interface Flags extends ConnectionFlags, OutputFlags {
+  readonly from: Place
+  readonly to?: Place
+  readonly into: string
+  readonly partition?: readonly number[]
+  readonly filter?: readonly Filter[]
+  readonly rate?: Rate
+  readonly keepTimestamps?: boolean
+  readonly create?: boolean
+  readonly dryRun?: boolean
+  readonly yes?: boolean
+}
+
+const HELP = `
+${PLACES_HELP}
+
+${FILTERS_HELP}
+
+Copies get the present time, since retention would soon delete them by their old
+one. The headers moldau.replay.topic, .partition, .offset and .timestamp name the
+original. Copies stay in their partition if both topics have equally many, and
+are placed by their key otherwise. On a terminal, the command shows what it will
+copy, and asks.
+
+Examples:
+  moldau replay orders --from 2h --into orders --filter key=customer-1
+  moldau replay orders --from 2026-12-18T09:00 --to 2026-12-18T10:00 \\
+    --into orders-test --create --rate 1000/s`
+
+export function define(command: Command): void {
+  withOutput(withConnection(command))
+    .argument('<TOPIC>')
+    .requiredOption('--from <PLACE>', 'the first record', parsePlaceOf('--from'))
+    .option('--to <PLACE>', 'end before this place (default: the present end)', parsePlaceOf('--to'))
+    .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
+    .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
+    .option('--filter <FILTER>', 'only records that match; may be repeated', parsedList('--filter', parseFilter))
+    .option('--rate <RATE>', 'at most 1000/s (records) or 5MB/s', parsed('--rate', parseRate))
+    .option('--keep-timestamps', 'copy the time of each record too')
+    .option('--create', 'create the target with the partitions and settings of TOPIC, if it is missing')
+    .option('--dry-run', 'read the range and show what would be copied')
+    .option('-y, --yes', 'do not ask')
+    .addHelpText('after', HELP)
+    .action(replay)
+}
+
+async function replay(name: string, flags: Flags): Promise<void> {
+  const interrupt = interrupts()
+  checkWritable(flags.into)
+  await withRemote(flags, async remote => {
+    const [topic] = (await topicsOf(remote, [name])) as [TopicInfo]
+    const target = await targetOf(remote, flags.into)
+    if (target === null && !flags.create && !flags.dryRun) {
+      const message = `there is no topic '${flags.into}'; add --create to create it with the settings of ${name}`
+      throw new MoldauError('ERR_UNKNOWN_NAME', message)
+    }
+    const ranges = await rangesOf(remote, topic, flags)
+    const matches = allOf(flags.filter ?? [])
+    if (flags.dryRun) {
+      const parts = await countMatches(remote, ranges, matches, interrupt.signal)
+      if (interrupt.exitCode === null) printPlan(name, parts, flags, target)
+      return
+    }
+    const { parts, compression } = await preview(remote, ranges)
+    process.stderr.write(planText(parts))
+    if (!(await isConfirmed(flags, interrupt.signal))) return note('nothing was copied')
+    const partitions = (target ?? (await createdLike(remote, topic, flags.into))).partitions.length
+    const copy = new Copy(remote, ranges, {
+      into: flags.into,
+      keepPartition: partitions === topic.partitions.length,
+      keepTimestamps: flags.keepTimestamps === true,
+      matches,
+      rate: flags.rate ?? null,
+      signal: interrupt.signal,
+      compression
+    })
+    await runCopy(
+      copy,
+      ranges.reduce((sum, each) => sum + each.to - each.from, 0),
+      interrupt
+    )
+    if (flags.output === 'json') printJson({ topic: name, into: flags.into, copied: copy.written, partitions: parts })
+  })
+  if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)
+}
+
+async function runCopy(copy: Copy, total: number, interrupt: Interrupt): Promise<void> {
+  const progress = new Progress(seconds => progressText(copy.done, total, seconds))
+  try {
+    await copy.run()
+  } catch (error) {
+    progress.stop()
+    noteRest(copy)
+    throw error
+  }
+  progress.stop()
+  note(`${recordsText(copy.written)} copied`)
+  if (interrupt.signal.aborted) noteRest(copy)
+}
+
+/** Null if the topic does not exist. */
+async function targetOf(remote: Remote, name: string): Promise<TopicInfo | null> {
+  try {
+    return (await topicsOf(remote, [name]))[0] ?? null
+  } catch (error) {
+    if (isFailure(error, 'ERR_UNKNOWN_NAME')) return null
+    throw error
+  }
+}
+
+function printPlan(name: string, parts: readonly Part[], flags: Flags, target: TopicInfo | null): void {
+  if (flags.output === 'json') {
+    printJson({ topic: name, into: flags.into, copied: 0, partitions: parts })
+    return
+  }
+  process.stdout.write(planText(parts))
+  const total = parts.reduce((sum, each) => sum + (each.records ?? 0), 0)
+  const missing = target === null ? `, which does not exist yet${flags.create ? '' : ' (--create makes it)'}` : ''
+  note(`${recordsText(total)} would be copied to ${flags.into}${missing}`)
+}
+
+/** Asks for confirmation only on a terminal, because a script cannot answer. */
+async function isConfirmed({ yes }: Flags, signal: AbortSignal): Promise<boolean> {
+  if (yes || !process.stdin.isTTY || !process.stderr.isTTY) return true
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  // While readline waits for the answer, Ctrl-C reaches readline and not the process.
+  terminal.on('SIGINT', () => process.emit('SIGINT', 'SIGINT'))
+  try {
+    return /^(y(es)?)?$/i.test((await terminal.question('Copy them? [Y/n] ', { signal })).trim())
+  } catch (error) {
+    if (signal.aborted) return false
+    throw error
+  } finally {
+    terminal.close()
+  }
+}
+
+async function createdLike(remote: Remote, topic: TopicInfo, name: string): Promise<TopicInfo> {
+  await createLike(remote, topic, name)
+  note(`created ${name} with the partitions and settings of ${topic.name}`)
+  return await whenKnown(remote, name)
+}
+
+/** Prints the commands that copy the remaining records: the user's own arguments with the remaining ranges. */
+function noteRest(copy: Copy): void {
+  const rest = copy.rest()
+  if (rest.length === 0) return
+  note('to copy the rest:')
+  const typed = argumentsWithoutRange(process.argv.slice(2))
+  for (const { partition, from, to } of rest) {
+    note(`  moldau ${typed.map(each => shellWord(each)).join(' ')} -p ${partition} --from ${from} --to ${to}`)
+  }
+}
+
+/** Removes --from, --to, --partition and --create from the arguments, in all forms that commander accepts. */
+export function argumentsWithoutRange(typed: readonly string[]): readonly string[] {
+  return typed.filter((each, index) => {
+    const isValue = /^(--from|--to|--partition|-p)$/.test(typed[index - 1] ?? '')
+    return !isValue && !/^(--(from|to|partition)(=|$)|-p|--create$)/.test(each)
+  })
+}
+
+/** If the records were not counted, the table shows the number of offsets instead. */
+function planText(parts: readonly Part[]): string {
+  const time = (timestamp: TimestampMs | null): string | null => (timestamp === null ? null : timeText(timestamp))
+  const rows = parts.map(each => {
+    return [each.partition, each.from, each.to, each.records ?? each.to - each.from, time(each.first), time(each.last)]
+  })
+  const counted = parts.some(each => each.records !== null) ? 'RECORDS' : 'OFFSETS'
+  return tableText(['PARTITION', 'FROM', 'TO', counted, 'FIRST', 'LAST'], rows)
+}

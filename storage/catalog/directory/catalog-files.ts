@@ -1,0 +1,325 @@
+// The checkpoint files of a log directory: recovery points, log start offsets, high watermarks, synced ends and cleaner
+// offsets of all logs. The synced end of a log is the offset below which all of its data is synced. The recovery points
+// and synced ends in the files are never higher than the actual values. To ensure this, the entries are lowered durably
+// before a log is truncated, and removed before another log gets the same name.
+//
+// Kafka keeps all of these files up to date, except the synced ends. An entry of that file without an active segment
+// marks a foreign log: one that another program may have written last, and that moldau has not checked since.
+
+import path from 'node:path'
+import { METADATA_TOPIC } from '../../../protocol/constants.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
+import type { Files } from '../../files/files.ts'
+import type { Log } from '../../log/log.ts'
+import type { LogOptions } from '../../log/state/options.ts'
+import {
+  CLEANER_POINTS,
+  HIGH_WATERMARKS,
+  LOG_START_OFFSETS,
+  type OffsetEntry,
+  RECOVERY_POINTS,
+  SYNCED_ENDS
+} from './checkpoints.ts'
+import { OffsetCheckpoint } from './offset-checkpoint.ts'
+import { parseDirectoryName, partitionName } from './partition-names.ts'
+
+type Logs = ReadonlyMap<string, Log>
+
+/** While a log is being truncated, the offsets in its checkpoint entries are capped at this limit. The log itself still
+ *  reports higher offsets until the truncation is complete. */
+interface Cap {
+  readonly to: Offset
+  /** How many truncations of the log had been completed when this truncation began. */
+  readonly cuts: number
+}
+
+export class CatalogFiles {
+  readonly #files: Files
+  readonly #directory: string
+  readonly #recoveryPoints: OffsetCheckpoint
+  readonly #logStartOffsets: OffsetCheckpoint
+  readonly #highWatermarks: OffsetCheckpoint
+  readonly #syncedEnds: OffsetCheckpoint
+  readonly #cleanerPoints: OffsetCheckpoint
+  /** High watermarks that have changed since the file was last written. */
+  readonly #newHighWatermarks = new Map<string, Offset>()
+  /** Names of logs that are not open. Their offsets stay in the files. */
+  readonly #retained = new Set<string>()
+  readonly #caps = new Map<string, Cap>()
+  #directorySync: Promise<void> = Promise.resolve()
+  #nextDirectorySync: Promise<void> | null = null
+  #nextLogStartOffsets: Promise<void> | null = null
+
+  constructor(files: Files, directory: string, checkpoints: OffsetCheckpoint[]) {
+    this.#files = files
+    this.#directory = directory
+    const [recoveryPoints, logStartOffsets, highWatermarks, syncedEnds, cleanerPoints] = checkpoints as [
+      OffsetCheckpoint,
+      OffsetCheckpoint,
+      OffsetCheckpoint,
+      OffsetCheckpoint,
+      OffsetCheckpoint
+    ]
+    this.#recoveryPoints = recoveryPoints
+    this.#logStartOffsets = logStartOffsets
+    this.#highWatermarks = highWatermarks
+    this.#syncedEnds = syncedEnds
+    this.#cleanerPoints = cleanerPoints
+    // Keep the recorded synced ends: if a log's directory is missing, its synced end is the only evidence that the log
+    // existed.
+    this.retain(syncedEnds.names())
+  }
+
+  static async load(
+    files: Files,
+    directory: string,
+    onDamaged: (file: string, error: unknown) => void
+  ): Promise<CatalogFiles> {
+    const load = (name: string) => {
+      const file = path.join(directory, name)
+      return OffsetCheckpoint.load(files, file, error => onDamaged(file, error))
+    }
+    const names = [RECOVERY_POINTS, LOG_START_OFFSETS, HIGH_WATERMARKS, SYNCED_ENDS, CLEANER_POINTS]
+    return new CatalogFiles(files, directory, await Promise.all(names.map(load)))
+  }
+
+  /** Keeps the offsets of these logs in the files, even if the logs are not opened. */
+  retain(names: Iterable<string>): void {
+    for (const name of names) this.#retained.add(name)
+  }
+
+  /** Removes the offsets of unneeded logs from the files. Called when all partitions of this broker are known. */
+  release(isNeeded: (name: string) => boolean): void {
+    for (const name of this.#retained) if (!isNeeded(name)) this.#retained.delete(name)
+  }
+
+  /** Called at a start. Another program may have truncated, compacted or removed any log, unless `hasCrashed` says that
+   *  moldau was the last to use the directory. So each synced end is believed only as far as Kafka's own files confirm
+   *  it. `found` are the partition directories. */
+  async doubt(found: Iterable<string>, o: { wasStopped: boolean; hasCrashed: boolean }): Promise<void> {
+    const names = new Set([...this.#syncedEnds.names(), ...found])
+    const doubted = (name: string): OffsetEntry | undefined => {
+      const entry = this.#syncedEnds.entry(name)
+      const end = entry?.offset ?? 0
+      const recoveryPoint = this.#recoveryPoints.get(name) ?? 0
+      // moldau compacts only below the synced end that it has recorded.
+      if (o.hasCrashed && (this.#cleanerPoints.get(name) ?? 0) <= end) return entry
+      if (o.wasStopped && entry && end <= recoveryPoint) return entry
+      const { topic, partition } = entry ?? (parseDirectoryName(name) as TopicPartition)
+      const offset = Math.min(end, Math.max(recoveryPoint, this.highWatermarkOf(name)))
+      return { topic, partition, offset, ...(entry?.topicId ? { topicId: entry.topicId } : {}) }
+    }
+    await this.#syncedEnds.update(() => [...names].flatMap(name => doubted(name) ?? []))
+  }
+
+  isForeign(name: string): boolean {
+    const entry = this.#syncedEnds.entry(name)
+    return entry !== undefined && entry.active === undefined
+  }
+
+  /** Records that the open logs are not foreign. Called before they get records, so that recovery takes a gap that a
+   *  crash leaves among these records for a torn tail. */
+  async adoptForeign(logs: Logs): Promise<void> {
+    if (![...logs.keys()].some(name => this.isForeign(name))) return
+    await this.writeRecoveryPoints(logs)
+    await this.writeSyncedEnds(logs)
+  }
+
+  /** Lowers the synced ends of logs that are not open to their recovery points. Called when the records between the two
+   *  may be lost with the journal, so that the logs can be opened once the loss is accepted (short-logs.ts). */
+  async discountJournal(names: readonly string[]): Promise<void> {
+    const short = new Set(names)
+    await this.#syncedEnds.update(() =>
+      [...this.#syncedEnds.names()].map(name => {
+        const entry = this.#syncedEnds.entry(name) as OffsetEntry
+        return short.has(name)
+          ? { ...entry, offset: Math.min(entry.offset, this.#recoveryPoints.get(name) ?? 0) }
+          : entry
+      })
+    )
+  }
+
+  recordedOf(
+    name: string,
+    topicId: Uuid | null
+  ): Pick<LogOptions, 'recoveryPoint' | 'logStartOffset' | 'cleanerPoint' | 'syncedEnd' | 'activeWas' | 'isForeign'> {
+    const syncedEnd = this.#syncedEnds.entry(name)
+    const isOfThisLog = syncedEnd && (syncedEnd.topicId === undefined || syncedEnd.topicId === topicId)
+    // Another program has created the topic again, and may have ended before it replaced the old recovery point.
+    const isOfOldTopic = !isOfThisLog && this.isForeign(name)
+    return {
+      recoveryPoint: isOfOldTopic ? 0 : (this.#recoveryPoints.get(name) ?? 0),
+      cleanerPoint: this.#cleanerPoints.get(name) ?? 0,
+      logStartOffset: this.#logStartOffsets.get(name) ?? 0,
+      isForeign: this.isForeign(name) && !name.startsWith(`${METADATA_TOPIC}-`),
+      ...(isOfThisLog ? { syncedEnd: syncedEnd.offset } : {}),
+      ...(isOfThisLog && syncedEnd.active ? { activeWas: syncedEnd.active } : {})
+    }
+  }
+
+  /** Called before a new log is created. Throws if the checkpoint files show that this partition of the same topic
+   *  already had synced records, because a new log would assign the same offsets again. This happens if the old log's
+   *  directory is missing, or if its partition.metadata is damaged and names another topic. */
+  checkNothingLost(name: string, topicId: Uuid | null, found: Uuid | null | undefined): void {
+    const entry = this.#syncedEnds.entry(name)
+    const end = topicId !== null && entry?.topicId === topicId ? entry.offset : 0
+    const isMetadata = name.startsWith(`${METADATA_TOPIC}-`) && found
+    if (end === 0 && !isMetadata) return
+    const what = found ? `partition.metadata names topic ${found}, not ${topicId}` : 'the directory is missing'
+    throw new MoldauError(
+      'ERR_LOG_CORRUPT',
+      `${name}: ${what}, but ${end > 0 ? `all records below offset ${end}` : 'records'} were synced`
+    )
+  }
+
+  /** Whether the files hold an offset under this name that could be mistaken for an offset of a new log. */
+  knows(name: string): boolean {
+    const files = [this.#recoveryPoints, this.#logStartOffsets, this.#highWatermarks, this.#syncedEnds]
+    return [...files, this.#cleanerPoints].some(file => file.mayName(name))
+  }
+
+  highWatermarkOf(name: string): Offset {
+    return this.#newHighWatermarks.get(name) ?? this.#highWatermarks.get(name) ?? 0
+  }
+
+  recordHighWatermark(name: string, offset: Offset): void {
+    this.#newHighWatermarks.set(name, offset)
+  }
+
+  /** A cheap check whether any high watermark has changed since the last write. */
+  get hasNewHighWatermarks(): boolean {
+    return this.#newHighWatermarks.size > 0
+  }
+
+  async writeRecoveryPoints(logs: Logs): Promise<void> {
+    await this.#recoveryPoints.update(() =>
+      this.#collect(this.#recoveryPoints, logs, log => this.#capped(log, log.state.recoveryPoint))
+    )
+  }
+
+  /** Writes the log start offsets. They are durable when the promise resolves. Concurrent calls share one write,
+   *  because DeleteRecords may name thousands of partitions. */
+  writeLogStartOffsets(logs: Logs): Promise<void> {
+    this.#nextLogStartOffsets ??= this.#logStartOffsets.update(() => {
+      this.#nextLogStartOffsets = null
+      return this.#collect(this.#logStartOffsets, logs, log => this.#capped(log, log.logStartOffset)).filter(
+        ({ offset }) => offset > 0
+      )
+    })
+    return this.#nextLogStartOffsets
+  }
+
+  async writeHighWatermarks(logs: Logs): Promise<void> {
+    await this.#highWatermarks.update(() => {
+      const entries = this.#collect(this.#highWatermarks, logs, (_log, name) => this.highWatermarkOf(name))
+      this.#newHighWatermarks.clear()
+      return entries
+    })
+  }
+
+  async writeSyncedEnds(logs: Logs): Promise<void> {
+    await this.#syncedEnds.update(() => {
+      const entries = this.#collect(this.#syncedEnds, logs, log => this.#capped(log, log.state.writer.durableEnd))
+      return entries.map(entry => {
+        const name = partitionName(entry)
+        const log = logs.get(name)
+        if (!log?.state.options.topicId) return entry
+        // The log stays foreign until the recovery point in the file has passed the gaps that recovery has accepted.
+        const gapsEnd = Math.min(log.state.gapsEnd, log.logEndOffset)
+        if (this.isForeign(name) && (this.#recoveryPoints.get(name) ?? 0) < gapsEnd) return { ...entry, offset: 0 }
+        const { baseOffset, sizeInBytes } = log.state.segments.active
+        const { topic, partition, offset } = entry
+        return { topic, partition, offset, topicId: log.state.options.topicId, active: { baseOffset, sizeInBytes } }
+      })
+    })
+  }
+
+  /** The offset up to which the log was compacted last. */
+  cleanerPointOf(name: string): Offset | undefined {
+    return this.#cleanerPoints.get(name)
+  }
+
+  async recordCleanerPoint(cleaned: Log, offset: Offset, logs: Logs): Promise<void> {
+    await this.#cleanerPoints.update(() => this.#cleaned(logs, log => (log === cleaned ? offset : undefined)))
+  }
+
+  #cleaned(logs: Logs, newOf: (log: Log) => Offset | undefined): OffsetEntry[] {
+    return this.#collect(this.#cleanerPoints, logs, (log, name) => newOf(log) ?? this.cleanerPointOf(name) ?? 0).filter(
+      ({ offset }) => offset > 0
+    )
+  }
+
+  async writeAll(logs: Logs): Promise<void> {
+    await this.writeLogStartOffsets(logs)
+    await this.writeHighWatermarks(logs)
+    await this.writeSyncedEnds(logs)
+    await this.writeRecoveryPoints(logs)
+  }
+
+  /** Lowers the log's offsets in the checkpoint files, before the log is truncated to `to`. The high watermark and the
+   *  log start offset need lowering only after an unclean leader election. A recorded log start offset above the log
+   *  end offset would make the next recovery delete the whole log. */
+  async lower(name: string, to: Offset, logs: Logs): Promise<void> {
+    const log = logs.get(name)
+    if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count })
+    if (log && this.highWatermarkOf(name) > to) {
+      this.recordHighWatermark(name, to)
+      await this.writeHighWatermarks(logs)
+    }
+    if (log && log.logStartOffset > to) await this.writeLogStartOffsets(logs)
+    await this.writeSyncedEnds(logs)
+    await this.writeRecoveryPoints(logs)
+  }
+
+  /** Removes all offsets of a log from the files, before another log gets the same name. */
+  async forget(name: string, logs: Logs): Promise<void> {
+    this.#retained.delete(name)
+    this.#newHighWatermarks.delete(name)
+    this.#caps.delete(name)
+    // If no file has an offset for this log, nothing needs to be written.
+    const files = [this.#recoveryPoints, this.#logStartOffsets, this.#highWatermarks, this.#syncedEnds]
+    if (files.some(file => file.mayName(name))) await this.writeAll(logs)
+    if (this.#cleanerPoints.mayName(name)) await this.#cleanerPoints.update(() => this.#cleaned(logs, () => undefined))
+  }
+
+  /** Syncs the log directory, so that created and renamed entries in it are durable. Concurrent calls share one sync,
+   *  but never join a sync that is already running, because that sync may not cover the caller's changes. */
+  syncDirectory(): Promise<void> {
+    this.#nextDirectorySync ??= this.#directorySync.then(() => {
+      this.#nextDirectorySync = null
+      const synced = this.#files.syncDirectory(this.#directory)
+      this.#directorySync = synced.catch(() => {})
+      return synced
+    })
+    return this.#nextDirectorySync
+  }
+
+  #collect(file: OffsetCheckpoint, logs: Logs, offsetOf: (log: Log, name: string) => Offset): OffsetEntry[] {
+    const entries: OffsetEntry[] = []
+    for (const [name, log] of logs) {
+      // Skip logs that are not on disk yet. `isUnmade` alone is not enough to identify these logs, because the flag is
+      // also true while writes are paused for a move to another log directory.
+      if (log.state.isUnmade && log.state.durableEndOffset === 0) continue
+      const { topic, partition } = log.topicPartition
+      entries.push({ topic, partition, offset: offsetOf(log, name) })
+    }
+    for (const name of this.#retained) {
+      const entry = logs.has(name) ? undefined : file.entry(name)
+      if (entry) entries.push(entry)
+    }
+    return entries
+  }
+
+  /** Caps an offset at the target of the log's running truncation, if a truncation is running. The end of the
+   *  truncation is detected by the count of completed truncations. The log end offset cannot be used for this, because
+   *  appends can raise it to its old value again. */
+  #capped(log: Log, offset: Offset): Offset {
+    const { name } = log
+    const cap = this.#caps.get(name)
+    if (!cap) return offset
+    if (log.state.truncation.count !== cap.cuts) this.#caps.delete(name)
+    else return Math.min(offset, cap.to)
+    return offset
+  }
+}

@@ -1,0 +1,233 @@
+// Runs librdkafka's own tests, each in a process of its own. librdkafka-allow.txt lists them. Their quick mode (-Q) is
+// not used, because it skips tests and reports them as passed.
+import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { basename, join, resolve } from 'node:path'
+import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts'
+import { kafkaJars } from '../../../scripts/kafka/java-program.ts'
+import { type Outcome, run } from '../../../scripts/kafka/process.ts'
+import { librdkafkaTests } from '../frame/cache.ts'
+import type { Checks, Suite, Target } from '../frame/suite.ts'
+
+interface Entry {
+  number: string
+  /** The number of the test, its name, and the sub-test. */
+  title: string
+  subtest: string | undefined
+  limitMs: number
+  flags: string[]
+}
+
+const settings = { 'num.partitions': '4', 'group.initial.rebalance.delay.ms': '3000', 'delete.topic.enable': 'true' }
+
+export const librdkafka: Suite = {
+  name: 'librdkafka',
+  settings: { ...settings, 'auto.create.topics.enable': 'true' },
+  run: (target, checks) => runAll(target, checks, 'classic')
+}
+
+export const librdkafkaNoAutoCreate: Suite = {
+  name: 'librdkafka-noautocreate',
+  settings: { ...settings, 'auto.create.topics.enable': 'false' },
+  run: (target, checks) => runAll(target, checks, 'noautocreate')
+}
+
+/** Runs the same tests as `librdkafka`, and also the tests that need three brokers. */
+export const librdkafkaThree: Suite = {
+  ...librdkafka,
+  name: 'librdkafka-three',
+  settings: {
+    ...librdkafka.settings,
+    'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
+  },
+  nodes: 3
+}
+export const librdkafkaThreeNoAutoCreate: Suite = {
+  ...librdkafkaNoAutoCreate,
+  name: 'librdkafka-three-noautocreate',
+  nodes: 3
+}
+
+export const librdkafkaConsumer: Suite = {
+  ...librdkafkaThree,
+  name: 'librdkafka-consumer',
+  run: (target, checks) => runAll(target, checks, 'consumer')
+}
+
+export const librdkafkaShare: Suite = {
+  name: 'librdkafka-share',
+  settings: { ...librdkafka.settings, 'group.share.min.record.lock.duration.ms': '1000' },
+  nodes: 3,
+  run: (target, checks) => runAll(target, checks, 'share')
+}
+
+export const librdkafkaAcls: Suite = {
+  name: 'librdkafka-acls',
+  settings: {
+    ...librdkafka.settings,
+    'authorizer.class.name': STANDARD_AUTHORIZER,
+    'allow.everyone.if.no.acl.found': 'true'
+  },
+  run: (target, checks) => runAll(target, checks, 'acls')
+}
+
+export const librdkafkaConsumerAcls: Suite = {
+  ...librdkafkaAcls,
+  name: 'librdkafka-consumer-acls',
+  run: (target, checks) => runAll(target, checks, 'consumer-acls')
+}
+
+/** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
+ *  tests that are flagged with the name of that pass. */
+const PASSES = {
+  classic: {},
+  noautocreate: {},
+  consumer: { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
+  acls: {},
+  'consumer-acls': { TEST_CONSUMER_GROUP_PROTOCOL: 'consumer' },
+  share: { TEST_KAFKA_VERSION: '4.3.0' }
+}
+type Pass = keyof typeof PASSES
+
+/** Reads a list that is beside this file. Returns the words of each line, without comments after `#`. */
+export function rowsOf(file: string): string[][] {
+  return readFileSync(resolve('test/interop/clients', file), 'utf8')
+    .split('\n')
+    .map(line => line.replace(/#.*/, '').trim())
+    .filter(line => line !== '')
+    .map(line => line.split(/\s+/))
+}
+
+function entriesOf(pass: Pass, { fast, bootstrap }: Target): Entry[] {
+  const isCluster = bootstrap.includes(',')
+  return rowsOf('librdkafka-allow.txt')
+    .map(entryOf)
+    .filter(({ flags }) =>
+      pass === 'classic' ? !['noautocreate', 'share', 'acls'].some(flag => flags.includes(flag)) : flags.includes(pass)
+    )
+    .filter(({ flags }) => !fast || flags.includes(isCluster ? 'cluster' : 'fast'))
+    .filter(({ flags }) => isCluster || !flags.includes('three'))
+}
+
+function entryOf([number = '', name = '', ...flags]: string[]): Entry {
+  const option = (key: string) => flags.find(flag => flag.startsWith(`${key}=`))?.slice(key.length + 1)
+  const subtest = option('subtest')
+  const title = subtest === undefined ? `${number} ${name}` : `${number} ${name} ${subtest}`
+  return { number, title, subtest, limitMs: Number(option('limit') ?? 300) * 1000, flags }
+}
+
+async function runAll(target: Target, checks: Checks, pass: Pass): Promise<void> {
+  if (!existsSync(join(librdkafkaTests, 'test-runner'))) {
+    return checks.skip('all', `librdkafka's tests are not built in ${librdkafkaTests}: npm run interop -- --build`)
+  }
+  const environment = { ...(await prepare(target)), ...PASSES[pass] }
+  const entries = entriesOf(pass, target).filter(entry => checks.wants(entry.title))
+  if (entries.length === 0) return checks.skip('all', 'the options select no test of this suite')
+  // The tests spend most of their time waiting, so several of them run at the same time. The tests that are marked
+  // `alone` must run on their own.
+  const together = entries.filter(entry => !entry.flags.includes('alone'))
+  const again: Entry[] = []
+  const lane = async (): Promise<void> => {
+    for (let entry = together.shift(); entry !== undefined; entry = together.shift()) {
+      const passed = await runOne(entry, target, environment, checks, why =>
+        console.log(`# again later: ${entry.title}: ${why.split('\n')[0]}`)
+      )
+      if (!passed) again.push(entry)
+    }
+  }
+  await Promise.all(Array.from({ length: Number(process.env.MOLDAU_INTEROP_LANES ?? 4) }, lane))
+  // Many of the tests measure times, and fail on a busy machine even with Apache Kafka. So each failed test is repeated
+  // alone, and only that result counts.
+  for (const entry of [...entries.filter(each => each.flags.includes('alone')), ...again]) {
+    await runOne(entry, target, environment, checks, why => checks.fail(entry.title, why))
+  }
+}
+
+/** Prepares the environment of the tests, and the scripts that some of them call. */
+async function prepare(target: Target): Promise<Record<string, string>> {
+  const conf = join(target.scratch, 'test.conf')
+  const shim = join(target.scratch, 'kafka')
+  writeFileSync(conf, `bootstrap.servers=${target.bootstrap}\n`)
+  const common = {
+    LD_LIBRARY_PATH: '../src:../src-cpp',
+    RDKAFKA_TEST_CONF: conf,
+    CI: '1',
+    TEST_KAFKA_VERSION: '4.1.0',
+    BROKERS: target.bootstrap.split(',')[0] ?? ''
+  }
+  if (target.tools === undefined) return common
+  mkdirSync(join(shim, 'bin'), { recursive: true })
+  for (const tool of ['kafka-topics', 'kafka-acls']) {
+    const script = join(shim, 'bin', `${tool}.sh`)
+    writeFileSync(script, `#!/bin/sh\nexec ${target.tools.program} ${tool} "$@"\n`)
+    chmodSync(script, 0o755)
+  }
+  // The tests compile their Java programs against libs/, and put the folder of the classes into CLASSPATH.
+  const libs = join(shim, 'libs')
+  mkdirSync(libs)
+  for (const jar of new Set(await kafkaJars(target.tools))) symlinkSync(jar, join(libs, basename(jar)))
+  const runClass = `#!/bin/sh\nexec java -Xmx512m -XX:TieredStopAtLevel=1 -cp "$CLASSPATH:${libs}/*" "$@"\n`
+  writeFileSync(join(shim, 'bin', 'kafka-run-class.sh'), runClass, { mode: 0o755 })
+  return { ...common, KAFKA_PATH: shim }
+}
+
+async function runOne(
+  entry: Entry,
+  target: Target,
+  environment: Record<string, string>,
+  checks: Checks,
+  onFailure: (why: string) => void
+): Promise<boolean> {
+  if (entry.flags.includes('java') && (target.tools === undefined || !hasRapidJson())) {
+    checks.skip(entry.title, "it needs Kafka's Java client, and tests that were built with RapidJSON")
+    return true
+  }
+  // The test runner cuts the path of its report after 127 characters.
+  const file = join(target.scratch, `${entry.number} ${entry.subtest ?? 'all'}`.replace(/\W+/g, '-'))
+  const report = `${file}.json`
+  const scenario = entry.flags.includes('noautocreate') ? ['-s', 'noautocreate'] : []
+  const subtests: Record<string, string> = entry.subtest === undefined ? {} : { SUBTESTS: entry.subtest }
+  const begin = performance.now()
+  const outcome = await run('./test-runner', ['-p1', '-L', ...scenario], {
+    cwd: librdkafkaTests,
+    env: { ...environment, ...subtests, TESTS: entry.number, TEST_REPORT: report },
+    limitMs: entry.limitMs
+  })
+  writeFileSync(`${file}.out`, outcome.stdout + outcome.stderr)
+  const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)
+  if (why === undefined) checks.pass(entry.title, performance.now() - begin)
+  else onFailure(`${why}\n${tail(outcome)}`)
+  return why === undefined
+}
+
+function hasRapidJson(): boolean {
+  return readFileSync(join(librdkafkaTests, '../config.h'), 'utf8').includes('WITH_RAPIDJSON 1')
+}
+
+/** Returns why a test failed, or undefined if it passed. Uses the report and not the exit code, because the test runner
+ *  may crash after all tests have passed. */
+function judge(report: string, outcome: Outcome): string | undefined {
+  if (outcome.timedOut) return 'not finished within its limit'
+  if (!existsSync(report)) return `no report, status ${outcome.code}`
+  const { tests } = JSON.parse(readFileSync(report, 'utf8')) as {
+    tests: Record<string, { state: string; duration: number }>
+  }
+  const ran = Object.entries(tests).filter(([, test]) => test.state !== 'SKIPPED')
+  const bad = ran.filter(([, test]) => test.state !== 'PASSED' || test.duration === 0)
+  if (bad.length > 0)
+    return bad.map(([test, { state, duration }]) => `${test}: ${state} after ${duration} s`).join(', ')
+  return ran.length === 0 ? `nothing ran: ${Object.keys(tests).join(', ')}` : undefined
+}
+
+/** Checks that the sub-test has really run. librdkafka reports PASSED even if the sub-test does not exist or was
+ *  skipped. */
+function judgeSubtest({ subtest }: Entry, { stdout, stderr }: Outcome): string | undefined {
+  if (subtest === undefined) return undefined
+  const lines = `${stdout}\n${stderr}`.split('\n').filter(line => line.includes(subtest))
+  return lines.some(line => line.includes('PASS')) ? undefined : `the sub-test did not run: ${lines.join(' ')}`
+}
+
+function tail(outcome: Outcome): string {
+  const lines = `${outcome.stdout}\n${outcome.stderr}`.split('\n')
+  const failed = lines.filter(line => /TEST FAILURE|FAIL|assert|Assertion/.test(line)).slice(0, 12)
+  return [...failed, '...', ...lines.slice(-12)].join('\n')
+}

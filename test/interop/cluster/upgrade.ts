@@ -1,0 +1,205 @@
+// Upgrades a cluster from a release to this one, node by node, while clients produce and consume. For a
+// while, both versions run together. No acknowledged record is lost or stored twice, and no partition is without a
+// leader for long. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then the
+// transaction.version. Release 0.1.0 has no transactions; with later ones they work while the versions are mixed.
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { connect } from '../../../clients/connection.ts'
+import { LocalCluster, until } from '../../../clients/launch/processes/cluster.ts'
+import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/processes/layout.ts'
+import { Dice } from '../../../clients/simulate/world/random.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
+import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
+import { programOf, RELEASES, type Release } from '../frame/cache.ts'
+import { setLevel } from '../frame/cluster-requests.ts'
+import { Silences } from '../frame/silences.ts'
+import type { Checks, Suite, Target } from '../frame/suite.ts'
+import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions } from './upgrade-transactions.ts'
+
+const PARTITIONS = 6
+const NODE_IDS = [1, 2, 3]
+/** A leader that stops cleanly moves its leaderships first. Otherwise its partitions would have no leader until its
+ *  session of 6 seconds has ended. Only the full run enforces this limit. The fast run just prints the measured time,
+ *  because it must also pass on a busy machine. */
+const LONGEST_SILENCE_MS = 1000
+const HEAL_LIMIT_MS = 60_000
+/** After each upgraded node, both versions run together for this time. */
+const TOGETHER_MS = 2000
+const METADATA_VERSION = 'metadata.version'
+
+export const upgrade = upgradeFrom('0.2.0', 'upgrade')
+export const upgradeFromFirst = upgradeFrom('0.1.0', 'upgrade-0.1.0')
+
+function upgradeFrom(release: Release, name: string): Suite {
+  return {
+    name,
+    settings: {},
+    async run(target, checks) {
+      const { kind, scratch } = target
+      if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
+      if (!existsSync(programOf(RELEASES[release]))) {
+        return checks.skip('all', `release ${release} is not built; run with --build in a clone with its history`)
+      }
+      const stage = await setUp(scratch, release)
+      try {
+        await upgradeUnderLoad(stage, checks, target)
+      } finally {
+        await Promise.all([stage.released.kill(), stage.current.kill()])
+      }
+    }
+  }
+}
+
+interface Stage {
+  readonly release: Release
+  readonly layout: readonly NodeLayout[]
+  /** There are two clusters with the same nodes, ports and directories. `released` runs the released program, and
+   *  `current` runs this one. */
+  readonly released: LocalCluster
+  readonly current: LocalCluster
+  readonly notes: Notes
+  readonly silences: Silences
+}
+
+async function setUp(directory: string, release: Release): Promise<Stage> {
+  const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length })
+  const notes = new Notes(PARTITIONS)
+  const onFailed = (nodeId: number, reason: string): void => {
+    notes.wrong.push(`node ${nodeId} ended by itself: ${reason}`)
+  }
+  const program = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
+  return {
+    release,
+    layout,
+    released: new LocalCluster({ nodes: layout, command: [process.execPath, programOf(RELEASES[release])], onFailed }),
+    current: new LocalCluster({ nodes: layout, command: [process.execPath, program], onFailed }),
+    notes,
+    silences: new Silences(notes, PARTITIONS)
+  }
+}
+
+async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools }: Target): Promise<void> {
+  const { layout, released, current, notes, silences } = stage
+  const hasTransactions = stage.release !== '0.1.0'
+  await released.start()
+  await createTopic(layout[0]!)
+  const random = new Dice('upgrade')
+  const producers = [0, 1].map(index => {
+    return new SoakProducer({ index, layout, partitions: PARTITIONS, notes, random: random.of(`producer ${index}`) })
+  })
+  const consumers = [0, 1].map(index => new SoakConsumer(`consumer-${index}`, layout, notes))
+  const producing = Promise.all(producers.map(each => each.run()))
+  await Promise.all(consumers.map(each => each.start()))
+  await everyPartitionWorks(silences)
+  const { finalized: before } = await levelsOf(layout[0]!)
+
+  for (const nodeId of NODE_IDS) {
+    const isUpgraded = await checks.check(
+      `node ${nodeId} is upgraded under load`,
+      async () => {
+        silences.begin()
+        await released.process(nodeId).stop()
+        await current.process(nodeId).start()
+        await inSync(current)
+        await pause(TOGETHER_MS)
+        await everyPartitionWorks(silences)
+        const longestMs = silences.longestMs
+        console.log(`        longest time without an acknowledgement in any partition: ${Math.round(longestMs)} ms`)
+        assert.ok(
+          fast || longestMs < LONGEST_SILENCE_MS,
+          `longest time without an acknowledged record: ${Math.round(longestMs)} ms`
+        )
+        const { finalized } = await levelsOf(layout[nodeId - 1]!)
+        assert.deepEqual(finalized, before, 'the new program does not raise feature levels')
+        if (hasTransactions) await expectTransactions(addressesOf(layout), `mixed-${nodeId}`)
+        else if (nodeId < NODE_IDS.length) await expectNoTransactions(addressesOf(layout.slice(0, nodeId)))
+      },
+      { limitMs: HEAL_LIMIT_MS }
+    )
+    if (!isUpgraded) return
+  }
+
+  // A Java program starts slowly while the cluster is under load, so the fast run uses only kafkajs.
+  const java = fast ? undefined : tools
+  if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
+  await checks.check('metadata.version is raised under load, and kept after a restart of each node', async () => {
+    const highest = (await levelsOf(layout[0]!)).supported.get(METADATA_VERSION) ?? 0
+    await setLevel(addressesOf(layout), METADATA_VERSION, highest)
+    for (const nodeId of NODE_IDS) {
+      await current.process(nodeId).stop()
+      await current.process(nodeId).start()
+      await inSync(current)
+    }
+    for (const node of layout) {
+      const { finalized, supported } = await levelsOf(node)
+      assert.equal(finalized.get(METADATA_VERSION), supported.get(METADATA_VERSION))
+    }
+  })
+
+  await checkTransactionsAfterUpgrade(addressesOf(layout), 2, java, checks)
+  await checks.check('no acknowledged record is lost or stored twice, and the group reads everything', async () => {
+    for (const each of producers) each.stop()
+    await producing
+    const isRead = async (): Promise<boolean> => (await groupLag(current, PARTITIONS).catch(() => 1)) === 0
+    await until(isRead, HEAL_LIMIT_MS, 'the group to finish')
+    for (const each of consumers) await each.stop()
+    const wrong = [...notes.wrong]
+    for (let partition = 0; partition < PARTITIONS; partition++) {
+      wrong.push(...checkPartition(partition, await readPartition(current, partition), notes))
+    }
+    await current.stop()
+    const directories = layout.map(each => each.directory)
+    for (let partition = 0; partition < PARTITIONS; partition++) wrong.push(...checkCopies(directories, partition))
+    console.log(`        ${notes.ackedRecords} records acknowledged, ${notes.consumedRecords} consumed`)
+    assert.ok(notes.ackedRecords > 0)
+    assert.deepEqual(wrong.slice(0, 20), [])
+  })
+}
+
+async function everyPartitionWorks(silences: Silences): Promise<void> {
+  const sinceMs = performance.now()
+  await until(async () => silences.haveEndedSince(sinceMs), HEAL_LIMIT_MS, 'an acknowledgement in every partition')
+}
+
+async function createTopic({ host, port }: NodeLayout): Promise<void> {
+  const connection = await connect(host, port)
+  const topic = { name: TOPIC, numPartitions: PARTITIONS, replicationFactor: NODE_IDS.length }
+  const { topics } = await connection.send(createTopics, 7, { topics: [topic], timeoutMs: 30_000 })
+  connection.destroy()
+  assert.equal(topics[0]?.errorCode, 0, topics[0]?.errorMessage ?? '')
+}
+
+async function inSync(cluster: LocalCluster): Promise<void> {
+  const isSo = async (): Promise<boolean> => {
+    const view = await cluster.view()
+    if (view === null || view.brokers.length < NODE_IDS.length) return false
+    return view.partitions.every(each => each.leaderId >= 0 && each.isr.length === each.replicas.length)
+  }
+  await until(isSo, HEAL_LIMIT_MS, 'all copies to be in sync')
+}
+
+interface Levels {
+  readonly finalized: ReadonlyMap<string, number>
+  readonly supported: ReadonlyMap<string, number>
+}
+
+async function levelsOf({ host, port }: NodeLayout): Promise<Levels> {
+  const connection = await connect(host, port)
+  const told = await connection.send(apiVersions, 4, { clientSoftwareName: 'upgrade', clientSoftwareVersion: '1' })
+  connection.destroy()
+  return {
+    finalized: new Map(told.finalizedFeatures.map(each => [each.name, each.maxVersionLevel])),
+    supported: new Map(told.supportedFeatures.map(each => [each.name, each.maxVersion]))
+  }
+}
+
+function addressesOf(nodes: readonly NodeLayout[]): string {
+  return nodes.map(({ host, port }) => `${host}:${port}`).join(',')
+}
+
+function pause(ms: number): Promise<void> {
+  return new Promise(resolve => setTimeout(resolve, ms))
+}

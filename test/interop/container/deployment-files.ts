@@ -1,0 +1,25 @@
+// Checks the files that other programs read when moldau is installed: the Dockerfile, the systemd unit in
+// docs/operating.md, and the hosted workflow.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { run, which } from '../../../scripts/kafka/process.ts'
+import type { Checks } from '../frame/suite.ts'
+
+/** `clone` is the root of the repository, and `scratch` an empty folder. */
+export async function checkDeploymentFiles(clone: string, scratch: string, checks: Checks): Promise<void> {
+  const check = async (name: string, program: string, ...args: string[]): Promise<void> => {
+    if (which(program) === undefined) return checks.skip(name, `${program}: not installed`)
+    await checks.check(name, async () => {
+      const { code, stdout, stderr } = await run(program, args)
+      if (code !== 0) throw new Error(stdout + stderr)
+    })
+  }
+  await check('hadolint accepts the Dockerfile', 'hadolint', join(clone, 'Dockerfile'))
+  await check('actionlint accepts the hosted workflow', 'actionlint', join(clone, '.github/workflows/test.yml'))
+  const page = readFileSync(join(clone, 'docs/operating.md'), 'utf8')
+  const [, unit = ''] = /```\n(\[Unit\]\n[^`]*)```/.exec(page) ?? []
+  const file = join(scratch, 'moldau.service')
+  // systemd refuses a unit whose program is not installed.
+  writeFileSync(file, unit.replace('/usr/bin/moldau', process.execPath))
+  await check('systemd accepts the unit in operating.md', 'systemd-analyze', 'verify', file)
+}

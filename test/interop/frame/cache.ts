@@ -1,0 +1,83 @@
+// The programs that the interop tests build once and keep outside of the repository: test suites of clients in C, and
+// the releases of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
+// interop -- --build` builds what is missing, which takes some minutes.
+import { existsSync, mkdirSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { run } from '../../../scripts/kafka/process.ts'
+
+export const cache = process.env.MOLDAU_INTEROP_CACHE ?? join(homedir(), '.cache', 'moldau-interop')
+
+/** The tests of librdkafka. The npm package of its JavaScript client contains them. */
+export const librdkafkaTests = join(cache, 'rdk/node_modules/@confluentinc/kafka-javascript/deps/librdkafka/tests')
+
+export const nodeRdkafkaFolder = join(cache, 'nrd/node_modules/node-rdkafka')
+
+/** The commit of each release. The upgrade suites start with them. */
+export const RELEASES = { '0.1.0': '3411a9e', '0.2.0': 'f711a42c' } as const
+export type Release = keyof typeof RELEASES
+const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
+export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
+const repository = resolve(import.meta.dirname, '../../../..')
+
+/** The libraries that Kafka Streams needs in addition to those of Kafka's tools. */
+const STREAMS_ARTIFACTS = ['org.apache.kafka:kafka-streams:4.4.0', 'org.rocksdb:rocksdbjni:10.1.3']
+const streamsFolder = join(cache, 'streams')
+const jarOf = (artifact: string): string => join(streamsFolder, `${artifact.split(':').slice(1).join('-')}.jar`)
+export const streamsJars: string[] = STREAMS_ARTIFACTS.map(jarOf)
+
+interface Step {
+  done: string
+  folder: string
+  command: string
+  /** If true, this step is left out when only the fast suites run. */
+  isLong: boolean
+}
+
+/** The steps need g++, make, python3 and the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
+const steps: Step[] = [
+  ...Object.values(RELEASES).map(commit => ({
+    done: programOf(commit),
+    folder: folderOf(commit),
+    command:
+      `git -C '${repository}' archive ${commit} | tar -x` +
+      ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build',
+    isLong: false
+  })),
+  {
+    done: join(librdkafkaTests, 'test-runner'),
+    folder: join(cache, 'rdk'),
+    // The tests need librdkafka itself, but not its Node binding. They spend most of their time waiting, so an
+    // optimized build would only take longer.
+    command:
+      'npm init -y >/dev/null && npm i @confluentinc/kafka-javascript@1.10.0 --ignore-scripts --no-audit' +
+      ` && cd '${librdkafkaTests}/..' && ./configure --disable-optimization --disable-debug-symbols` +
+      ' && make -j2 libs && make -j2 -C tests build',
+    isLong: false
+  },
+  {
+    done: join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'),
+    folder: join(cache, 'nrd'),
+    command: 'npm init -y >/dev/null && npm i node-rdkafka@3.6.1 mocha@10 bluebird --foreground-scripts',
+    isLong: true
+  },
+  ...STREAMS_ARTIFACTS.map(artifact => ({
+    done: jarOf(artifact),
+    folder: streamsFolder,
+    command: `mvn -q -B dependency:copy -Dartifact=${artifact} -DoutputDirectory=. >&2`,
+    isLong: true
+  }))
+]
+
+/** Builds what is missing. If a step fails, the reason is printed here, and the suite that needs the result is
+ *  skipped. */
+export async function buildSuites(fast: boolean): Promise<void> {
+  await Promise.all(steps.filter(({ done, isLong }) => !existsSync(done) && !(fast && isLong)).map(build))
+}
+
+async function build({ done, folder, command }: Step): Promise<void> {
+  console.log(`# building ${done}`)
+  mkdirSync(folder, { recursive: true })
+  const outcome = await run('sh', ['-c', command], { cwd: folder, limitMs: 1_800_000 })
+  if (!existsSync(done)) console.log(`# ${command}: status ${outcome.code}\n${outcome.stderr.slice(-4000)}`)
+}

@@ -1,0 +1,89 @@
+// queue() uses only Kafka's protocol. This suite runs the queue scenarios on the tested broker, and then on Apache
+// Kafka (4.2 or later) with the same number of nodes.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { run } from '../../clients/commands/command-process.ts'
+import { SCENARIOS, surviveFaults } from '../../clients/queue/scenarios.ts'
+import { QUEUE_SETTINGS, Stage } from '../../clients/queue/stage.ts'
+import type { Checks, Suite, Target } from '../frame/suite.ts'
+import { startBroker } from '../frame/target.ts'
+import { noTools } from '../java/tools.ts'
+
+const LOCK_MS = 2000
+
+/** These scenarios take real time, because the clock of Apache Kafka cannot be moved. */
+const TIMED_SCENARIOS: typeof SCENARIOS = {
+  async 'a job that takes longer than its lock is renewed'(stage) {
+    await stage.set('share.record.lock.duration.ms', String(LOCK_MS))
+    await stage.fill(['a'])
+    const job = await stage.worker()()
+    await sleep(2.5 * LOCK_MS)
+    await job.accept()
+    await stage.finished()
+  },
+
+  async 'a lock expires if the group forbids renewals'(stage) {
+    await stage.set('share.record.lock.duration.ms', String(LOCK_MS))
+    await stage.set('share.renew.acknowledge.enable', 'false')
+    await stage.fill(['a'])
+    const job = await stage.worker()()
+    await once(job.signal, 'abort')
+    await assert.rejects(job.accept(), { code: 'ERR_LOCK_LOST' })
+    assert.deepEqual(await stage.take(1), ['a#2'])
+  }
+}
+
+const COMMANDS = 'moldau group configures, describes, moves and deletes a queue, and sends its dead letters back'
+
+async function commands(stage: Stage): Promise<void> {
+  const group = async (verb: string, ...flags: string[]): Promise<string> => {
+    const { code, out, err } = await run(stage, ['group', verb, stage.name, ...flags])
+    assert.equal(code, 0, err)
+    return String(out)
+  }
+  await stage.fill(['a'])
+  await group('configure', '--dead-letters')
+  await stage.take(1, 'reject')
+  await stage.finished()
+  assert.match(await group('describe'), /share group, Empty.*dead letters: 1 in/s)
+  assert.match(await group('redrive'), /^sent 1 record /)
+  assert.match(await group('redrive'), /^sent 0 records /)
+  await group('seek', '--to', 'start')
+  assert.deepEqual(await stage.take(2), ['a#1', 'a#1'])
+  await group('delete')
+}
+
+async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: Checks): Promise<void> {
+  for (const [index, [title, scenario]] of Object.entries({ ...SCENARIOS, ...TIMED_SCENARIOS }).entries()) {
+    await checks.check(`${kind}: ${title}`, () => Stage.use(bootstrap, `queue-${index}-${tag}`, scenario))
+  }
+  const { out } = await run({ bootstrap }, ['config', 'get', 'group:any', '--all'])
+  if (out.includes('deadletterqueue'))
+    await checks.check(`${kind}: ${COMMANDS}`, () => Stage.use(bootstrap, `commands-${tag}`, commands))
+  else checks.skip(`${kind}: ${COMMANDS}`, 'dead letters need Apache Kafka 4.4')
+  const restart = async (nodeId: number): Promise<void> => {
+    await nodes[nodeId - 1]?.stop()
+    await nodes[nodeId - 1]?.start()
+  }
+  const restarts = () => Stage.use(bootstrap, `restarts-${tag}`, stage => surviveFaults(stage, restart))
+  await checks.check(`${kind}: a worker continues after the restart of each broker`, restarts, { limitMs: 240_000 })
+}
+
+export const queueClient: Suite = {
+  name: 'queue-client',
+  settings: QUEUE_SETTINGS,
+  async run(target, checks) {
+    await checkScenarios(target, checks)
+    if (target.kind !== 'moldau') return
+    if (target.tools === undefined) return checks.skip('kafka', noTools)
+    const which = { kind: 'kafka', program: target.tools.program } as const
+    const kafka = await startBroker(which, join(target.scratch, 'kafka'), QUEUE_SETTINGS, target.nodes.length)
+    try {
+      await checkScenarios({ ...target, ...kafka, kind: 'kafka' }, checks)
+    } finally {
+      await kafka.stop()
+    }
+  }
+}

@@ -1,0 +1,16 @@
+// Runs the checks of test/interop/systems/main-job.ts with this Node.js, on any system. The last line is `N passed, N failed`.
+//   node build/test/interop/systems/main-job-here.js [TEXT]      with TEXT: only the groups of checks whose name contains it
+import { mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { removeTemporaryDirectory } from '../../../clients/temporary-directory.ts'
+import { Checks } from '../frame/suite.ts'
+import { checkMainJob } from './main-job.ts'
+
+const scratch = mkdtempSync(join(tmpdir(), 'moldau-main-job-'))
+const checks = new Checks(process.platform)
+await checkMainJob(scratch, checks, process.argv[2])
+if (checks.failed === 0) removeTemporaryDirectory(scratch)
+else console.log(`# files kept in ${scratch}`)
+// Exits explicitly, because the clients of a failed check may still be running.
+process.stdout.write(`${checks.passed} passed, ${checks.failed} failed\n`, () => process.exit(checks.failed && 1))

@@ -1,0 +1,323 @@
+// Bugs that are put into the compiled program to test the simulator. Each bug names a file, a text in that file, and a
+// replacement for the text. Some are bugs that a real system had. The others leave out a step that prevents the loss of
+// data.
+
+import type { ClientKind } from '../../../clients/simulate/workloads/run-settings.ts'
+import type { FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
+import type { LayoutOptions } from '../../../clients/simulate/world/layout.ts'
+import type { Invariant } from '../../../clients/simulate/world/violation.ts'
+
+export interface Plant {
+  readonly name: string
+  /** The invariants that the bug violates. A violation of another invariant does not count as finding the bug, because
+   *  it may only mean that a broker could not start. */
+  readonly expected: readonly Invariant[]
+  readonly changes: readonly { readonly file: string; readonly find: string; readonly replace: string }[]
+  /** The kinds of faults that are needed to find the bug. By default, all kinds are used. */
+  readonly kinds?: readonly FaultKind[]
+  /** By default only the basic clients run, so that a seed takes less time. */
+  readonly clients?: readonly ClientKind[]
+  readonly layout?: Partial<LayoutOptions>
+}
+
+export const one = (file: string, find: string, replace: string): Plant['changes'] => [{ file, find, replace }]
+
+export const PLANTS: readonly Plant[] = [
+  {
+    name: 'commit below min ISR',
+    expected: ['enough-copies'],
+    changes: one('replication/leader.js', 'if (isUnderMinIsr(leader))\n        return leader.highWatermark;', '')
+  },
+  {
+    name: 'truncate to the high watermark',
+    expected: ['kept-prefix'],
+    changes: one(
+      'replication/follower.js',
+      'if (input.divergingEpoch !== null) {',
+      `if (follower.hasBegun !== true && follower.log.logEndOffset > follower.highWatermark) {
+        follower.hasBegun = true
+        truncate(follower, follower.highWatermark, effects)
+        return
+    }
+    follower.hasBegun = true
+    if (input.divergingEpoch !== null) {`
+    )
+  },
+  {
+    name: 'skip the epoch check: diverging logs are not detected',
+    expected: ['equal-prefix'],
+    changes: one('broker/fetch/read.js', 'const diverging = divergence(target, partition)', 'const diverging = null')
+  },
+  {
+    name: 'vote twice in an epoch',
+    expected: ['one-leader'],
+    changes: one('replication/quorum/election.js', 'return quorum.votedId === input.candidateId', 'return true')
+  },
+  {
+    name: 'serve above the high watermark',
+    expected: ['reads-committed'],
+    changes: one(
+      'broker/fetch/read.js',
+      'return request.isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark',
+      'return partition.logEndOffset'
+    )
+  },
+  {
+    name: 'acknowledge before the sync',
+    // The metadata log has the same writer, and commits before any topic does.
+    expected: ['voter-majority', 'enough-copies'],
+    changes: one(
+      'storage/log/write/writer.js',
+      'if (this.#wantedEnd < this.#writtenEnd)\n            this.#publish',
+      'this.#publish'
+    )
+  },
+  {
+    name: 'a commit of the journal is not synced',
+    expected: ['enough-copies'],
+    changes: one('storage/journal/journal.js', 'file.sync().then(', 'Promise.resolve().then(')
+  },
+  {
+    name: 'a file of the journal is reused before its logs have synced their segments',
+    expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
+    changes: one('storage/journal/journal.js', 'source.syncSegments())));', 'Promise.resolve())));'),
+    kinds: ['power-loss', 'power-loss-all', 'torn-write']
+  },
+  {
+    name: 'a follower reports unsynced records',
+    expected: ['enough-copies'],
+    changes: one(
+      'replication/follower.js',
+      "if (status !== 'fetching' || log.syncedEndOffset < log.logEndOffset)",
+      "if (status !== 'fetching')"
+    )
+  },
+  {
+    name: 'keep a fenced broker in the in-sync set',
+    expected: ['isr-alive'],
+    changes: one(
+      'replication/controller/brokers.js',
+      "return [...withoutBroker(image, brokerId, 'gone', rules), fenced]",
+      'return [fenced]'
+    )
+  },
+  {
+    name: 'elect a replica that is not in sync',
+    expected: ['complete-leader', 'progress'],
+    changes: one(
+      'replication/controller/election.js',
+      'const isClean = (id) => (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)',
+      'const isClean = (id) => mayLead(id)'
+    )
+  },
+  {
+    name: 'keep the leader epochs of truncated records',
+    expected: ['available', 'progress'],
+    changes: [
+      {
+        file: 'storage/log/truncation.js',
+        find: 'log.tail.truncateTo(end);\n        log.epochs.truncateFromEnd(end)',
+        replace: 'log.tail.truncateTo(end)'
+      },
+      { file: 'storage/log/truncation.js', find: 'log.epochs.truncateFromEnd(offset)', replace: '' }
+    ],
+    kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
+  },
+  {
+    name: 'return truncated batches from memory',
+    expected: ['reads-committed'],
+    changes: one('storage/log/truncation.js', 'log.tail.truncateTo(end);\n', '')
+  },
+  {
+    name: 'reuse an offset within an epoch after a failed write',
+    expected: ['kept-prefix', 'one-batch', 'one-image'],
+    changes: [
+      {
+        file: 'storage/log/write/writer.js',
+        find: 'this.#failure ??= failure;\n        this.#drop();\n        this.#flushTimer?.cancel();\n        this.#settle();\n        if (isNews)',
+        replace: 'this.#drop();\n        this.#settle();\n        if (isNews)'
+      },
+      {
+        file: 'storage/log/log.js',
+        find: 'options.onFailure({ error, operation, durableEndOffset })',
+        replace: 'this.truncateTo(durableEndOffset).catch(() => {})'
+      }
+    ],
+    kinds: ['failed-sync', 'disk-full', 'slow-disk', 'pause']
+  },
+  {
+    name: 'ignore a failed sync',
+    expected: ['complete-leader', 'enough-copies', 'contiguous-log'],
+    changes: one('storage/log/write/sync-round.js', 'this.#o.onFailed(error);', ''),
+    kinds: ['failed-sync', 'power-loss', 'power-loss-all', 'torn-write', 'kill']
+  },
+  {
+    name: "lose a producer's sequence at failover",
+    expected: ['sequence-known'],
+    changes: one(
+      'storage/log/append.js',
+      'updateProducer(log, batch);\n        log.epochs.assign(epoch, base);',
+      'log.epochs.assign(epoch, base);'
+    )
+  },
+  {
+    name: 'acknowledge a repeated batch before it is committed',
+    expected: ['acked-is-committed'],
+    changes: one(
+      'broker/handlers/records/produce.js',
+      'if (acks === 0)\n        return response;\n    const awaited',
+      "if (acks === 0 || result.kind === 'duplicate')\n        return response;\n    const awaited"
+    )
+  },
+  {
+    name: 'lead in an epoch of an earlier incarnation',
+    expected: ['one-leader'],
+    changes: one('broker/partitions/partitions.js', 'if (!this.#hasEntered && !this.#mayLeadAlone())', 'if (false)')
+  },
+  {
+    name: 'return a group offset before it is committed',
+    expected: ['group-offsets'],
+    changes: one(
+      'broker/groups/shard.js',
+      'this.#state.committedOffsets(groupId, this.log.highWatermark)',
+      'this.#state.offsets.get(groupId)'
+    ),
+    kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
+  },
+  {
+    name: 'keep a group offset that was reverted',
+    expected: ['group-offsets'],
+    changes: one('broker/groups/state/state.js', 'rollback(upto) {', 'rollback(upto) {\n        return;'),
+    kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
+  },
+  {
+    name: 'a commit of a removed member undoes a seek',
+    expected: ['group-offsets'],
+    changes: one(
+      'broker/groups/offsets.js',
+      'if (errorCode !== ErrorCode.NONE)\n            return errorCode;',
+      'if (errorCode !== ErrorCode.NONE)\n            return ErrorCode.NONE;'
+    ),
+    kinds: ['kill']
+  },
+  {
+    name: 'a new voter with an empty disk votes',
+    expected: ['complete-leader'],
+    changes: one(
+      'replication/quorum/state.js',
+      'isFresh: stored === null && !isFormatted && mayHaveVoted',
+      'isFresh: false'
+    ),
+    kinds: ['wipe', 'isolate', 'cut', 'pause']
+  },
+  {
+    name: 'acknowledge a batch after the write',
+    expected: ['acked-is-committed'],
+    changes: one(
+      'broker/handlers/records/produce.js',
+      'partition.whenCommitted(result.lastOffset + 1, awaited)',
+      'partition.whenWritten(result.lastOffset + 1, awaited)'
+    )
+  },
+  {
+    name: 'the metadata snapshot leaves out the settings of topics',
+    expected: ['one-image'],
+    changes: one(
+      'replication/metadata/image.js',
+      'for (const { resourceType, resourceName, values } of this.#configs.values()) {',
+      'for (const { resourceType, resourceName, values } of []) {'
+    )
+  },
+  {
+    name: 'the metadata log is truncated before its snapshot is written',
+    expected: ['healthy-broker'],
+    changes: [
+      {
+        file: 'broker/quorum/stored/metadata-snapshots.js',
+        find: 'await this.#files.writeFileAtomically(this.#file(id), bytes);\n        this.#ids = await this.#list();',
+        replace:
+          'void this.#files.writeFileAtomically(this.#file(id), bytes).catch(() => {});\n this.#ids = [id, ...this.#ids];'
+      },
+      {
+        file: 'broker/quorum/stored/metadata-snapshots.js',
+        find: 'return this.#ids[1]?.endOffset ?? 0',
+        replace: 'return this.#ids[0]?.endOffset ?? 0'
+      }
+    ]
+  },
+  {
+    name: 'give producer ids twice',
+    expected: ['producer-ids'],
+    changes: one('replication/controller/leaders.js', 'producerIdStart + PRODUCER_ID_BLOCK_SIZE', 'producerIdStart + 1')
+  },
+  {
+    name: 'end a reassignment before its new replicas are in sync',
+    expected: ['isr-alive', 'complete-leader'],
+    changes: one(
+      'replication/controller/election.js',
+      'const isr = target.isr.filter(stays);\n    const replicas = target.replicas.filter(stays);',
+      'const replicas = target.replicas.filter(stays);\n    const isr = replicas;'
+    )
+  },
+  {
+    name: 'a restarted broker knows only the last batch of each producer',
+    expected: ['sequence-known'],
+    changes: [
+      { file: 'storage/log/append.js', find: 'findOlderBatches(log, lacking);', replace: '' },
+      {
+        file: 'storage/log/producers/producer-snapshots.js',
+        find: 'readOlderBatches(producers, older, snapshot);',
+        replace: ';'
+      }
+    ]
+  },
+  {
+    name: "trust the largest timestamp in a client's batch header",
+    expected: ['timestamps'],
+    changes: one(
+      'storage/log/write/validate.js',
+      "const timestamp = type === 'LogAppendTime' ? nowMs : largest",
+      "const timestamp = type === 'LogAppendTime' ? nowMs : maxTimestamp(batch, 0)"
+    )
+  },
+  {
+    name: 'return batches without records to a consumer of a compacted topic',
+    expected: ['compaction'],
+    changes: one(
+      'storage/log/state/consumer-read.js',
+      'const checked = (result) => result.records[0] === undefined ||',
+      'const checked = (result) => true ||'
+    )
+  },
+  {
+    name: 'a broker with a full disk stays the leader',
+    expected: ['available'],
+    changes: one('replication/controller/sick-replicas.js', 'if (fullLogDirs.length === 0)', 'if (true)'),
+    kinds: ['disk-full']
+  },
+  {
+    name: 'a broker that cannot read its log stays the leader',
+    expected: ['available'],
+    changes: one('replication/controller/sick-replicas.js', 'demote(topic, id, partition, true);', ''),
+    kinds: ['unreadable-disk']
+  },
+  {
+    name: 'a reassignment waits for a dead replica that stays',
+    expected: ['available'],
+    changes: one(
+      'replication/controller/election.js',
+      'isShrinking ? replicas : addingReplicas.filter(stays)',
+      'replicas'
+    ),
+    kinds: ['kill', 'power-loss', 'pause']
+  },
+  {
+    name: 'a stop waits for clients that do not read',
+    expected: ['quick-stop'],
+    changes: [
+      { file: 'broker/net/listener.js', find: 'const DRAIN_MS = 1500', replace: 'const DRAIN_MS = 60_000' },
+      { file: 'broker/net/connection.js', find: 'const CLOSE_MS = 250', replace: 'const CLOSE_MS = 60_000' }
+    ],
+    kinds: ['restart']
+  }
+]

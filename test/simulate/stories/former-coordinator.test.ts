@@ -1,0 +1,65 @@
+// A coordinator is cut off from the other brokers and replaced, but clients can still reach the old coordinator. That
+// coordinator must not give a transactional program a response from its old state. Whole brokers run in simulated time.
+import assert from 'node:assert/strict'
+import { test } from 'tap'
+import { createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
+import { coordinatorOf, TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
+import { Courier, sleep } from '../../../clients/simulate/world/courier.ts'
+import { BROKER_PORT } from '../../../clients/simulate/world/layout.ts'
+import { World } from '../../../clients/simulate/world/world.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { endTxn } from '../../../protocol/messages/end-txn.ts'
+import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+
+const LIMIT_MS = 120_000
+const TOPIC = 'orders'
+const KEYS = { group: 'billing', transaction: 'biller' }
+const SETTINGS = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
+
+type Ask = (producer: TransactionalProducer, formerId: number) => Promise<void>
+
+/** Commits one transaction, and calls `ask` when a coordinator of that transaction has been replaced. */
+async function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void> {
+  const world = new World({ seed: 1, brokers: 3, settings: SETTINGS })
+  const { clock, random, network } = world.client('client')
+  const bootstrap = new Map(world.nodes.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
+  const courier = new Courier({ clock, random, network, bootstrap }, 'client')
+  const producer = new TransactionalProducer(courier, KEYS.transaction, 0)
+  const play = async (): Promise<void> => {
+    await createOwnTopic(courier, TOPIC, {})
+    await coordinatorOf(courier, { kind: 'group', key: KEYS.group })
+    const offset = { partitionIndex: 0, committedOffset: 1, committedMetadata: null }
+    assert((await producer.init(LIMIT_MS)) && (await producer.addOffsets(KEYS.group)))
+    assert((await producer.sendOffset(KEYS.group, TOPIC, offset)) && (await producer.end(true)))
+    await sleep(clock, 1000)
+    const former = world.node((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? -1)
+    for (const { host } of world.nodes.filter(each => each !== former)) {
+      world.network.cut(former.host, host)
+      world.network.cut(host, former.host)
+    }
+    while (((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? former.id) === former.id)
+      await sleep(clock, 500)
+    await ask(producer, former.id)
+  }
+  try {
+    await world.start()
+    await world.until(play(), LIMIT_MS)
+  } finally {
+    world.end()
+  }
+}
+
+test('a group coordinator that was replaced while isolated refuses to return stable offsets', t =>
+  afterReplacement('group', async ({ courier }, formerId) => {
+    const request = { groupId: KEYS.group, requireStable: true, topics: [{ name: TOPIC, partitionIndexes: [0] }] }
+    const answer = await courier.ask(formerId, offsetFetch, 7, request, LIMIT_MS)
+    t.equal(answer.kind === 'answered' && answer.response.errorCode, ErrorCode.NOT_COORDINATOR)
+  }))
+
+// In the old transaction protocol, EndTxn for a later transaction looks the same as a retry of EndTxn for this
+// transaction. So the former coordinator must not confirm the request as a retry.
+test('a transaction coordinator that was replaced while isolated does not confirm a commit', t =>
+  afterReplacement('transaction', async ({ courier, identity }, formerId) => {
+    const answer = await courier.ask(formerId, endTxn, 3, { ...identity, committed: true }, LIMIT_MS)
+    t.equal(answer.kind === 'answered' && answer.response.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  }))

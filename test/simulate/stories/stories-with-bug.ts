@@ -1,0 +1,16 @@
+// Loads a file of scenes from a copy of the program that has a planted bug.
+import { cpSync } from 'node:fs'
+import path from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Test } from 'tap'
+import type { Plant } from '../plants/planted.ts'
+import { BUILD, plant } from '../plants/plants.ts'
+
+export async function storiesWithBug<Scenes>(t: Test, name: string, changes: Plant['changes']): Promise<Scenes> {
+  const tree = t.testdir()
+  const fileOf = (each: string): string => `test/simulate/${each}.js`
+  plant({ name: t.name, expected: [], changes }, tree)
+  // Every file of scenes imports stories.js.
+  for (const file of ['stories', name].map(fileOf)) cpSync(path.join(BUILD, file), path.join(tree, file))
+  return await import(pathToFileURL(path.join(tree, fileOf(name))).href)
+}

@@ -1,0 +1,23 @@
+// Random runs in which a log crashes at any moment (crash-run.ts). No crash may violate the guarantees of the log.
+// `node build/test/storage/log/crash/many-crashes.js --seed N` repeats the run with one seed.
+import { test } from 'tap'
+import { byForm } from '../../../form.ts'
+import { crashRun, type Story } from './crash-run.ts'
+
+const SEEDS = byForm({ short: 200, long: 1000 })
+
+test(`a log loses no synced record in crashes with ${SEEDS} seeds`, async t => {
+  const sum: Story = { crashes: 0, recoveries: 0, truncatedTails: 0, rolls: 0, failures: 0, batches: 0 }
+  const broken: string[] = []
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    try {
+      const story = await crashRun(seed)
+      for (const key of Object.keys(sum) as (keyof Story)[]) sum[key] += story[key]
+    } catch (error) {
+      broken.push(`seed ${seed}: ${(error as Error).message.split('\n')[0]}`)
+    }
+  }
+  t.strictSame(broken.slice(0, 5), [])
+  t.comment(JSON.stringify(sum))
+  for (const key of Object.keys(sum) as (keyof Story)[]) t.ok(sum[key] > SEEDS / 20, `enough ${key}`)
+})
