@@ -48,7 +48,7 @@ export const nodeRdkafka: Suite = {
 
 /** Reads node-rdkafka-allow.txt. Its lines have the form `FILE | TITLE > TITLE`. */
 function allowList(): string[] {
-  const lines = readFileSync(resolve('test/interop/node-rdkafka-allow.txt'), 'utf8').split('\n')
+  const lines = readFileSync(resolve('test/interop/clients/node-rdkafka-allow.txt'), 'utf8').split('\n')
   return lines.filter(line => line !== '' && !line.startsWith('#'))
 }
 

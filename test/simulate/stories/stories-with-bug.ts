@@ -8,7 +8,7 @@ import { BUILD, plant } from '../plants/plants.ts'
 
 export async function storiesWithBug<Scenes>(t: Test, name: string, changes: Plant['changes']): Promise<Scenes> {
   const tree = t.testdir()
-  const fileOf = (each: string): string => `test/simulate/${each}.js`
+  const fileOf = (each: string): string => `test/simulate/stories/${each}.js`
   plant({ name: t.name, expected: [], changes }, tree)
   // Every file of scenes imports stories.js.
   for (const file of ['stories', name].map(fileOf)) cpSync(path.join(BUILD, file), path.join(tree, file))
