@@ -1,15 +1,15 @@
-// `npm run bench`: compares the cost of several brokers. A separate process (bench/load.ts) sends the requests. This
+// `npm run bench`: compares the cost of several brokers. A separate process (bench/load/load.ts) sends the requests. This
 // process starts all other processes, decides which broker is measured next, and prints the results. `--help` lists the
 // options. `-- cluster` and `-- profile` run other benchmarks.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { KAFKA_PROGRAM } from './bench/launch.ts'
 import { profile } from './bench/profile.ts'
 import { jsonOf, markdownOf, notesOf, type RowResult, tableOf } from './bench/report.ts'
-import { ALIASES, ROWS } from './bench/rows.ts'
+import { ALIASES, ROWS } from './bench/rows/index.ts'
 import { type RunOptions, runRow } from './bench/run.ts'
-import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, runningAt, type Subject } from './bench/subject.ts'
+import { KAFKA_PROGRAM } from './bench/subjects/launch.ts'
+import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, runningAt, type Subject } from './bench/subjects/subject.ts'
 import type { Row } from './bench/workload.ts'
 
 if (process.argv[2] === 'cluster') {

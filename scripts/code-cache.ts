@@ -10,9 +10,9 @@ import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
 import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
-import { Cluster } from './bench/preparation.ts'
-import { untilAccepted } from './bench/produce.ts'
-import { batchOf, produceFrame } from './bench/request.ts'
+import { ClusterAdmin } from './bench/client/preparation.ts'
+import { batchOf, produceFrame } from './bench/client/request.ts'
+import { untilAccepted } from './bench/rows/produce.ts'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
@@ -104,7 +104,7 @@ const script = new Script(source, { filename: 'whole.cjs' })
 const run = script.runInThisContext() as (load: NodeJS.Require, file: string, onLibrary?: () => void) => void
 run(createRequire(whole), whole, () => {})
 run(createRequire(whole), whole)
-const cluster = await Cluster.open(await ready)
+const cluster = await ClusterAdmin.open(await ready)
 const { name } = await cluster.createTopic(1)
 await untilAccepted(cluster.pipe, produceFrame(name, [0], -1, batchOf({ recordBytes: 100, recordsPerBatch: 1 })))
 const code = script.createCachedData()

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type RunOptions, runRow } from './run.ts'
-import { moldauOf, type Place, type Subject, type SubjectOptions } from './subject.ts'
+import { moldauOf, type Place, type Subject, type SubjectOptions } from './subjects/subject.ts'
 import type { Row } from './workload.ts'
 
 const LINES = 10

@@ -88,7 +88,7 @@ function ratioCells(row: Row, ratios: Record<string, number>, own: Figures): str
 const firstOf = ({ figures }: RowResult): Figures => [...figures.values()][0] ?? {}
 
 /** The results of the first subject divided by those of the second. Null if there are fewer than two subjects, not
- *  counting the floor (floor.ts). */
+ *  counting the floor (subjects/floor.ts). */
 export function ratiosBetween({ figures }: RowResult): Record<string, number> | null {
   const [first, second] = [...figures].filter(([name]) => !name.startsWith('floor'))
   return first === undefined || second === undefined ? null : ratiosOf(first[1], second[1])

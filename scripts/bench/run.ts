@@ -2,11 +2,11 @@
 // subject. Then the subjects are measured in turn for several rounds, in the order A B B A. So a slow phase of the
 // machine affects all subjects, and none of them always comes first. A row that fails is left out, and the reason is
 // printed.
-import { Loader } from './loader.ts'
+import { Loader } from './load/loader.ts'
+import { warmMemory } from './load/warm-memory.ts'
 import type { RowResult } from './report.ts'
-import type { Subject } from './subject.ts'
+import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
-import { warmMemory } from './warm-memory.ts'
 import { CannotRun, type Measured, type Row, type Scene } from './workload.ts'
 
 export interface RunOptions {
@@ -18,7 +18,7 @@ export interface RunOptions {
   readonly oldBytes: number
   readonly crashBytes: number
   readonly idleSeconds: number
-  /** Size of the file that is written and deleted before each round (warm-memory.ts). */
+  /** Size of the file that is written and deleted before each round (load/warm-memory.ts). */
   readonly warmMemoryBytes: number
   /** The directory for the data of the brokers. */
   readonly directory: string

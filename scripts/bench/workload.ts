@@ -115,7 +115,7 @@ export interface Row {
   readonly shows?: readonly { readonly name: string; readonly unit: string }[]
   /** The two results for which the documentation shows ratios. If omitted, these are the rate and the CPU cost. */
   readonly ratios?: { readonly rate: string; readonly cpu: string }
-  /** What the baseline process (floor.ts) does in this row: receive bytes ('take') or send them ('give'). */
+  /** What the baseline process (subjects/floor.ts) does in this row: receive bytes ('take') or send them ('give'). */
   readonly floor?: 'take' | 'give'
   /** How the baseline process divides the received bytes among files. By default it writes a single file. */
   readonly floorWrites?: { readonly files: number; readonly batchBytes: number }

@@ -4,9 +4,9 @@
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { Pipe } from '../pipe.ts'
-import { checkProduced } from '../produce.ts'
-import { CORRELATION_ID_AT, PRODUCE_VERSION } from '../request.ts'
+import { Pipe } from '../client/pipe.ts'
+import { CORRELATION_ID_AT, PRODUCE_VERSION } from '../client/request.ts'
+import { checkProduced } from '../rows/produce.ts'
 import type { Subject } from './subject.ts'
 
 const RECORD_BYTES = 1024

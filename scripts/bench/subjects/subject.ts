@@ -1,0 +1,184 @@
+// The subjects of the benchmark: moldau from a build folder, Apache Kafka, an already running broker, and the floor.
+// The floor is a baseline process that only moves bytes (floor.ts).
+import { type ChildProcess, fork } from 'node:child_process'
+import { existsSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { freePort } from '../../../clients/launch/processes/free-ports.ts'
+import type { Durability, Row, Scene } from '../workload.ts'
+import { atWorst, ended, freshDirectory, KafkaHome, type Launch, readyOn, said, spawnMoldau } from './launch.ts'
+import { SecuredBrokers } from './secured-brokers.ts'
+
+export type Place = Pick<Scene, 'bootstrap' | 'pids' | 'configs' | 'isFloor' | 'metricsUrl' | 'secured'>
+
+export interface Subject {
+  readonly name: string
+  /** True if the subject runs on the JVM. It then gets more time to warm up, for JIT compilation. */
+  readonly isVirtualMachine: boolean
+  readonly isFloor: boolean
+  /** Returns a running broker with the durability that the row needs, or null if the subject cannot run the row. */
+  place(row: Pick<Row, 'durability' | 'floor' | 'floorWrites' | 'name' | 'secured'>): Promise<Place | null>
+  /** How to start a broker, for rows that start and end brokers. Null if the subject is an already running broker. */
+  readonly launch: Launch | null
+  end(): Promise<void>
+}
+
+export interface SubjectOptions {
+  readonly set: readonly string[]
+  readonly kafka: string
+  /** The directory for the data of the brokers. */
+  readonly directory: string
+  /** Further options of node for the broker's process. */
+  readonly nodeFlags?: readonly string[]
+  /** If true, the broker runs from separate modules instead of the bundle. */
+  readonly asModules?: boolean
+}
+
+/** Returns the path of a build's bundled program, or of its unbundled entry module if there is no bundle. */
+function programOf(build: string, asModules: boolean): string {
+  const bundle = resolve(build, 'bin/moldau.cjs')
+  if (existsSync(bundle) && !asModules) return bundle
+  // The second path is for builds of version 0.1, which have the program in broker/.
+  const places = ['clients/moldau.cjs', 'broker/moldau.cjs'].map(place => resolve(build, place))
+  return places.find(existsSync) ?? places[0]!
+}
+
+/** Lets a subject run the rows that need brokers with security. */
+function withSecured(directory: string, subject: Subject & { readonly launch: Launch }): Subject {
+  const brokers = new SecuredBrokers(subject.launch, directory)
+  return {
+    ...subject,
+    place: async row => {
+      const secured = await brokers.replace(row.secured)
+      const [first] = secured
+      if (first === undefined) return await subject.place(row)
+      return { bootstrap: first.addresses.PLAINTEXT, pids: [first.pid], configs: {}, isFloor: false, secured }
+    },
+    end: async () => {
+      await brokers.end()
+      await subject.end()
+    }
+  }
+}
+
+/** moldau from a build folder. There is one process for each flush policy. Each process is started when a row first
+ *  needs it. */
+export function moldauOf(name: string, build: string, options: SubjectOptions): Subject {
+  const program = programOf(build, options.asModules === true)
+  if (!existsSync(program)) throw new Error(`${build} holds no build of moldau`)
+  const launch: Launch = { kind: 'moldau', program, settings: options.set, flags: options.nodeFlags ?? [] }
+  const running = new Map<string, { child: ChildProcess; place: Place }>()
+  const start = async (policy: string) => {
+    const directory = freshDirectory(options.directory)
+    const settings = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${directory}`, `moldau.log.flush.policy=${policy}`]
+    const child = spawnMoldau(launch, settings, 'pipe')
+    const [bootstrap, [url]] = await Promise.all([readyOn(child), said(child, /http:\/\/\S+:\d+/)])
+    const place = { bootstrap, pids: [child.pid as number], configs: {}, isFloor: false, metricsUrl: `${url}/metrics` }
+    return { child, place }
+  }
+  return withSecured(options.directory, {
+    name,
+    isVirtualMachine: false,
+    isFloor: false,
+    launch,
+    place: async ({ durability }) => {
+      const policy = durability === 'page-cache' ? 'page-cache' : 'group-commit'
+      const found = running.get(policy) ?? (await start(policy))
+      running.set(policy, found)
+      return found.place
+    },
+    end: async () => {
+      for (const { child } of running.values()) await ended(child, 'SIGTERM')
+    }
+  })
+}
+
+/** Apache Kafka. Null if the program that starts it does not exist. */
+export function kafkaOf(options: SubjectOptions): Subject | null {
+  const program = resolve(options.kafka)
+  if (!existsSync(program)) return null
+  let running: Promise<{ home: KafkaHome; directory: string; place: Place }> | undefined
+  const start = async () => {
+    const directory = freshDirectory(options.directory)
+    const home = new KafkaHome(program, directory)
+    const port = await freePort()
+    await home.start(port, [])
+    const place = { bootstrap: `127.0.0.1:${port}`, pids: [home.pid], configs: {}, isFloor: false }
+    return { home, directory, place }
+  }
+  return withSecured(options.directory, {
+    name: 'kafka',
+    isVirtualMachine: true,
+    isFloor: false,
+    launch: { kind: 'kafka', program, settings: [], flags: [] },
+    place: async ({ durability }) => {
+      running ??= start()
+      return { ...(await running).place, configs: syncing(durability) }
+    },
+    end: async () => {
+      if (running === undefined) return
+      const { home, directory } = await running
+      await home.stop()
+      rmSync(directory, { recursive: true, force: true })
+    }
+  })
+}
+
+/** Settings that make Apache Kafka sync each append before it is acknowledged. */
+function syncing(durability: Durability): Record<string, string> {
+  return durability === 'synced' ? { 'flush.messages': '1' } : {}
+}
+
+/** An already running broker, which keeps its own settings. */
+export function runningAt(bootstrap: string, pids: readonly number[]): Subject {
+  return {
+    name: bootstrap,
+    isVirtualMachine: false,
+    isFloor: false,
+    launch: null,
+    place: async ({ durability }) => ({ bootstrap, pids, configs: syncing(durability), isFloor: false }),
+    end: async () => {}
+  }
+}
+
+/** A process that only moves bytes. Each `mode` has its own process, so that its CPU time is measured separately:
+ *  take-write, take, give (from memory), give-file. */
+export function floorOf(mode: 'take-write' | 'take' | 'give' | 'give-file', options: SubjectOptions): Subject {
+  let running: { child: ChildProcess; place: Place } | undefined
+  let startedWith = ''
+  const start = async (sizes: readonly string[]) => {
+    const file = join(freshDirectory(options.directory), 'floor')
+    const child = fork(join(import.meta.dirname, 'floor.js'), [mode, file, ...sizes], {
+      stdio: ['ignore', 'pipe', 'inherit', 'ipc']
+    })
+    const done = atWorst(() => child.kill('SIGKILL'))
+    child.once('exit', done)
+    startedWith = sizes.join()
+    return {
+      child,
+      place: { bootstrap: await readyOn(child), pids: [child.pid as number], configs: {}, isFloor: true }
+    }
+  }
+  const end = async () => {
+    if (running !== undefined) await ended(running.child, 'SIGTERM')
+    running = undefined
+  }
+  return {
+    name: `floor: ${mode}`,
+    isVirtualMachine: false,
+    isFloor: true,
+    launch: null,
+    place: async row => {
+      if (row.floor === undefined || !mode.startsWith(row.floor)) return null
+      if (row.name === 'fetch-cold' ? mode === 'give' : mode === 'give-file') return null
+      const { batchBytes = row.name === 'fetch-10m' ? 10 << 20 : 1 << 20, files = 1 } = row.floorWrites ?? {}
+      const sizes = [batchBytes, files].map(String)
+      if (running !== undefined && startedWith !== sizes.join()) await end()
+      running ??= await start(sizes)
+      return running.place
+    },
+    end
+  }
+}
+
+export const DEFAULT_DIRECTORY: string = tmpdir()
