@@ -4,17 +4,18 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { benchCluster } from './bench/cluster.ts'
+import { failWith, listOf, progress, rowsOf, runRows } from './bench/command.ts'
 import { profile } from './bench/profile.ts'
-import { jsonOf, markdownOf, notesOf, type RowResult, tableOf } from './bench/report.ts'
+import { reportOf } from './bench/report.ts'
 import { ALIASES, ROWS } from './bench/rows/index.ts'
-import { type RunOptions, runRow } from './bench/run.ts'
+import type { RunOptions } from './bench/run.ts'
 import { KAFKA_PROGRAM } from './bench/subjects/launch.ts'
 import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, runningAt, type Subject } from './bench/subjects/subject.ts'
-import type { Row } from './bench/workload.ts'
 
 if (process.argv[2] === 'cluster') {
-  // The imported program runs the cluster benchmark, and then ends this process.
-  await import('./bench/cluster/main.ts')
+  await benchCluster(process.argv.slice(3))
+  process.exit(0)
 }
 
 const { values, positionals } = parseArgs({
@@ -48,7 +49,7 @@ const HELP = `npm run bench -- [options]             measure a single broker
 npm run bench -- profile ROW [options]  record a CPU profile and count system calls for one row (one benchmark)
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 
-  --only NAME,NAME      run only these rows or groups; "table" selects the README's rows, those with goals
+  --only NAME,NAME      run only these rows or groups; "table" selects the rows with goals
   --against OTHER       also measure a second broker: kafka, HOST:PORT, or a directory with another build of moldau
   --against-pid N,N     the process ids of the broker at --against HOST:PORT
   --build DIR           the build of moldau to measure (default: the build that contains this script)
@@ -72,33 +73,9 @@ broker's figure divided by the second's: the first broker is better if a rate is
 the CPU use of the load generator: if it is near 1, the generator is the bottleneck, not the broker.
 `
 
-function listed(): string {
-  const groups = [...new Set(ROWS.map(each => each.group))]
-  const line = (row: Row) =>
-    `  ${row.name.padEnd(20)} ${row.what}${row.durability === 'page-cache' ? '' : ` [${row.durability}]`}`
-  return groups
-    .map(group => [`${group}:`, ...ROWS.filter(each => each.group === group).map(line)].join('\n'))
-    .join('\n')
-}
-
 if (values.help) {
-  console.log(`${HELP}\n${listed()}`)
+  console.log(`${HELP}\n${listOf(ROWS)}`)
   process.exit(0)
-}
-
-function failWith(text: string): never {
-  console.error(`bench: ${text}`)
-  process.exit(2)
-}
-
-function rowsOf(only: string | undefined): Row[] {
-  if (only === undefined) return [...ROWS]
-  const names = only.split(',').map(name => ALIASES[name] ?? name)
-  const isOf = (row: Row, name: string) =>
-    row.name === name || row.group === name || (name === 'table' && row.goal !== undefined)
-  const unknown = names.find(name => !ROWS.some(row => isOf(row, name)))
-  if (unknown !== undefined) failWith(`no row or group is called ${unknown}; --help lists them`)
-  return ROWS.filter(row => names.some(name => isOf(row, name)))
 }
 
 function pidsOf(text: string | undefined): number[] {
@@ -130,15 +107,6 @@ function second(): Subject[] {
   return [runningAt(against, pidsOf(values['against-pid']))]
 }
 
-const isShown = process.stderr.isTTY
-const startedMs = performance.now()
-
-/** Shows the progress. On a terminal, a single line is updated. Otherwise a line is printed when a row is done. */
-function progress(text: string): void {
-  const seconds = Math.round((performance.now() - startedMs) / 1000)
-  if (isShown) process.stderr.write(`\r\x1b[K${seconds} s: ${text}`)
-}
-
 const options: RunOptions = {
   seconds: Number(values.seconds ?? (values.quick ? 1 : 3)),
   rounds: Number(values.rounds ?? (values.quick ? 1 : 3)),
@@ -153,23 +121,8 @@ const options: RunOptions = {
 
 if (!(options.warmMemoryBytes >= 0)) failWith(`--warm-memory takes a number of gigabytes, not ${values['warm-memory']}`)
 
-async function run(rows: readonly Row[], subjects: readonly Subject[]): Promise<void> {
-  const results: RowResult[] = []
-  for (const [index, row] of rows.entries()) {
-    const result = await runRow(row, subjects, options)
-    results.push(result)
-    if (isShown) process.stderr.write('\r\x1b[K')
-    const seconds = Math.round((performance.now() - startedMs) / 1000)
-    process.stderr.write(`${seconds} s: ${row.name} is done, ${index + 1} of ${rows.length}\n`)
-    for (const note of result.notes) process.stderr.write(`  ${row.name}: ${note}\n`)
-  }
-  const names = subjects.map(each => each.name)
-  if (values.json) console.log(jsonOf(results, names))
-  else console.log(`${values.markdown ? markdownOf(results, names) : tableOf(results)}\n\n${notesOf(results)}`)
-}
-
 if (positionals[0] === 'profile') {
-  const [row, ...others] = rowsOf(positionals[1] ?? failWith('profile takes the name of a row'))
+  const [row, ...others] = rowsOf(ROWS, positionals[1] ?? failWith('profile takes the name of a row'), ALIASES)
   if (row === undefined || others.length > 0) failWith('profile takes one row')
   await profile(row, values.build ?? resolve(import.meta.dirname, '..'), place, options)
   process.exit(0)
@@ -178,11 +131,9 @@ if (positionals.length > 0) failWith(`unknown argument ${positionals[0]}; --help
 const floors = values.floor
   ? (['take', 'take-write', 'give', 'give-file'] as const).map(mode => floorOf(mode, place))
   : []
-const rows = rowsOf(values.only)
+const rows = rowsOf(ROWS, values.only, ALIASES)
 const subjects = [first(), ...second(), ...floors]
-try {
-  await run(rows, subjects)
-} finally {
-  for (const each of subjects) await each.end()
-}
+const results = await runRows(rows, subjects, () => options)
+const names = subjects.map(each => each.name)
+console.log(reportOf(results, names, values))
 process.exit(0)

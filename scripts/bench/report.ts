@@ -9,6 +9,23 @@ export interface RowResult {
   readonly notes: readonly string[]
 }
 
+/** Joins the results that subjects have for the same row, if they were measured one after the other. */
+export function joined(results: readonly RowResult[]): RowResult[] {
+  return [...new Set(results.map(each => each.row))].map(row => {
+    const parts = results.filter(each => each.row === row)
+    return { row, figures: new Map(parts.flatMap(each => [...each.figures])), notes: parts.flatMap(each => each.notes) }
+  })
+}
+
+export function reportOf(
+  results: readonly RowResult[],
+  names: readonly string[],
+  format: { readonly json: boolean; readonly markdown: boolean }
+): string {
+  if (format.json) return jsonOf(results, names)
+  return `${format.markdown ? markdownOf(results, names) : tableOf(results)}\n\n${notesOf(results)}`
+}
+
 const ALWAYS_TOLD = new Set([
   ...['recordsPerSecond', 'megabytesPerSecond', 'requestsPerSecond', 'cpuMicrosPerRecord', 'cpuMicrosPerRequest'],
   ...['cpuSecondsPerGigabyte', 'cpuCores', 'loadCpuCores', 'p50Ms', 'p99Ms', 'p999Ms', 'maxMs'],
@@ -150,7 +167,8 @@ function reached(row: Row, figures: Figures | undefined): string {
 
 /** The rows with a goal, as a markdown table. */
 export function markdownOf(results: readonly RowResult[], names: readonly string[]): string {
-  const [first = '', second = ''] = names.filter(name => !name.startsWith('floor'))
+  const [first = '', second = '-', ...further] = names.filter(name => !name.startsWith('floor'))
+  const subjects = [first, second, ...further]
   const lines = results
     .filter(({ row }) => row.goal !== undefined)
     .map(result => {
@@ -162,16 +180,15 @@ export function markdownOf(results: readonly RowResult[], names: readonly string
       const goal = verdict === null ? 'reported' : `${verdict.isMet ? 'met' : 'not met'} (${verdict.limits.join(', ')})`
       const cells = [
         label,
-        reached(result.row, result.figures.get(first)),
-        reached(result.row, result.figures.get(second)),
+        ...subjects.map(name => reached(result.row, result.figures.get(name))),
         times(keys.rate),
         times(keys.cpu),
         goal
       ]
       return `| ${cells.join(' | ')} |`
     })
-  const head = `| workload | ${first} | ${second || '-'} | rate (or time), ratio | CPU, ratio | goal |\n|---|---|---|---|---|---|`
-  return [head, ...lines].join('\n')
+  const head = ['workload', ...subjects, 'rate (or time), ratio', 'CPU, ratio', 'goal']
+  return [`| ${head.join(' | ')} |`, `${'|---'.repeat(head.length)}|`, ...lines].join('\n')
 }
 
 /** Returns notes about the rows that were skipped or shortened. */

@@ -3,11 +3,12 @@
 // machine affects all subjects, and none of them always comes first. A row that fails is left out, and the reason is
 // printed.
 import { Loader } from './load/loader.ts'
+import { measured, NOT_MEASURED } from './load/measure.ts'
 import { warmMemory } from './load/warm-memory.ts'
 import type { RowResult } from './report.ts'
 import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
-import { CannotRun, type Measured, type Row, type Scene } from './workload.ts'
+import { CannotRun, type Measured, NO_WORK, type Nodes, type Row, type Scene } from './workload.ts'
 
 export interface RunOptions {
   readonly seconds: number
@@ -34,6 +35,8 @@ interface Runner {
   readonly measure: (seconds: number) => Promise<Measured>
   readonly close: () => Promise<void>
   readonly kill: () => void
+  /** What the reader of the results should know about the rounds. */
+  readonly notes?: () => string[]
 }
 
 const warmed = new Set<Subject>()
@@ -51,7 +54,33 @@ function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | stri
   }
 }
 
+/** The load of a cluster is sent from this process, because the faults need the processes of the brokers. */
+async function clusterRunnerOf(row: Row, subject: Subject, nodes: Nodes, options: RunOptions): Promise<Runner> {
+  const notes = () => nodes.takeUnexplained().map(each => `fenced without a fault: ${each}`)
+  const { fault, onCluster } = row
+  if (fault !== undefined) {
+    const measure = async () => ({ ...NO_WORK, ...NOT_MEASURED, seconds: 0, extra: {}, gapsMs: await fault(nodes) })
+    return { subject, notes, measure, close: async () => {}, kill: () => {} }
+  }
+  if (onCluster === undefined) throw new CannotRun('the row is for a single broker')
+  const stage = await onCluster(nodes)
+  if (row.isWarm !== true) await stage.measure(options.warmSeconds)
+  return {
+    subject,
+    notes,
+    measure: seconds => measured(stage, { pids: nodes.pids() }, seconds),
+    close: () => stage.close(),
+    kill: () => {}
+  }
+}
+
 async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promise<Runner | string> {
+  if (subject.nodes !== undefined) {
+    return await subject
+      .nodes()
+      .then(nodes => clusterRunnerOf(row, subject, nodes, options))
+      .catch(reasonOf)
+  }
   if (row.live !== undefined) return liverOf(row, subject, options)
   const place = await subject.place(row).catch(reasonOf)
   if (place === null || typeof place === 'string') return place ?? ''
@@ -87,7 +116,7 @@ function reasonOf(error: unknown): string {
 
 export async function runRow(row: Row, subjects: readonly Subject[], options: RunOptions): Promise<RowResult> {
   const notes: string[] = []
-  const measured = new Map<string, Measured[]>()
+  const results = new Map<string, Measured[]>()
   const runners: Runner[] = []
   for (const subject of subjects) {
     options.progress(`${row.name}: ${subject.name} is made ready`)
@@ -105,10 +134,10 @@ export async function runRow(row: Row, subjects: readonly Subject[], options: Ru
       options.progress(`${row.name}: round ${round} of ${rounds}, ${name}`)
       try {
         const result = await runner.measure(options.seconds)
-        measured.set(name, [...(measured.get(name) ?? []), result])
+        results.set(name, [...(results.get(name) ?? []), result])
       } catch (error) {
         failed.add(runner)
-        measured.delete(name)
+        results.delete(name)
         notes.push(`${name} ${reasonOf(error)}`)
         runner.kill()
       }
@@ -120,6 +149,7 @@ export async function runRow(row: Row, subjects: readonly Subject[], options: Ru
       runner.kill()
     })
   }
-  const figures = new Map<string, Figures>([...measured].map(([name, each]) => [name, summaryOf(each)]))
+  for (const each of runners) notes.push(...(each.notes?.() ?? []).map(note => `${each.subject.name} ${note}`))
+  const figures = new Map<string, Figures>([...results].map(([name, each]) => [name, summaryOf(each)]))
   return { row, figures, notes }
 }

@@ -42,11 +42,21 @@ const DERIVED: Readonly<Record<string, (of: Measured) => number>> = {
   wirePerByte: of => of.wireBytes / of.bytes
 }
 
+/** The quantiles of the gaps cover all partitions in all rounds, because a single round has only one fault. */
+function gapFiguresOf(rounds: readonly Measured[]): (readonly [string, Figure])[] {
+  const sorted = rounds.flatMap(each => each.gapsMs ?? []).sort((a, b) => a - b)
+  const at = (quantile: number) =>
+    figureOf([sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * quantile))] ?? Number.NaN])
+  return Object.entries({ p50Ms: at(0.5), p99Ms: at(0.99), longestMs: at(1) })
+}
+
 export function summaryOf(rounds: readonly Measured[]): Figures {
   const names = new Set(rounds.flatMap(each => Object.keys(each.extra)))
   const figures = Object.entries(DERIVED).map(([name, of]) => [name, figureOf(rounds.map(of))] as const)
   const extra = [...names].map(name => [name, figureOf(rounds.map(each => each.extra[name] ?? Number.NaN))] as const)
-  return Object.fromEntries([...figures, ...extra].filter(([, each]) => Number.isFinite(each.median)))
+  return Object.fromEntries(
+    [...figures, ...extra, ...gapFiguresOf(rounds)].filter(([, each]) => Number.isFinite(each.median))
+  )
 }
 
 /** Returns the name of the figure that serves as this row's rate. */

@@ -1,6 +1,7 @@
 // The terms of the benchmark. A row is one line of the results. A subject is a broker that is measured. A scene is what
 // the load process knows about that broker. A stage is a row that was set up on a broker, so that it can be measured
 // repeatedly.
+import type { Place, Watch } from '../../clients/launch/processes/watch.ts'
 import type { Histogram, Quantiles } from './histogram.ts'
 
 /** When the brokers acknowledge a record. 'page-cache': after the write. 'synced': after the sync to disk. 'default':
@@ -46,6 +47,9 @@ export interface Outcome {
   readonly extra?: Readonly<Record<string, number>>
 }
 
+/** The counts of a row that sends no load. */
+export const NO_WORK = { requests: Number.NaN, records: Number.NaN, bytes: Number.NaN, wireBytes: Number.NaN }
+
 /** The results of one round of a row on one subject. */
 export interface Measured extends Omit<Outcome, 'latency'>, Quantiles {
   readonly extra: Readonly<Record<string, number>>
@@ -54,6 +58,8 @@ export interface Measured extends Omit<Outcome, 'latency'>, Quantiles {
   readonly residentMegabytes: number
   readonly peakMegabytes: number
   readonly writtenBytes: number
+  /** The result of `Row.fault`. */
+  readonly gapsMs?: readonly number[]
 }
 
 /** Starts and ends brokers of one kind, for rows that measure starts and crashes. */
@@ -81,6 +87,27 @@ export interface LifeScene {
   /** Size of the log in the row that measures a start after a crash. */
   readonly crashBytes: number
   readonly progress: (text: string) => void
+}
+
+/** The running brokers of a cluster, and the faults that a row can inject into them. */
+export interface Nodes {
+  readonly places: readonly Place[]
+  readonly watch: Watch
+  pids(): number[]
+  /** Sends SIGKILL. Resolves when the signal was sent, not when the process has ended. */
+  kill(nodeId: number): Promise<void>
+  pause(nodeId: number): Promise<void>
+  resume(nodeId: number): Promise<void>
+  /** Sends SIGTERM. Resolves when the process has ended. */
+  stop(nodeId: number): Promise<void>
+  /** Starts the node on its data directory. Resolves before the node is ready. */
+  start(nodeId: number): Promise<void>
+  /** Called when the cluster has recovered from all injected faults. If a broker is fenced after this call, the fencing
+   *  counts as unexplained, unless a new fault was injected into that broker. */
+  healed(): void
+  /** The unexplained fencings since the last call. Those of Apache Kafka are not known. */
+  takeUnexplained(): string[]
+  end(): Promise<void>
 }
 
 export interface Stage {
@@ -127,6 +154,10 @@ export interface Row {
   readonly setUp?: (scene: Scene) => Promise<Stage>
   /** Runs one round. The load process starts and ends the brokers for that round. */
   readonly live?: (scene: LifeScene) => Promise<Outcome>
+  /** Prepares the row on a cluster. Called in the process that has started the brokers. */
+  readonly onCluster?: (nodes: Nodes) => Promise<Stage>
+  /** Runs one round with a fault in a cluster. Returns each partition's longest time without a response, in ms. */
+  readonly fault?: (nodes: Nodes) => Promise<number[]>
 }
 
 /** Returns two variants of a row: one in which both brokers acknowledge from the page cache, and one in which each

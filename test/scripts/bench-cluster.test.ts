@@ -1,9 +1,14 @@
 // Tests the calculations and the output of the benchmark with three brokers: the longest times without a response in
 // all rounds, and brokers that were fenced although no fault had affected them.
 import { test } from 'tap'
-import { gapsOver, markdownOf, tableOf } from '../../scripts/bench/cluster/report.ts'
-import { FencingCount } from '../../scripts/bench/cluster/subject.ts'
-import { shows } from '../harness/shows.ts'
+import { NOT_MEASURED } from '../../scripts/bench/load/measure.ts'
+import { joined, reportOf } from '../../scripts/bench/report.ts'
+import { clusterRows } from '../../scripts/bench/rows/cluster.ts'
+import { FencingCount } from '../../scripts/bench/subjects/cluster.ts'
+import { summaryOf } from '../../scripts/bench/summary.ts'
+import { type Measured, NO_WORK } from '../../scripts/bench/workload.ts'
+
+const round = (of: Partial<Measured>): Measured => ({ ...NO_WORK, ...NOT_MEASURED, seconds: 1, extra: {}, ...of })
 
 test('the cluster benchmark reports a broker that is fenced although no fault was injected into it', t => {
   const count = new FencingCount()
@@ -23,31 +28,35 @@ test('the cluster benchmark reports a broker that is fenced although no fault wa
 })
 
 test("the benchmark's median, 99th percentile and maximum cover all partitions in all rounds", t => {
+  const mediansOf = (rounds: number[][]) =>
+    Object.entries(summaryOf(rounds.map(gapsMs => round({ gapsMs })))).map(([name, { median }]) => `${name} ${median}`)
   const each = Array.from({ length: 200 }, (_, index) => 200 - index)
-  t.strictSame(gapsOver(each, 20), { rounds: 20, medianMs: 101, p99Ms: 199, maxMs: 200 })
-  t.strictSame(gapsOver([7.4], 1), { rounds: 1, medianMs: 7, p99Ms: 7, maxMs: 7 })
+  t.strictSame(mediansOf([each.slice(0, 10), each.slice(10)]), ['p50Ms 101', 'p99Ms 199', 'longestMs 200'])
+  t.strictSame(mediansOf([[7]]), ['p50Ms 7', 'p99Ms 7', 'longestMs 7'])
   t.end()
 })
 
-test("the benchmark's table has the results of all systems side by side", t => {
-  const load = { recordsPerSecond: 100, megabytesPerSecond: 1, cpuSecondsPerGigabyte: 9, cpuMicrosPerRecord: 10 }
-  const results = [
-    { subject: 'moldau', row: 'idle', figures: { cpuPercent: 1 } },
-    { subject: 'moldau', row: 'latency', figures: { ...load, p50Ms: 1.5, p99Ms: 3 } },
-    { subject: 'moldau', row: 'graceful', figures: gapsOver([30], 1) },
-    { subject: 'kafka', row: 'latency', figures: { ...load, p50Ms: 60, p99Ms: 140 } }
-  ]
-  const fencings = [
-    { subject: 'moldau', unexplained: [] },
-    { subject: 'kafka', unexplained: null }
-  ]
-  const lines = markdownOf(results, fencings).split('\n')
-  t.strictSame(
-    lines.slice(2, 6).map(line => line.split(' | ').slice(0, 2).join(' ')),
-    ['| idle moldau', '| latency moldau', '| latency kafka', '| graceful moldau']
-  )
-  t.match(lines[4], /100 records\/s \| 9 s\/GB, 10 us a record \| 60 \| 140/)
-  shows(t, lines.slice(6), ['', 'moldau: fenced without a fault: 0', 'kafka: fenced without a fault: unknown'])
-  t.equal(tableOf(results, fencings).split('\n').length, 8)
+test("the benchmark's table has the results of all clusters side by side", t => {
+  const rows = clusterRows({ faultPartitions: 1, loadPartitions: 1, idlePartitions: 0, idleSeconds: 1, perSecond: 1 })
+  const result = (subject: string, name: string, of: Partial<Measured>, notes: string[] = []) => ({
+    row: rows.find(each => each.name === name)!,
+    figures: new Map([[subject, summaryOf([round(of)])]]),
+    notes
+  })
+  const results = joined([
+    result('moldau', 'idle', { extra: { cpuPercent: 1 } }),
+    result('moldau', 'sigstop', { gapsMs: [100] }),
+    result('kafka', 'idle', { extra: { cpuPercent: 4 } }),
+    result('kafka', 'sigstop', { gapsMs: [200] }, ['a note']),
+    result('third', 'idle', { extra: { cpuPercent: 5 } })
+  ])
+  t.strictSame(reportOf(results, ['moldau', 'kafka', 'third'], { json: false, markdown: true }).split('\n'), [
+    '| workload | moldau | kafka | third | rate (or time), ratio | CPU, ratio | goal |',
+    '|---|---|---|---|---|---|---|',
+    '| three brokers without requests | 1.00 % of a core | 4.00 % of a core | 5.00 % of a core | - | 0.25 | reported |',
+    '| a leader hangs | 100 ms p50, 100 p99, 100 at most | 200 ms p50, 200 p99, 200 at most | - | 0.50 | - | reported |',
+    '',
+    'sigstop: a note'
+  ])
   t.end()
 })

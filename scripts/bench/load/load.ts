@@ -1,15 +1,12 @@
 // The process that sends the requests of the benchmark. It receives one command (an "order") at a time, which names a
-// benchmark row and the broker to measure. It reads how much CPU time, memory and disk the broker has used, at the
-// beginning and at the end of a measurement.
+// benchmark row and the broker to measure.
 
 import { freePort } from '../../../clients/launch/processes/free-ports.ts'
 import { prepareCompression } from '../../../protocol/records/compression.ts'
-import { accountsOf, forgetPeaks } from '../accounts.ts'
-import { Histogram } from '../histogram.ts'
 import { ALIASES, ROWS } from '../rows/index.ts'
 import { freshDirectory, type Launch, livesOf } from '../subjects/launch.ts'
 import { CannotRun, type Measured, type Row, type Scene, type Stage } from '../workload.ts'
-import { lookAtTurns, turnMs } from './turns.ts'
+import { measured, NOT_MEASURED } from './measure.ts'
 import { warmMemory } from './warm-memory.ts'
 
 /** The data for a row that starts and ends brokers. It has to be plain data, because it is sent to another process. */
@@ -34,48 +31,7 @@ export type Answer =
   | { readonly answer: 'cannot'; readonly why: string }
   | { readonly answer: 'failed'; readonly why: string }
 
-/** Placeholders for the benchmarks of broker start and shutdown, which do not measure these values. */
-const NOTHING = {
-  p50Ms: Number.NaN,
-  p99Ms: Number.NaN,
-  p999Ms: Number.NaN,
-  maxMs: Number.NaN,
-  cpuSeconds: Number.NaN,
-  loadCpuSeconds: Number.NaN,
-  residentMegabytes: Number.NaN,
-  peakMegabytes: Number.NaN,
-  writtenBytes: Number.NaN
-}
-
-let stage: Stage | null = null
-let pids: readonly number[] = []
-let metricsUrl: string | undefined
-
-async function measured(seconds: number): Promise<Measured> {
-  if (stage === null) throw new Error('nothing is set up')
-  const turnsBefore = await lookAtTurns(metricsUrl)
-  forgetPeaks(pids)
-  const before = accountsOf(pids)
-  const ownBefore = process.cpuUsage()
-  const { latency, extra = {}, ...outcome } = await stage.measure(seconds)
-  const own = process.cpuUsage(ownBefore)
-  const after = accountsOf(pids)
-  const turns = await lookAtTurns(metricsUrl)
-  const ofTurns = {
-    turnP99Ms: turnMs(turnsBefore, turns, 0.99),
-    turnMaxMs: turnMs(turnsBefore, turns, 1)
-  }
-  return {
-    ...outcome,
-    ...(latency ?? new Histogram()).quantiles(),
-    extra: { ...ofTurns, ...extra },
-    cpuSeconds: after.cpuSeconds - before.cpuSeconds,
-    loadCpuSeconds: (own.user + own.system) / 1e6,
-    residentMegabytes: after.residentMegabytes,
-    peakMegabytes: after.peakMegabytes,
-    writtenBytes: after.writtenBytes - before.writtenBytes
-  }
-}
+let current: { readonly stage: Stage; readonly scene: Scene } | null = null
 
 async function lived(name: string, order: LifeOrder): Promise<Measured> {
   const { launch, directory, idleSeconds, crashBytes } = order
@@ -90,7 +46,7 @@ async function lived(name: string, order: LifeOrder): Promise<Measured> {
     freshDirectory: () => freshDirectory(directory),
     progress: text => tell({ answer: 'progress', text })
   })
-  return { ...outcome, ...NOTHING, extra: outcome.extra ?? {} }
+  return { ...outcome, ...NOT_MEASURED, extra: outcome.extra ?? {} }
 }
 
 function rowOf(name: string): Row {
@@ -101,17 +57,18 @@ function rowOf(name: string): Row {
 
 async function obey(order: Order): Promise<Answer> {
   if (order.order === 'live') return { answer: 'measured', measured: await lived(order.row, order.life) }
-  if (order.order === 'measure') return { answer: 'measured', measured: await measured(order.seconds) }
+  if (order.order === 'measure') {
+    if (current === null) throw new Error('nothing is set up')
+    return { answer: 'measured', measured: await measured(current.stage, current.scene, order.seconds) }
+  }
   if (order.order === 'close') {
-    await stage?.close()
+    await current?.stage.close()
     return { answer: 'done' }
   }
   const { setUp } = rowOf(order.row)
   if (setUp === undefined) throw new Error(`${order.row} is a row that starts and ends brokers`)
   await prepareCompression()
-  pids = order.scene.pids
-  metricsUrl = order.scene.metricsUrl
-  stage = await setUp(order.scene)
+  current = { stage: await setUp(order.scene), scene: order.scene }
   return { answer: 'done' }
 }
 

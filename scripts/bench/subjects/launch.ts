@@ -85,54 +85,68 @@ export function spawnMoldau({ program, settings, flags }: Launch, more: readonly
   return child
 }
 
-/** Apache Kafka with its data in one directory. It is controlled with `PROGRAM start DIR -p PORT -s key=value`,
- *  `PROGRAM stop DIR` and `PROGRAM restart DIR 1`. */
+/** Apache Kafka with the data of its nodes in one directory. It is controlled with `PROGRAM start DIR -n COUNT -p PORT
+ *  -s key=value`, `PROGRAM stop DIR [ID]` and `PROGRAM restart DIR ID`. */
 export class KafkaHome {
   readonly #program: string
   readonly #directory: string
-  #forget: () => void = () => {}
-  pid = Number.NaN
+  readonly #pids = new Map<number, number>()
 
   constructor(program: string, directory: string) {
     this.#program = program
     this.#directory = directory
+    atWorst(() => {
+      for (const pid of this.#pids.values()) {
+        try {
+          process.kill(pid, 'SIGKILL')
+        } catch {}
+      }
+    })
+  }
+
+  /** Throws if the node was stopped. */
+  pidOf(nodeId: number): number {
+    const pid = this.#pids.get(nodeId)
+    if (pid === undefined) throw new Error(`node ${nodeId} of Apache Kafka does not run`)
+    return pid
+  }
+
+  /** The process of the first node. */
+  get pid(): number {
+    return this.#pids.get(1) ?? Number.NaN
   }
 
   get isRunning(): boolean {
     return existsSync(`/proc/${this.pid}/stat`)
   }
 
-  async start(port: number, settings: readonly string[]): Promise<void> {
+  async start(port: number, settings: readonly string[], count = 1): Promise<void> {
     const words = [...SAME_FOR_BOTH, ...settings].flatMap(each => ['-s', each])
-    await this.#call('start', this.#directory, '-n', '1', '-p', String(port), ...words)
-    this.#running()
+    await this.#call('start', this.#directory, '-n', String(count), '-p', String(port), ...words)
+    for (let nodeId = 1; nodeId <= count; nodeId++) this.#running(nodeId)
   }
 
-  async restart(): Promise<void> {
-    await this.#call('restart', this.#directory, '1')
-    this.#running()
+  async restart(nodeId = 1): Promise<void> {
+    await this.#call('restart', this.#directory, String(nodeId))
+    this.#running(nodeId)
   }
 
-  async stop(): Promise<void> {
-    await this.#call('stop', this.#directory)
-    this.#forget()
+  /** Stops one node, or all. */
+  async stop(nodeId?: number): Promise<void> {
+    await this.#call('stop', this.#directory, ...(nodeId === undefined ? [] : [String(nodeId)]))
+    if (nodeId === undefined) this.#pids.clear()
+    else this.#pids.delete(nodeId)
   }
 
-  /** The broker is not a child of this process, so there is no exit event. Poll until the broker has exited. */
+  /** Ends the first node. It is not a child of this process, so there is no exit event. Poll until it has exited. */
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (this.isRunning) process.kill(this.pid, signal)
     while (this.isRunning) await new Promise(done => setTimeout(done, 5))
-    this.#forget()
+    this.#pids.delete(1)
   }
 
-  #running(): void {
-    const pid = Number(readFileSync(join(this.#directory, '1.pid'), 'utf8'))
-    this.pid = pid
-    this.#forget = atWorst(() => {
-      try {
-        process.kill(pid, 'SIGKILL')
-      } catch {}
-    })
+  #running(nodeId: number): void {
+    this.#pids.set(nodeId, Number(readFileSync(join(this.#directory, `${nodeId}.pid`), 'utf8')))
   }
 
   async #call(...words: string[]): Promise<void> {

@@ -5,7 +5,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { freePort } from '../../../clients/launch/processes/free-ports.ts'
-import type { Durability, Row, Scene } from '../workload.ts'
+import type { Durability, Nodes, Row, Scene } from '../workload.ts'
 import { atWorst, ended, freshDirectory, KafkaHome, type Launch, readyOn, said, spawnMoldau } from './launch.ts'
 import { SecuredBrokers } from './secured-brokers.ts'
 
@@ -20,6 +20,8 @@ export interface Subject {
   place(row: Pick<Row, 'durability' | 'floor' | 'floorWrites' | 'name' | 'secured'>): Promise<Place | null>
   /** How to start a broker, for rows that start and end brokers. Null if the subject is an already running broker. */
   readonly launch: Launch | null
+  /** Returns the running brokers. Only present if the subject is a cluster. */
+  nodes?(): Promise<Nodes>
   end(): Promise<void>
 }
 

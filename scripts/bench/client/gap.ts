@@ -12,7 +12,8 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import type { Subject } from './subject.ts'
+import type { Nodes } from '../workload.ts'
+import { pause, untilDone } from './preparation.ts'
 
 const ASK_EVERY_MS = 10
 const PACE_MS = 5
@@ -20,7 +21,7 @@ const RESPONSE_TIMEOUT_MS = 300
 const REQUEST_TIMEOUT_MS = 5000
 
 export interface GapOptions {
-  readonly subject: Subject
+  readonly nodes: Nodes
   readonly topic: string
   /** The wanted leader of each partition, indexed by partition number. */
   readonly leaders: readonly number[]
@@ -30,20 +31,20 @@ export interface GapOptions {
 }
 
 /** Returns the longest time without a response in milliseconds, for each partition or for the group. */
-export async function gapsOf({ subject, topic, leaders, group, strike }: GapOptions): Promise<number[]> {
-  const client = new GapClient(subject, topic)
+export async function gapsOf({ nodes, topic, leaders, group, strike }: GapOptions): Promise<number[]> {
+  const client = new GapClient(nodes, topic)
   const silences = group === null ? leaders.map((_, partition) => new Silence(partition)) : [new Silence(-1)]
   const lanes = silences.map(silence =>
     group === null ? client.produceLane(silence) : client.commitLane(silence, group)
   )
   client.ask()
   try {
-    await until(() => silences.every(each => each.answers > 20), 30_000)
+    await untilDone('responses before the fault', async () => silences.every(each => each.answers > 20) || null, 30_000)
     await pause(300)
     for (const each of silences) each.begin()
     await strike()
     // Waits until every lane gets responses again. Then waits a little longer, because there may be a second gap.
-    await until(() => silences.every(each => each.isBack), 90_000)
+    await untilDone('responses after the fault', async () => silences.every(each => each.isBack) || null, 90_000)
     await pause(500)
     return silences.map(each => each.longestMs)
   } finally {
@@ -81,7 +82,7 @@ class Silence {
 }
 
 class GapClient {
-  readonly #subject: Subject
+  readonly #nodes: Nodes
   readonly #topic: string
   readonly #connections = new Map<string, Promise<Connection>>()
   readonly #leaders = new Map<number, number>()
@@ -91,15 +92,15 @@ class GapClient {
   readonly #movers = new Set<() => void>()
   #group: string | null = null
 
-  constructor(subject: Subject, topic: string) {
-    this.#subject = subject
+  constructor(nodes: Nodes, topic: string) {
+    this.#nodes = nodes
     this.#topic = topic
   }
 
   /** Starts polling every node for Metadata. Each node has a separate connection, so an unresponsive node does not
    *  delay the requests to the other nodes. */
   ask(): void {
-    for (const place of this.#subject.places) void this.#askAlways(place)
+    for (const place of this.#nodes.places) void this.#askAlways(place)
   }
 
   stop(): void {
@@ -197,7 +198,7 @@ class GapClient {
   }
 
   #place(nodeId: number): Place {
-    return this.#subject.places.find(each => each.nodeId === nodeId) as Place
+    return this.#nodes.places.find(each => each.nodeId === nodeId) as Place
   }
 
   #open(place: Place, user: string): Promise<Connection> {
@@ -215,14 +216,14 @@ class GapClient {
 }
 
 /** Creates a topic with the given leader for each partition, and a replica on each node. */
-export async function makeTopic(subject: Subject, topic: string, leaders: readonly number[]): Promise<void> {
-  const ids = subject.places.map(each => each.nodeId)
+export async function makeTopic(nodes: Nodes, topic: string, leaders: readonly number[]): Promise<void> {
+  const ids = nodes.places.map(each => each.nodeId)
   const assignments = leaders.map((leader, partitionIndex) => ({
     partitionIndex,
     brokerIds: [leader, ...ids.filter(id => id !== leader)]
   }))
   // The request may go to any broker, because a broker forwards it to the controller.
-  const place = subject.places[0]!
+  const place = nodes.places[0]!
   const connection = await connect(place.host, place.port)
   const configs = [{ name: 'min.insync.replicas', value: '2' }]
   const made = await connection.send(createTopics, 7, {
@@ -234,34 +235,22 @@ export async function makeTopic(subject: Subject, topic: string, leaders: readon
 }
 
 /** Deletes the topic, so that it does not slow down the next measurement. */
-export async function dropTopic(subject: Subject, name: string): Promise<void> {
-  const place = subject.places[0]!
+export async function dropTopic(nodes: Nodes, name: string): Promise<void> {
+  const place = nodes.places[0]!
   const connection = await connect(place.host, place.port)
   await connection.send(deleteTopics, 5, { topicNames: [name], timeoutMs: 30_000 })
   connection.destroy()
 }
 
 /** The broker that coordinates the group. */
-export async function coordinatorOf(subject: Subject, group: string): Promise<number> {
+export async function coordinatorOf(nodes: Nodes, group: string): Promise<number> {
   for (;;) {
-    for (const place of subject.places) {
+    for (const place of nodes.places) {
       const connection = await connect(place.host, place.port)
       const found = await connection.send(findCoordinator, 3, { key: group, keyType: 0 })
       connection.destroy()
       if (found.errorCode === 0) return found.nodeId
       await pause(100)
     }
-  }
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
-}
-
-async function until(isSo: () => boolean, limitMs: number): Promise<void> {
-  const end = performance.now() + limitMs
-  while (!isSo()) {
-    if (performance.now() > end) throw new Error(`the expected state was not reached in ${limitMs} ms`)
-    await pause(10)
   }
 }

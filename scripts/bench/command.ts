@@ -1,0 +1,65 @@
+// What the commands of the benchmark share: they list and select rows, run them, and show the progress.
+import type { RowResult } from './report.ts'
+import { type RunOptions, runRow } from './run.ts'
+import type { Subject } from './subjects/subject.ts'
+import type { Row } from './workload.ts'
+
+const isShown = process.stderr.isTTY
+const startedMs = performance.now()
+const elapsed = (): string => `${Math.round((performance.now() - startedMs) / 1000)} s`
+
+export function failWith(text: string): never {
+  console.error(`bench: ${text}`)
+  process.exit(2)
+}
+
+/** The rows by group, for `--help`. */
+export function listOf(rows: readonly Row[]): string {
+  const groups = [...new Set(rows.map(each => each.group))]
+  const line = (row: Row) =>
+    `  ${row.name.padEnd(20)} ${row.what}${row.durability === 'page-cache' ? '' : ` [${row.durability}]`}`
+  return groups
+    .map(group => [`${group}:`, ...rows.filter(each => each.group === group).map(line)].join('\n'))
+    .join('\n')
+}
+
+/** The rows that `--only` selects. */
+export function rowsOf(
+  rows: readonly Row[],
+  only: string | undefined,
+  aliases: Readonly<Record<string, string>> = {}
+): Row[] {
+  if (only === undefined) return [...rows]
+  const names = only.split(',').map(name => aliases[name] ?? name)
+  const isOf = (row: Row, name: string) =>
+    row.name === name || row.group === name || (name === 'table' && row.goal !== undefined)
+  const unknown = names.find(name => !rows.some(row => isOf(row, name)))
+  if (unknown !== undefined) failWith(`no row or group is called ${unknown}; --help lists them`)
+  return rows.filter(row => names.some(name => isOf(row, name)))
+}
+
+/** Shows the progress. On a terminal, a single line is updated. Otherwise a line is printed when a row is done. */
+export function progress(text: string): void {
+  if (isShown) process.stderr.write(`\r\x1b[K${elapsed()}: ${text}`)
+}
+
+/** Runs the rows, and then ends the subjects. */
+export async function runRows(
+  rows: readonly Row[],
+  subjects: readonly Subject[],
+  optionsOf: (row: Row) => RunOptions
+): Promise<RowResult[]> {
+  const results: RowResult[] = []
+  try {
+    for (const [index, row] of rows.entries()) {
+      const result = await runRow(row, subjects, optionsOf(row))
+      results.push(result)
+      if (isShown) process.stderr.write('\r\x1b[K')
+      process.stderr.write(`${elapsed()}: ${row.name} is done, ${index + 1} of ${rows.length}\n`)
+      for (const note of result.notes) process.stderr.write(`  ${row.name}: ${note}\n`)
+    }
+  } finally {
+    for (const each of subjects) await each.end()
+  }
+  return results
+}

@@ -1,0 +1,177 @@
+// Benchmark rows with three brokers, three replicas and acks=all: throughput, latency, and how long partitions accept no
+// records or a group accepts no commits after a fault.
+import { accountsOf } from '../accounts.ts'
+import { coordinatorOf, dropTopic, gapsOf, makeTopic } from '../client/gap.ts'
+import { LanePool, paced, saturate } from '../client/pace.ts'
+import { Pipe } from '../client/pipe.ts'
+import { pause, untilDone } from '../client/preparation.ts'
+import { batchOf, produceFrame } from '../client/request.ts'
+import { NO_WORK, type Nodes, type Row, type Stage } from '../workload.ts'
+import { in64k, large, ProduceLane, type ProduceShape, untilAccepted } from './produce.ts'
+
+export interface ClusterOptions {
+  readonly faultPartitions: number
+  readonly loadPartitions: number
+  /** Further partitions in the topic of a load, which get no records. */
+  readonly idlePartitions: number
+  readonly idleSeconds: number
+  readonly perSecond: number
+}
+
+const FAULTS = {
+  'kill-leader': 'kill -9 of a leader',
+  'kill-controller': 'kill -9 of the controller, which leads no partition',
+  'kill-both': 'kill -9 of a leader that is the controller',
+  graceful: 'a leader stops cleanly',
+  'graceful-controller': 'a leader that is the controller stops cleanly',
+  coordinator: "kill -9 of a group's coordinator",
+  sigstop: 'a leader hangs'
+}
+type Fault = keyof typeof FAULTS
+
+const IN_SYNC_MS = 180_000
+let topics = 0
+
+export function clusterRows(options: ClusterOptions): Row[] {
+  const row = (name: string, group: string, what: string) =>
+    ({ name, group, what, durability: 'default', unit: 'records', goal: { label: what } }) as const
+  return [
+    {
+      ...row('idle', 'loads', 'three brokers without requests'),
+      isWarm: true,
+      shows: [{ name: 'cpuPercent', unit: '% of a core' }],
+      ratios: { rate: '', cpu: 'cpuPercent' },
+      onCluster: nodes => setUpIdle(nodes, options.idleSeconds)
+    },
+    {
+      ...row('throughput', 'loads', '64 KiB batches, five in flight for each partition'),
+      onCluster: nodes => setUpLoad(nodes, in64k, options)
+    },
+    {
+      ...row('latency', 'loads', `${options.perSecond} single records/s`),
+      unit: 'requests',
+      shows: [
+        { name: 'recordsPerSecond', unit: 'records/s' },
+        { name: 'p50Ms', unit: 'ms p50' },
+        { name: 'p99Ms', unit: 'p99' },
+        { name: 'cpuMicrosPerRecord', unit: 'us' }
+      ],
+      ratios: { rate: 'p99Ms', cpu: 'cpuMicrosPerRecord' },
+      onCluster: nodes => setUpLoad(nodes, { ...large, recordsPerBatch: 1, perSecond: options.perSecond }, options)
+    },
+    ...Object.entries(FAULTS).map(
+      ([name, what]): Row => ({
+        ...row(name, 'faults', what),
+        shows: [
+          { name: 'p50Ms', unit: 'ms p50' },
+          { name: 'p99Ms', unit: 'p99' },
+          { name: 'longestMs', unit: 'at most' }
+        ],
+        ratios: { rate: 'p50Ms', cpu: '' },
+        fault: nodes => gapsAfter(nodes, name as Fault, options.faultPartitions)
+      })
+    )
+  ]
+}
+
+const inTurn = (ids: readonly number[], length: number): number[] =>
+  Array.from({ length }, (_, index) => ids[index % ids.length]!)
+
+/** Waits until all brokers know each other and every replica is in sync. */
+async function untilInSync({ places, watch }: Nodes): Promise<void> {
+  const attempt = async () => {
+    const views = await Promise.all(places.map(place => watch.view(place)))
+    const isInSync = views.every(
+      view =>
+        view !== null &&
+        view.brokers.length === places.length &&
+        view.partitions.every(each => each.leaderId >= 0 && each.isr.length === each.replicas.length)
+    )
+    if (isInSync) return true
+    await pause(100)
+    return null
+  }
+  await untilDone('all replicas in sync', attempt, IN_SYNC_MS)
+}
+
+async function setUpIdle(nodes: Nodes, seconds: number): Promise<Stage> {
+  await untilInSync(nodes)
+  await pause(2000)
+  const measure = async () => {
+    const before = accountsOf(nodes.pids()).cpuSeconds
+    await pause(seconds * 1000)
+    const cpuPercent = ((accountsOf(nodes.pids()).cpuSeconds - before) / seconds) * 100
+    return { ...NO_WORK, seconds, latency: null, extra: { cpuPercent } }
+  }
+  return { measure, close: async () => {} }
+}
+
+/** Each partition has a connection of its own. */
+async function setUpLoad(nodes: Nodes, shape: ProduceShape, options: ClusterOptions): Promise<Stage> {
+  const topic = `load-${++topics}`
+  const ids = nodes.places.map(each => each.nodeId)
+  await untilInSync(nodes)
+  await makeTopic(nodes, topic, inTurn(ids, options.loadPartitions + options.idlePartitions))
+  await untilInSync(nodes)
+  const batch = batchOf(shape)
+  const pools = await Promise.all(
+    inTurn(ids, options.loadPartitions).map(async (leader, index) => {
+      const { host, port } = nodes.places.find(each => each.nodeId === leader)!
+      const pipe = await Pipe.open(`${host}:${port}`)
+      const frame = produceFrame(topic, [index], shape.acks, batch)
+      await untilAccepted(pipe, frame)
+      return new LanePool(() => new ProduceLane(pipe, [frame], shape, { next: 0 }))
+    })
+  )
+  const close = async () => {
+    for (const { sample } of pools) sample.pipe.close()
+    await dropTopic(nodes, topic)
+  }
+  const { perSecond, depth } = shape
+  if (perSecond !== undefined) return { measure: seconds => paced(pools, perSecond, seconds), close }
+  const lanes = pools.flatMap(pool => Array.from({ length: depth }, () => pool.take()))
+  return { measure: seconds => saturate(lanes, seconds), close }
+}
+
+/** Chooses the broker that the fault affects, and the brokers that lead the partitions of a new topic. */
+async function targetOf(nodes: Nodes, fault: Fault, group: string): Promise<{ victim: number; leaders: number[] }> {
+  const { places, watch } = nodes
+  const controller = await untilDone('a controller', () => watch.first(places, place => watch.controller(place)))
+  const others = places.map(each => each.nodeId).filter(id => id !== controller)
+  if (fault === 'kill-both' || fault === 'graceful-controller') return { victim: controller, leaders: [controller] }
+  // All partitions are led by other brokers, so the fault should not affect them.
+  if (fault === 'kill-controller') return { victim: controller, leaders: others }
+  if (fault === 'coordinator') return { victim: await coordinatorOf(nodes, group), leaders: [others[0]!] }
+  const victim = others[topics % others.length]!
+  return { victim, leaders: [victim] }
+}
+
+async function gapsAfter(nodes: Nodes, fault: Fault, partitions: number): Promise<number[]> {
+  await untilInSync(nodes)
+  const group = `bench-${topics}`
+  // The first search for a coordinator creates the topic of the offsets.
+  if (fault === 'coordinator') await coordinatorOf(nodes, group)
+  const target = await targetOf(nodes, fault, group)
+  const { victim } = target
+  const leaders = inTurn(target.leaders, partitions)
+  const topic = `gap-${++topics}`
+  await makeTopic(nodes, topic, leaders)
+  await untilInSync(nodes)
+  nodes.healed()
+  const strike = async () => {
+    if (fault === 'sigstop') await nodes.pause(victim)
+    else if (fault === 'graceful' || fault === 'graceful-controller') await nodes.stop(victim)
+    else await nodes.kill(victim)
+    // After some faults, responses stop only after a short delay. Wait, so that the gap is not missed.
+    await pause(300)
+  }
+  try {
+    return await gapsOf({ nodes, topic, leaders, group: fault === 'coordinator' ? group : null, strike })
+  } finally {
+    // The next row needs all brokers, even if this one has failed.
+    if (fault === 'sigstop') await nodes.resume(victim)
+    else await nodes.start(victim)
+    await untilInSync(nodes)
+    await dropTopic(nodes, topic)
+  }
+}
