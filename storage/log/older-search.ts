@@ -3,6 +3,7 @@
 // retry of an older batch.
 import { isFailure } from '../../protocol/failure.ts'
 import { isControl, producerEpoch, producerId } from '../../protocol/records/batch.ts'
+import { firstIndexNotBefore } from '../../protocol/search.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { batchAt, lacksBatches, type ProducerBatch, type ProducerState, prependBatch } from './producers/producers.ts'
 import { positionsIn, wholeBytes } from './segments/scan.ts'
@@ -75,12 +76,6 @@ function endBefore({ offsetIndex, writtenBytes }: Segment, offset: Offset): numb
 
 /** The last entry of the index whose position is not above `position`; null if there is none. */
 function entryAt({ offsetIndex }: Segment, position: number) {
-  let low = -1
-  let high = offsetIndex.count - 1
-  while (low < high) {
-    const middle = (low + high + 1) >> 1
-    if (offsetIndex.entry(middle).position <= position) low = middle
-    else high = middle - 1
-  }
-  return low < 0 ? null : { index: low, ...offsetIndex.entry(low) }
+  const index = firstIndexNotBefore(offsetIndex.count, each => offsetIndex.entry(each).position <= position) - 1
+  return index < 0 ? null : { index, ...offsetIndex.entry(index) }
 }

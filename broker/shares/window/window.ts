@@ -1,6 +1,7 @@
 // The unfinished records of one share partition, as ascending ranges of offsets. An offset that is in no range is
 // finished, so finished records need no memory. The last range has no end, and contains all future records.
 import assert from 'node:assert/strict'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import { type RecordEvent, type Rules, type Status, UNDELIVERED } from './status.ts'
 
@@ -151,13 +152,7 @@ export class Window {
   }
 
   #indexFrom(offset: Offset): number {
-    let low = 0
-    let high = this.#ranges.length - 1
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#ranges[middle]!.last < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    const ranges = this.#ranges
+    return firstIndexNotBefore(ranges.length - 1, index => ranges[index]!.last < offset)
   }
 }

@@ -2,6 +2,7 @@
 // index.interval.bytes. The offset of an entry is the LAST offset of the batch at its position. To find the batch with
 // a given offset, start at the position of the last entry that is not above this offset.
 import assert from 'node:assert/strict'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { IndexFile } from './index-file.ts'
@@ -76,14 +77,10 @@ export class OffsetIndex extends IndexFile {
   #lastAtOrBelow(offset: Offset, positionMax = Infinity): number {
     const bytes = this.bytes
     const relative = offset - this.baseOffset
-    let low = -1
-    let high = this.count - 1
-    while (low < high) {
-      const middle = (low + high + 1) >> 1
-      const at = middle * OFFSET_ENTRY_BYTES
-      if (bytes.readInt32BE(at) <= relative && bytes.readInt32BE(at + 4) <= positionMax) low = middle
-      else high = middle - 1
+    const isAtOrBelow = (index: number): boolean => {
+      const at = index * OFFSET_ENTRY_BYTES
+      return bytes.readInt32BE(at) <= relative && bytes.readInt32BE(at + 4) <= positionMax
     }
-    return low
+    return firstIndexNotBefore(this.count, isAtOrBelow) - 1
   }
 }

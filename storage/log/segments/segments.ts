@@ -2,6 +2,7 @@
 // which receives all appends. The others count towards a limit that all logs share.
 import assert from 'node:assert/strict'
 import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../../protocol/memory-limit.ts'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import type { Segment } from './segment.ts'
 
@@ -77,14 +78,8 @@ export class Segments {
 
   /** Index of the last segment that begins at or before `offset`, -1 if there is none. */
   floorIndex(offset: Offset): number {
-    let low = -1
-    let high = this.#sorted.length - 1
-    while (low < high) {
-      const middle = (low + high + 1) >> 1
-      if (this.#sorted[middle]!.baseOffset <= offset) low = middle
-      else high = middle - 1
-    }
-    return low
+    const sorted = this.#sorted
+    return firstIndexNotBefore(sorted.length, index => sorted[index]!.baseOffset <= offset) - 1
   }
 
   add(segment: Segment): void {

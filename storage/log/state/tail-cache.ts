@@ -4,6 +4,7 @@
 // that is much smaller than its block is copied, unless the block is from the pool. Only appends add batches, so reads
 // of older data never evict the newest batches.
 import { memoryPool, type Slab } from '../../../protocol/memory-pool.ts'
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { allowsOversize, type ReadOptions, type ReadResult } from './read-result.ts'
 
@@ -285,14 +286,7 @@ export class LogTail {
   /** Index of the batch that contains `from`. The result is -1 if that batch is older than all cached batches. */
   #find(from: Offset): number {
     const batches = this.#batches
-    let low = 0
-    let high = batches.count
-    if (high === 0 || batches.baseOffset(0) > from) return -1
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (batches.lastOffset(middle) < from) low = middle + 1
-      else high = middle
-    }
-    return low
+    if (batches.count === 0 || batches.baseOffset(0) > from) return -1
+    return firstIndexNotBefore(batches.count, index => batches.lastOffset(index) < from)
   }
 }
