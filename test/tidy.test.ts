@@ -253,11 +253,13 @@ const leftovers: Rule = tree =>
         .map(([, number]) => `${path}:${number} is a leftover`)
     )
 
-/** Each top folder, and each part of broker/ and storage/, must have a README.md of at most 60 lines. */
+/** Each top folder, and each part of broker/ and storage/, must have a README.md. That of any folder has at most 60
+ *  lines. */
 const readmes: Rule = tree => {
   const parts = sources(tree).flatMap(([path]) => path.match(/^(broker|storage)\/[^/]+(?=\/)/)?.[0] ?? [])
   const used = FOLDERS.filter(folder => [...tree.keys()].some(path => path.startsWith(`${folder}/`)))
-  return [...new Set([...used, ...parts])]
+  const described = [...tree.keys()].flatMap(path => path.match(/^.+(?=\/README\.md$)/)?.[0] ?? [])
+  return [...new Set([...used, ...parts, ...described])]
     .filter(folder => (tree.get(`${folder}/README.md`)?.split('\n').length ?? Number.POSITIVE_INFINITY) > 61)
     .map(folder => `${folder}/README.md is missing or longer than 60 lines`)
 }
