@@ -13,3 +13,8 @@ export function byForm<T>(values: { short: T; long: T }): T {
 
 /** The options of a test that runs only in the long form. */
 export const longOnly: { skip: string | false } = { skip: !isLong && ONLY_IN_LONG_FORM }
+
+/** The options of the test with this index in a series of variants. The short form runs one variant in `step`. */
+export function variant(index: number, step: number): { skip: string | false } {
+  return index % step === 0 ? { skip: false } : longOnly
+}

@@ -49,7 +49,7 @@ import { javaTransactions } from './transactions/java-transactions.ts'
 import { transactions } from './transactions/transactions.ts'
 
 const usage = `npm run interop -- [options]
-  --fast              one pass of each client and tool, and the quick part of the long suites
+  --fast              every suite, the long ones with fewer rounds and variants
   --only NAME         this suite only (may be repeated)
   --nodes COUNT       so many nodes in the cluster, for every suite
   --check TEXT        those checks only whose name contains TEXT
@@ -98,22 +98,23 @@ const suites: Suite[] = [
   nodeRdkafka
 ]
 
-/** The fast run leaves these suites out. */
-const longSuites: Suite[] = [
-  replicas,
-  groupProtocols,
-  moveIn,
-  queueClient,
-  securing,
-  librdkafkaConsumer,
-  librdkafkaShare,
+/** These suites mostly wait for the timers of their clients. The fast run executes `WAITING_AT_ONCE` of them at a time,
+ *  the longest first, and never together with a suite that keeps the processor busy. */
+const waitingSuites: Suite[] = [
   librdkafkaAcls,
-  librdkafkaConsumerAcls
+  librdkafkaConsumerAcls,
+  librdkafkaConsumer,
+  librdkafka,
+  librdkafkaShare,
+  nodeRdkafka,
+  queueClient,
+  librdkafkaThreeNoAutoCreate,
+  librdkafkaNoAutoCreate,
+  kafkajs,
+  librdkafkaThree,
+  kcat
 ]
-
-/** These suites mostly wait for the timers of their clients. The fast run executes two of them at a time, the longest
- *  first, and never together with a suite that keeps the processor busy. */
-const waitingSuites: Suite[] = [librdkafka, librdkafkaThreeNoAutoCreate, kafkajs, librdkafkaThree, kcat]
+const WAITING_AT_ONCE = 4
 
 interface Options {
   fast?: boolean
@@ -202,27 +203,22 @@ export async function interop(): Promise<number> {
   }
   const program = findTools()
   const kind = brokerKind(options, program)
-  const chosen = suites.filter(
-    suite => options.only?.includes(suite.name) ?? !(options.fast && longSuites.includes(suite))
-  )
+  const chosen = suites.filter(suite => options.only?.includes(suite.name) ?? true)
   if (chosen.length === 0) throw new Error(`--only: the suites are ${suites.map(suite => suite.name).join(', ')}`)
-  if (options.fast === true && options.only === undefined) {
-    console.log(`skip    ${longSuites.map(suite => suite.name).join(', ')}: left out by --fast`)
-  }
   const tools = program === undefined ? undefined : new Tools(program)
-  if (options.build === true) await Promise.all([buildSuites(options.fast === true), tools?.install()])
+  if (options.build === true) await Promise.all([buildSuites(), tools?.install()])
   const folder = mkdtempSync(join(tmpdir(), 'moldau-interop-'))
   const done: Checks[] = []
   const mayOverlap = options.fast === true && kind.kind === 'moldau'
-  const paired = waitingSuites.filter(suite => mayOverlap && chosen.includes(suite))
+  const waiting = waitingSuites.filter(suite => mayOverlap && chosen.includes(suite))
   const lane = async (queue: Suite[]): Promise<void> => {
     for (let suite = queue.shift(); suite !== undefined; suite = queue.shift()) {
       done.push(await runSuite(suite, kind, folder, options, tools))
     }
   }
   try {
-    await lane(chosen.filter(suite => !paired.includes(suite)))
-    await Promise.all([lane(paired), lane(paired)])
+    await lane(chosen.filter(suite => !waiting.includes(suite)))
+    await Promise.all(Array.from({ length: WAITING_AT_ONCE }, () => lane(waiting)))
   } finally {
     tools?.stop()
     endAll()

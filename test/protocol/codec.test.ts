@@ -27,6 +27,7 @@ import {
   uuid
 } from '../../protocol/schema.ts'
 import { FULL, Sink } from '../../protocol/sink.ts'
+import { byForm } from '../form.ts'
 import { draftsOf } from './arbitrary.ts'
 import { golden } from './golden.ts'
 
@@ -255,7 +256,7 @@ test('the compiled codec and the interpreter agree on generated values', async t
           return deepEqual(read, expected) && encodeBody(fast, read).equals(encoded)
         }
         t.doesNotThrow(
-          () => fc.assert(fc.property(draftsOf(of, version), agree), { numRuns: 20 }),
+          () => fc.assert(fc.property(draftsOf(of, version), agree), { numRuns: byForm({ short: 4, long: 20 }) }),
           `${of.name} ${version}`
         )
       }

@@ -13,6 +13,8 @@ export interface FileOptions {
 
 const PRELOAD = new URL('./preload.js', import.meta.url).href
 const FIXED_SEED = new URL('./fixed-seed.js', import.meta.url).href
+/** Saves a fifth of the processor time of tests that allocate much. */
+const LARGE_YOUNG_GENERATION = '--min-semi-space-size=16'
 /** tap's own timeout comes first, because it names the test that hangs. It cannot end a loop that never yields. */
 const TAP_SHARE_OF_TIMEOUT = 0.95
 
@@ -23,11 +25,13 @@ export async function runFile(file: string, outputFile: string, options: FileOpt
   const { isLong, seed, timeoutSeconds } = options
   const imports = /['"]fast-check['"]/.test(readFileSync(file, 'utf8')) ? [PRELOAD, FIXED_SEED] : [PRELOAD]
   const output = openSync(outputFile, 'a')
-  const child = spawn(process.execPath, [...imports.flatMap(url => ['--import', url]), file], {
+  const child = spawn(process.execPath, [LARGE_YOUNG_GENERATION, ...imports.flatMap(url => ['--import', url]), file], {
     stdio: ['ignore', output, output],
     detached: !isWindows, // Makes a process group.
     env: {
       ...process.env,
+      // Every Node.js process parses these certificates at its start, and the tests trust only their own authorities.
+      NODE_EXTRA_CA_CERTS: undefined,
       TAP_TIMEOUT: String(timeoutSeconds * TAP_SHARE_OF_TIMEOUT),
       TEST_LONG: isLong ? '1' : '0',
       TEST_SEED: String(seed)

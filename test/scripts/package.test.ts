@@ -5,6 +5,7 @@ import { execSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { test } from 'tap'
+import { longOnly } from '../form.ts'
 
 type Versions = Readonly<Record<string, string>>
 
@@ -37,17 +38,21 @@ test('each dependency is bundled, or is named with the version of the lock file'
   t.strictSame(forOneSystem, [], 'a bundle would have only the native code for the system on which it was packed')
 })
 
-test('the package has all bundled dependencies, and all dependencies support the oldest supported Node.js', async t => {
-  const [{ files }] = JSON.parse(
-    execSync('npm pack --dry-run --ignore-scripts --json', { encoding: 'utf8', maxBuffer: 2 ** 26 })
-  )
-  const packed = new Set(files.map((each: { path: string }) => each.path))
-  const missing = installed.filter(([path, each]) => each.inBundle && !packed.has(`${path}/package.json`))
-  t.strictSame(missing, [])
-  const { minVersion, satisfies } = createRequire(import.meta.url)('semver')
-  const oldest = minVersion(root.engines?.node)
-  t.strictSame(
-    installed.filter(([, each]) => !satisfies(oldest, each.engines?.node ?? '*')),
-    []
-  )
-})
+test(
+  'the package has all bundled dependencies, and all dependencies support the oldest supported Node.js',
+  longOnly,
+  async t => {
+    const [{ files }] = JSON.parse(
+      execSync('npm pack --dry-run --ignore-scripts --json', { encoding: 'utf8', maxBuffer: 2 ** 26 })
+    )
+    const packed = new Set(files.map((each: { path: string }) => each.path))
+    const missing = installed.filter(([path, each]) => each.inBundle && !packed.has(`${path}/package.json`))
+    t.strictSame(missing, [])
+    const { minVersion, satisfies } = createRequire(import.meta.url)('semver')
+    const oldest = minVersion(root.engines?.node)
+    t.strictSame(
+      installed.filter(([, each]) => !satisfies(oldest, each.engines?.node ?? '*')),
+      []
+    )
+  }
+)

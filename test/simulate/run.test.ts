@@ -1,7 +1,6 @@
 // Tests whole runs of the simulator. A seed determines the run. Some fixed seeds with every kind of fault violate no
 // invariant. Other tests cover the random choice of faults, the search for fewer faults that cause the same violation
 // (shrink.ts), and the statistics. The checkers are tested in checkers/checkers.test.ts.
-import './short-runs.ts'
 import { type Test, test } from 'tap'
 import { optionsFrom, simulateSeeds } from '../../clients/simulate/command.ts'
 import { commandFor, explain } from '../../clients/simulate/explanation.ts'
@@ -43,11 +42,15 @@ test('producers, consumers and transactions violate no invariant under faults; t
   t.ok(statistics.elections > 2 && statistics.generations > 2, 'leaders and group generations have changed')
 })
 
-test('consumer, streams and share groups violate no invariant under faults; the run is reproducible', async t => {
-  const statistics = await runTwice(t, ['consumer', 'streams', 'share'])
-  t.ok(statistics.assignments > 20, 'partitions and tasks have changed their owners')
-  t.ok(statistics.deliveries > 50 && statistics.deadLetters > 0, 'the queue has delivered records')
-})
+test(
+  'consumer, streams and share groups violate no invariant under faults; the run is reproducible',
+  longOnly,
+  async t => {
+    const statistics = await runTwice(t, ['consumer', 'streams', 'share'])
+    t.ok(statistics.assignments > 20, 'partitions and tasks have changed their owners')
+    t.ok(statistics.deliveries > 50 && statistics.deadLetters > 0, 'the queue has delivered records')
+  }
+)
 
 test(
   'no acknowledged record is lost after a long node outage, a disk failure and a total power failure',

@@ -1,6 +1,5 @@
 // One of three nodes has a problem, and the other two must continue. The disk of the affected node is full or cannot be
 // read, or the node does not return after a power failure of all nodes. Whole brokers run in simulated time.
-import './short-runs.ts'
 import { test } from 'tap'
 import { type Connection, connect } from '../../clients/connection.ts'
 import { BROKER_PORT, DATA_DIRECTORY } from '../../clients/simulate/world/layout.ts'

@@ -10,6 +10,7 @@ import { encodeRequest } from '../../protocol/frame.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, produceOf, SCAN_BYTES, write } from '../broker/net/memory/crowds.ts'
+import { variant } from '../form.ts'
 
 async function clusterOf(t: Test, brokerIds = [1, 2, 3]) {
   const world = new World({ seed: t.name, brokers: 3, settings: LITTLE_MEMORY })
@@ -48,8 +49,8 @@ async function clusterOf(t: Test, brokerIds = [1, 2, 3]) {
   return { world, memory, admin, crowdOf, runErrands }
 }
 
-for (const { name, count, manner, doneSeconds } of CROWDS) {
-  test(`a client is served beside ${name}`, async t => {
+for (const [index, { name, count, manner, doneSeconds }] of CROWDS.entries()) {
+  test(`a client is served beside ${name}`, variant(index, 4), async t => {
     const { world, memory, crowdOf, runErrands } = await clusterOf(t)
     const epochs = () =>
       [...(world.node(1).services?.metadata.image.topicsByName.values() ?? [])].map(each => ({ ...each.partitions[0] }))

@@ -1,6 +1,5 @@
 // Tests the simulated environment. A run with a seed can be repeated exactly, even in another process. Networks, disks
 // and processes fail only as real ones do. A single real broker on a simulated machine loses no acknowledged record.
-import './short-runs.ts'
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'

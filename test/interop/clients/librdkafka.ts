@@ -104,7 +104,7 @@ function entriesOf(pass: Pass, { fast, bootstrap }: Target): Entry[] {
     .filter(({ flags }) =>
       pass === 'classic' ? !['noautocreate', 'share', 'acls'].some(flag => flags.includes(flag)) : flags.includes(pass)
     )
-    .filter(({ flags }) => !fast || flags.includes(isCluster ? 'cluster' : 'fast'))
+    .filter(({ flags }) => !fast || flags.includes(isCluster && pass === 'classic' ? 'cluster' : 'fast'))
     .filter(({ flags }) => isCluster || !flags.includes('three'))
 }
 

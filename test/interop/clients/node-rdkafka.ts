@@ -12,11 +12,9 @@ export const nodeRdkafka: Suite = {
   name: 'node-rdkafka',
   settings: { 'num.partitions': '1', 'group.initial.rebalance.delay.ms': '0', 'auto.create.topics.enable': 'true' },
   async run(target, checks) {
-    const mocha = join(nodeRdkafkaFolder, '../.bin/mocha')
-    if (!existsSync(mocha)) {
+    if (!existsSync(join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'))) {
       return checks.skip('all', `node-rdkafka is not built in ${nodeRdkafkaFolder}: npm run interop -- --build`)
     }
-    if (target.fast) return checks.skip('all', 'left out by --fast')
     await createTopics(target)
     const allowed = allowList()
     // This test in the file `both` has to run alone. It hangs if other tests run at the same time, even with Apache

@@ -71,7 +71,6 @@ export const differentialRights: Suite = {
   settings: SECURED,
   async run(target, checks) {
     if (target.tools === undefined) return checks.skip('all', noTools)
-    if (target.fast) return checks.skip('all', 'the fast run starts Apache Kafka only for the suite differential')
     const kafka = await startBroker(
       { kind: 'kafka', program: target.tools.program },
       join(target.scratch, 'kafka'),

@@ -30,9 +30,10 @@ interface Step {
   done: string
   folder: string
   command: string
-  /** If true, this step is left out when only the fast suites run. */
-  isLong: boolean
 }
+
+/** The tests spend most of their time waiting, so an optimized build of librdkafka would only take longer. */
+const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
 
 /** The steps need g++, make, python3 and the headers of OpenSSL, SASL, zstd, lz4, curl and zlib. */
 const steps: Step[] = [
@@ -41,38 +42,37 @@ const steps: Step[] = [
     folder: folderOf(commit),
     command:
       `git -C '${repository}' archive ${commit} | tar -x` +
-      ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build',
-    isLong: false
+      ' && npm ci --ignore-scripts --no-audit --no-fund && npm run --silent build'
   })),
   {
     done: join(librdkafkaTests, 'test-runner'),
     folder: join(cache, 'rdk'),
-    // The tests need librdkafka itself, but not its Node binding. They spend most of their time waiting, so an
-    // optimized build would only take longer.
+    // The tests need librdkafka itself, but not its Node binding.
     command:
       'npm init -y >/dev/null && npm i @confluentinc/kafka-javascript@1.10.0 --ignore-scripts --no-audit' +
-      ` && cd '${librdkafkaTests}/..' && ./configure --disable-optimization --disable-debug-symbols` +
-      ' && make -j2 libs && make -j2 -C tests build',
-    isLong: false
+      ` && cd '${librdkafkaTests}/..' && ./configure ${UNOPTIMIZED}` +
+      ' && make -j2 libs && make -j2 -C tests build'
   },
   {
     done: join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'),
     folder: join(cache, 'nrd'),
-    command: 'npm init -y >/dev/null && npm i node-rdkafka@3.6.1 mocha@10 bluebird --foreground-scripts',
-    isLong: true
+    command:
+      'npm init -y >/dev/null && npm i node-rdkafka@3.6.1 mocha@10 bluebird --ignore-scripts --no-audit' +
+      ` && sed -i.orig 's/configure --prefix/configure ${UNOPTIMIZED} --prefix/' '${nodeRdkafkaFolder}/util/configure.js'` +
+      // The headers of the running Node.js, which node-gyp would download otherwise.
+      ` && npm_config_nodedir='${resolve(process.execPath, '../..')}' CXXFLAGS=-O0 npm rebuild node-rdkafka`
   },
   ...STREAMS_ARTIFACTS.map(artifact => ({
     done: jarOf(artifact),
     folder: streamsFolder,
-    command: `mvn -q -B dependency:copy -Dartifact=${artifact} -DoutputDirectory=. >&2`,
-    isLong: true
+    command: `mvn -q -B dependency:copy -Dartifact=${artifact} -DoutputDirectory=. >&2`
   }))
 ]
 
 /** Builds what is missing. If a step fails, the reason is printed here, and the suite that needs the result is
  *  skipped. */
-export async function buildSuites(fast: boolean): Promise<void> {
-  await Promise.all(steps.filter(({ done, isLong }) => !existsSync(done) && !(fast && isLong)).map(build))
+export async function buildSuites(): Promise<void> {
+  await Promise.all(steps.filter(({ done }) => !existsSync(done)).map(build))
 }
 
 async function build({ done, folder, command }: Step): Promise<void> {

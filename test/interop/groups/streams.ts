@@ -51,7 +51,6 @@ export const streams: Suite = {
   async run(target, checks) {
     const { tools } = target
     if (tools === undefined) return checks.skip('all', noTools)
-    if (target.fast) return checks.skip('all', 'left out by --fast')
     if (!streamsJars.every(existsSync))
       return checks.skip('all', 'Kafka Streams is missing: npm run interop -- --build')
     const expected: Output = {}
@@ -64,7 +63,8 @@ export const streams: Suite = {
       }
     }
     await checkBoth('this broker', target)
-    if (!PROTOCOLS.some(protocol => checks.wants(titleOf('Apache Kafka', protocol)))) return
+    // The run on Apache Kafka only proves the expected output.
+    if (target.fast || !PROTOCOLS.some(protocol => checks.wants(titleOf('Apache Kafka', protocol)))) return
     const scratch = join(target.scratch, 'kafka')
     const kafka = await startBroker({ kind: 'kafka', program: tools.program }, scratch, settings)
     await checkBoth('Apache Kafka', { ...target, ...kafka, scratch })

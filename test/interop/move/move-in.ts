@@ -29,6 +29,7 @@ const LAYOUTS: Record<string, Layout> = {
   'three nodes': { ...SINGLE, roles: [BOTH, BOTH, BOTH], directories: ['a', 'b'] },
   'separate roles': { ...SINGLE, roles: ['controller', 'broker', 'broker'] }
 }
+const FAST_LAYOUTS = ['several directories', 'separate roles']
 
 export const moveIn: Suite = {
   name: 'move-in',
@@ -38,6 +39,7 @@ export const moveIn: Suite = {
     if (tools === undefined) return checks.skip('all', noTools)
     if (kind !== 'moldau') return checks.skip('all', 'this suite starts its own brokers')
     for (const [name, layout] of Object.entries(LAYOUTS)) {
+      if (target.fast && !FAST_LAYOUTS.includes(name)) continue
       const scratch = join(target.scratch, name.replace(/\W+/g, '-'))
       await checks.check(name, () => moveInAndBack({ ...target, scratch }, tools, layout), { limitMs: 400_000 })
     }

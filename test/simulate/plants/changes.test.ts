@@ -1,6 +1,5 @@
 // Tests simulated clusters that change under load, and large clusters. The simulator must also find four bugs of
 // planted-changes.ts. The faults are fixed instead of random, so that short runs are enough.
-import '../short-runs.ts'
 import { test } from 'tap'
 import { simulate } from '../../../clients/simulate/run.ts'
 import type { Fault, FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'

@@ -1,16 +1,16 @@
 // Tests that the simulator finds bugs of planted-groups.ts and planted-queues.ts. These bugs need no fault, so short runs
 // of one broker find them.
-import '../short-runs.ts'
 import { test } from 'tap'
+import { variant } from '../../form.ts'
 import type { Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
 const QUICK = ['before its owner has revoked it', 'while another process runs it', 'a renewal ends the lock']
 const SEARCH: SearchOptions = { firstSeed: 1, seeds: 20, ms: 15_000, brokers: 1, faults: [] }
 
-for (const words of QUICK) {
+for (const [index, words] of QUICK.entries()) {
   const planted = ALL_PLANTS.find(({ name }) => name.includes(words)) as Plant
-  test(`the simulator finds a planted bug: ${planted.name}`, async t => {
+  test(`the simulator finds a planted bug: ${planted.name}`, variant(index, QUICK.length), async t => {
     const tree = t.testdir()
     plant(planted, tree)
     const caught = await search(planted, tree, SEARCH)

@@ -1,9 +1,9 @@
 // Tests that the simulator finds bugs. For each of three bugs from planted.ts, the test makes a copy of the program
 // that contains the bug. The simulator must find the bug within five seeds. `node build/test/simulate/plants/plants.js` does
 // this for all bugs in planted.ts.
-import '../short-runs.ts'
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
+import { variant } from '../../form.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { ALL_PLANTS, BUILD, controlsOf, placeOf, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
@@ -23,8 +23,8 @@ const SEARCH: SearchOptions = { firstSeed: 1, seeds: 5, ms: 12_000, faults: FAUL
 /** The largest number of seeds that the simulator needed for one of the bugs. */
 let furthest = 1
 
-for (const name of QUICK) {
-  test(`the simulator finds a planted bug: ${name}`, async t => {
+for (const [index, name] of QUICK.entries()) {
+  test(`the simulator finds a planted bug: ${name}`, variant(index, QUICK.length), async t => {
     const planted = PLANTS.find(each => each.name === name)
     if (planted === undefined) throw new Error(`no plant has the name ${name}`)
     const tree = t.testdir()

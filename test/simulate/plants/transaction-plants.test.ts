@@ -1,8 +1,8 @@
 // Tests that the simulator finds bugs of planted-transactions.ts. The faults are fixed instead of random, so that short
 // runs find the bugs even after a change of the program has changed the events of each seed.
-import '../short-runs.ts'
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
+import { variant } from '../../form.ts'
 import type { Plant } from './planted.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
 import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
@@ -14,9 +14,9 @@ const FAULTS = [2001, 9001].map(
 )
 const SEARCH: SearchOptions = { firstSeed: 1, seeds: 10, ms: 12_000, faults: FAULTS }
 
-for (const words of QUICK) {
+for (const [index, words] of QUICK.entries()) {
   const planted = TRANSACTION_PLANTS.find(({ name }) => name.includes(words)) as Plant
-  test(`the simulator finds a planted bug: ${planted.name}`, async t => {
+  test(`the simulator finds a planted bug: ${planted.name}`, variant(index, QUICK.length), async t => {
     const tree = t.testdir()
     plant(planted, tree)
     const { holds, line } = verdictOf(planted, await search(planted, tree, SEARCH))

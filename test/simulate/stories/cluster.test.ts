@@ -1,7 +1,6 @@
 // Three real brokers on simulated machines. They elect leaders, replicate, and survive any fault of one node at a time.
 // Every acknowledged record can be read afterwards. If the failure of a node can be detected at once, writes are
 // interrupted for less than a second.
-import '../short-runs.ts'
 import { test } from 'tap'
 import { World } from '../../../clients/simulate/world/world.ts'
 import { byForm } from '../../form.ts'

@@ -4,6 +4,7 @@ import { type Test, test } from 'tap'
 import { type Network, nodeNetwork } from '../../../../broker/net/network.ts'
 import { ANSWER_MS, checkAnswered, checkMemory } from '../../../../clients/simulate/checkers/slow-clients.ts'
 import { type Manner, SlowClient } from '../../../../clients/simulate/models/slow-client.ts'
+import { variant } from '../../../form.ts'
 import { until, type World } from '../../broker-fixture.ts'
 import { keyStoreOf, networkOf, ofBroker, secureWorld, TRUST } from '../../security/login-fixture.ts'
 import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, SCAN_BYTES, write } from './crowds.ts'
@@ -60,8 +61,8 @@ async function crowded(t: Test, { listener, settings }: Way, count: number, mann
 }
 
 for (const way of WAYS) {
-  for (const { name, count, manner } of CROWDS.filter(each => way.crowds.test(each.name))) {
-    test(`a client is served beside ${name}, ${way.name}`, async t => {
+  for (const [index, { name, count, manner }] of CROWDS.filter(each => way.crowds.test(each.name)).entries()) {
+    test(`a client is served beside ${name}, ${way.name}`, variant(index, 5), async t => {
       const { world, network, crowd } = await crowded(t, way, count, manner())
       const { clock, broker } = world
       try {
