@@ -2,6 +2,7 @@
 // which every Kafka client since 0.9 and Apache Kafka 4 support. It offers the strategies `range` and `roundrobin`, so
 // that Java consumers with their defaults, librdkafka and kafkajs can be in the same group. kafkajs is not used here,
 // because it loses the order of headers.
+
 import {
   decodeAssignment,
   decodeSubscription,
@@ -17,6 +18,7 @@ import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import { type MemberAssignment, RawMember } from '../raw/member.ts'
 import { groupedBy } from './grouped.ts'
 import { groupInfo } from './groups.ts'
 import { type Remote, ResponseError } from './remote.ts'
@@ -32,7 +34,6 @@ const SESSION_TIMEOUT_MS = 30_000
 /** The rebalance timeout. It gives this member time to print its last records before it rejoins. */
 const REBALANCE_TIMEOUT_MS = 60_000
 const HEARTBEAT_MS = 1000
-const PROTOCOL_TYPE = 'consumer'
 /** Later versions of OffsetCommit contain topic ids instead of names, and later versions of OffsetFetch contain several
  *  groups. */
 const COMMIT_BY_NAME = 9
@@ -43,8 +44,7 @@ export class GroupMember {
   readonly #topics: readonly string[]
   /** A separate client for the group requests, so that a heartbeat never waits behind a fetch. */
   readonly #remote: Remote
-  #memberId = ''
-  #generation = -1
+  readonly #member: RawMember
   #round = new AbortController()
   #timer: NodeJS.Timeout | null = null
   /** The positions that are not committed yet. */
@@ -56,6 +56,12 @@ export class GroupMember {
     this.#remote = remote
     this.groupId = groupId
     this.#topics = topics
+    this.#member = new RawMember({
+      groupId,
+      strategies: STRATEGIES,
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS
+    })
   }
 
   static async open(remote: Remote, groupId: string, topics: readonly string[]): Promise<GroupMember> {
@@ -67,11 +73,8 @@ export class GroupMember {
   async join(): Promise<{ readonly partitions: readonly TopicPartition[]; readonly ended: AbortSignal }> {
     for (;;) {
       if (this.#failure !== null) throw this.#failure
-      const joined = await this.#requestJoin()
-      if (joined === null) continue
-      const members = joined.leader === this.#memberId && !joined.skipAssignment ? joined.members : []
-      const assignments = await this.#assign(members)
-      const request = { ...this.#identity, assignments, protocolType: PROTOCOL_TYPE, protocolName: joined.protocolName }
+      if (!(await this.#requestJoin())) continue
+      const request = this.#member.syncRequest(await this.#assign(this.#member.members))
       const synced = await this.#send(syncGroup, request, response => response.errorCode, REBALANCE_TIMEOUT_MS)
       if (this.#mustJoinAgain(synced.errorCode)) continue
       this.#positions.clear()
@@ -130,7 +133,7 @@ export class GroupMember {
         return { partitionIndex: partition, committedOffset: offset, committedMetadata: '' }
       })
     }))
-    const request = { ...this.#identity, generationIdOrMemberEpoch: this.#generation, topics }
+    const request = { ...this.#member.identity, generationIdOrMemberEpoch: this.#member.generationId, topics }
     const codeOf = (response: ResponseOf<typeof offsetCommit>): number => {
       return response.topics.flatMap(each => each.partitions).find(each => each.errorCode !== 0)?.errorCode ?? 0
     }
@@ -145,39 +148,25 @@ export class GroupMember {
   /** Leaves the group at once, so that the other members do not have to wait until the session of this member ends. */
   async leave(): Promise<void> {
     this.#stopBeating()
-    const memberId = this.#memberId
+    const request = this.#member.leaveRequest()
     // LeaveGroup needs a new connection. A JoinGroup request may still be waiting on the old connection, and a broker
     // responds to the requests of a connection in order.
     const remote = await this.#remote.another()
     this.#remote.close()
     try {
-      if (memberId === '') return
-      const request = { groupId: this.groupId, memberId, members: [{ memberId }] }
+      if (request.memberId === '') return
       await remote.toCoordinator(this.groupId, leaveGroup, request, response => response.errorCode)
     } finally {
       remote.close()
     }
   }
 
-  get #identity(): { groupId: string; generationId: number; memberId: string } {
-    return { groupId: this.groupId, generationId: this.#generation, memberId: this.#memberId }
-  }
-
-  async #requestJoin(): Promise<ResponseOf<typeof joinGroup> | null> {
-    const metadata = encodeSubscription(1, { topics: [...this.#topics], ownedPartitions: [] })
-    const request = {
-      groupId: this.groupId,
-      sessionTimeoutMs: SESSION_TIMEOUT_MS,
-      rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
-      memberId: this.#memberId,
-      protocolType: PROTOCOL_TYPE,
-      protocols: STRATEGIES.map(name => ({ name, metadata }))
-    }
+  /** Returns false if the member has to send JoinGroup again. */
+  async #requestJoin(): Promise<boolean> {
+    const request = this.#member.joinRequest(encodeSubscription(1, { topics: [...this.#topics], ownedPartitions: [] }))
     const joined = await this.#send(joinGroup, request, response => response.errorCode, REBALANCE_TIMEOUT_MS)
-    if (joined.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
-      this.#memberId = joined.memberId
-      return null
-    }
+    this.#member.onJoinResponse(joined)
+    if (joined.errorCode === ErrorCode.MEMBER_ID_REQUIRED) return false
     if (joined.errorCode === ErrorCode.INCONSISTENT_GROUP_PROTOCOL) {
       const { type } = await groupInfo(this.#remote, this.groupId)
       const why =
@@ -186,15 +175,12 @@ export class GroupMember {
           : 'its members use an assignment strategy other than range or roundrobin'
       throw new ResponseError(joined.errorCode, `group ${this.groupId}`, `${why}; choose another group`)
     }
-    if (this.#mustJoinAgain(joined.errorCode)) return null
-    this.#memberId = joined.memberId
-    this.#generation = joined.generationId
-    return joined
+    return !this.#mustJoinAgain(joined.errorCode)
   }
 
   /** Divides the partitions of each topic among the members that subscribe to it. Each member gets a range of
    *  consecutive partitions. */
-  async #assign(members: ResponseOf<typeof joinGroup>['members']): Promise<{ memberId: string; assignment: Buffer }[]> {
+  async #assign(members: RawMember['members']): Promise<MemberAssignment[]> {
     if (members.length === 0) return []
     const subscribed = members
       .map(({ memberId, metadata }) => ({ memberId, topics: decodeSubscription(metadata).subscription.topics }))
@@ -220,7 +206,7 @@ export class GroupMember {
     const { signal } = this.#round
     try {
       await this.commit()
-      const { errorCode } = await this.#send(heartbeat, this.#identity, response => response.errorCode)
+      const { errorCode } = await this.#send(heartbeat, this.#member.identity, response => response.errorCode)
       if (!this.#mustJoinAgain(errorCode)) {
         if (this.#timer !== null && !signal.aborted) this.#timer = setTimeout(() => void this.#beat(), HEARTBEAT_MS)
         return
@@ -241,7 +227,7 @@ export class GroupMember {
   #mustJoinAgain(code: number): boolean {
     if (code === ErrorCode.NONE) return false
     if (!isRebalance(code)) throw new ResponseError(code, `group ${this.groupId}`, null, 'READ')
-    if (code === ErrorCode.UNKNOWN_MEMBER_ID) this.#memberId = ''
+    if (code === ErrorCode.UNKNOWN_MEMBER_ID) this.#member.memberId = ''
     return true
   }
 

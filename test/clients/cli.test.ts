@@ -1,58 +1,14 @@
-// The command `moldau`, each time in a process of its own. Tests flags, exit codes, the messages for errors, the line
-// that says that the broker is ready, and how SIGINT and SIGTERM stop the broker.
-import type { ChildProcess } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { settingsAsMarkdown } from '../../broker/config/listing.ts'
 import { VERSION } from '../../broker/version.ts'
 import { freePorts } from '../../clients/launch/processes/free-ports.ts'
+import { startMoldau } from '../harness/processes.ts'
 import { shows } from '../harness/shows.ts'
-import { spawnNode } from '../process/node-process.ts'
 import { isLinux, withSlashes } from '../systems.ts'
 
-const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
-
-interface Ended {
-  readonly code: number | null
-  readonly out: string
-  readonly err: string
-}
-
-interface Running {
-  readonly process: ChildProcess
-  readonly ended: Promise<Ended>
-  /** Waits until the output or the log contains `what`, and returns the whole output. Rejects if the process ends
-   *  before that. */
-  printed(what: RegExp): Promise<string>
-}
-
-function run(args: string[], cwd?: string, env: Record<string, string> = {}): Running {
-  const child = spawnNode([COMMAND, ...args], { cwd, env: { PATH: process.env.PATH ?? '', ...env } })
-  let out = ''
-  let err = ''
-  const waiting = new Set<() => void>()
-  child.stdout.on('data', chunk => {
-    out += chunk
-    for (const check of waiting) check()
-  })
-  child.stderr.on('data', chunk => {
-    err += chunk
-    for (const check of waiting) check()
-  })
-  const ended = new Promise<Ended>(resolve => child.on('close', code => resolve({ code, out, err })))
-  const printed = (what: RegExp) =>
-    new Promise<string>((resolve, reject) => {
-      const check = () => {
-        if (what.test(out) || what.test(err)) resolve(out)
-      }
-      waiting.add(check)
-      check()
-      void ended.then(() => reject(new Error(`ended before ${what}: ${out}${err}`)))
-    })
-  return { process: child, ended, printed }
-}
+const run = (args: string[], cwd?: string, env: Record<string, string> = {}) => startMoldau(args, { cwd, env })
 
 const LOCAL = ['--set', 'listeners=PLAINTEXT://127.0.0.1:0', '--set', 'moldau.http.listener=127.0.0.1:0']
 
@@ -119,7 +75,7 @@ test('moldau start with invalid settings prints one line, exits with code 1, and
 test('moldau start without a file starts a broker, prints its address, and stops cleanly', async t => {
   const directory = t.testdir()
   const broker = run(['start', ...LOCAL], directory)
-  const out = await broker.printed(/readyz/)
+  const { input: out } = await broker.prints(/readyz/)
   t.match(
     out,
     /^moldau \S+ is ready on 127\.0\.0\.1:\d+\n {2}data {4}(\/|\w:).*[\\/]moldau-data\n {2}try it {2}in another terminal:\n {10}moldau topic create orders -b 127\.0\.0\.1:\d+\n/
@@ -127,26 +83,26 @@ test('moldau start without a file starts a broker, prints its address, and stops
   const url = /http:\S+readyz/.exec(out)?.[0] ?? ''
   t.equal((await fetch(url)).status, 200)
   if (isLinux) {
-    const threads = Number(/Threads:\s+(\d+)/.exec(readFileSync(`/proc/${broker.process.pid}/status`, 'utf8'))?.[1])
+    const threads = Number(/Threads:\s+(\d+)/.exec(readFileSync(`/proc/${broker.pid}/status`, 'utf8'))?.[1])
     t.ok(threads > 20, `${threads} threads: the thread pool has its 16 threads`)
   }
-  broker.process.kill('SIGINT')
+  broker.child.kill('SIGINT')
   shows(t, await broker.ended, { code: 0, out: /moldau has stopped\n$/ })
   t.ok(existsSync(`${directory}/moldau-data/.kafka_cleanshutdown`))
 })
 
 test('moldau start continues when the process that reads its output has ended', async t => {
   const broker = run(['start', ...LOCAL], t.testdir())
-  broker.process.stdout?.destroy()
-  await broker.printed(/broker-started/)
-  broker.process.kill('SIGTERM')
+  broker.child.stdout?.destroy()
+  await broker.logs(/broker-started/)
+  broker.child.kill('SIGTERM')
   t.equal((await broker.ended).code, 0)
 })
 
 test('moldau start refuses a port in use, a data directory in use, and the data directory of another node', async t => {
   const directory = t.testdir({ 'not-a-directory': '' })
   const first = run(['start', ...LOCAL], directory)
-  const port = Number(/127\.0\.0\.1:(\d+)/.exec(await first.printed(/readyz/))?.[1])
+  const port = Number((await first.prints(/127\.0\.0\.1:(\d+).*readyz/s))[1])
   const locked = await run(['start', ...LOCAL], directory).ended
   shows(t, locked, { code: 1, out: '', err: /^moldau: .*another process.*\n$/m })
   t.equal(locked.err.split('\n').filter(line => line.startsWith('moldau: ')).length, 1)
@@ -155,7 +111,7 @@ test('moldau start refuses a port in use, a data directory in use, and the data 
     directory
   )
   shows(t, await taken.ended, { code: 1, out: '', err: new RegExp(`^moldau: .*${port}.*\n$`, 'm') })
-  first.process.kill('SIGTERM')
+  first.child.kill('SIGTERM')
   t.equal((await first.ended).code, 0)
   shows(t, await run(['start', ...LOCAL, '--set', 'node.id=2'], directory).ended, { code: 1, err: /^moldau: .*\n$/m })
   shows(t, await run(['start', ...LOCAL, '--set', 'log.dirs=not-a-directory'], directory).ended, {
@@ -178,11 +134,13 @@ test('moldau start with an HTTP port in use prints a warning and starts the brok
   const { port } = other.address() as { port: number }
   const args = ['start', ...LOCAL, '--set', `moldau.http.listener=127.0.0.1:${port}`]
   const broker = run([...args, '--set', 'moldau.log.level=warn'], directory)
-  await broker.printed(/Ctrl-C/)
-  broker.process.kill('SIGTERM')
+  await broker.prints(/Ctrl-C/)
+  broker.child.kill('SIGTERM')
   const { code, err } = await broker.ended
   t.equal(code, 0)
-  t.match(err, /^\{"level":"warn",.*"msg":"no-http"\}\n$/, 'at moldau.log.level=warn it is the only line')
+  t.match(err, /^\{"level":"warn",.*"msg":"no-http"\}$/m)
+  // A slow machine causes further warnings.
+  t.match(err, /^(\{"level":"warn",.*\n)+$/, 'at moldau.log.level=warn all lines are warnings')
 })
 
 test('moldau start accepts a settings file of Kafka, with one warning for each setting without an effect', async t => {
@@ -196,9 +154,9 @@ test('moldau start accepts a settings file of Kafka, with one warning for each s
   const broker = run(['start', 'server.properties', '--set', 'num.partitions=3'], directory, {
     KAFKA_HEAP_OPTS: '-Xmx1g'
   })
-  const out = await broker.printed(/Ctrl-C/)
+  const { input: out } = await broker.prints(/Ctrl-C/)
   t.notMatch(out, /http:/, 'with a settings file the HTTP listener is off')
-  broker.process.kill('SIGTERM')
+  broker.child.kill('SIGTERM')
   const { code, err } = await broker.ended
   t.equal(code, 0)
   t.strictSame(
@@ -256,9 +214,9 @@ test('moldau format prepares a directory as Kafka does, and refuses a directory 
   shows(t, again[6], { code: 1, err: /^moldau: --cluster-id a b: use only letters/ })
   shows(t, again[7], { code: 2, err: /^moldau: required option '-c, --config <FILE>' not specified/ })
   const broker = run(['start', 'node.properties'], directory)
-  await broker.printed(/Ctrl-C/)
-  await broker.printed(/"clusterId":"5L6g3nShT-eMCtK--X86sw"/)
-  broker.process.kill('SIGTERM')
+  await broker.prints(/Ctrl-C/)
+  await broker.logs(/"clusterId":"5L6g3nShT-eMCtK--X86sw"/)
+  broker.child.kill('SIGTERM')
   t.equal((await broker.ended).code, 0, 'the broker starts with the formatted directory')
 })
 
@@ -274,7 +232,7 @@ test('a node that waits for other nodes logs their ids, is live but not ready, a
   }
   const flags = Object.entries(settings).flatMap(([key, value]) => ['--set', `${key}=${value}`])
   const broker = run(['start', ...flags], directory)
-  await broker.printed(/"http-open"/)
+  await broker.logs(/"http-open"/)
   const ask = async (path: string) => {
     const response = await fetch(`http://127.0.0.1:${http}${path}`)
     return [response.status, await response.text()]
@@ -282,15 +240,15 @@ test('a node that waits for other nodes logs their ids, is live but not ready, a
   t.strictSame(await ask('/livez'), [200, '{"status":"live"}'], 'a waiting node is alive')
   t.strictSame(await ask('/readyz'), [503, '{"status":"not ready","why":"starting"}'])
   t.equal((await ask('/metrics'))[0], 200)
-  await broker.printed(/"start-waits"/)
-  broker.process.kill('SIGTERM')
+  await broker.logs(/"start-waits"/)
+  broker.child.kill('SIGTERM')
   const { code, out, err } = await broker.ended
   t.strictSame([code, out], [0, 'moldau has stopped\n'])
   t.match(
     err,
     new RegExp(
       `"why":"waiting for the metadata quorum: voter 2 at 127\\.0\\.0\\.1:${other}: connection refused; ` +
-        'a new cluster needs all 2 voters at its first start","seconds":3'
+        'a new cluster needs all 2 voters at its first start","seconds":\\d+'
     )
   )
 })

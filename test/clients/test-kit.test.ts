@@ -95,10 +95,13 @@ test('a test can make the broker return errors and delay responses', async t => 
     ['y', 'z'],
     'kafkajs repeats what may succeed later'
   )
-  const beganMs = performance.now()
+  // The timers of one process fire in the order of their deadlines, however slow the machine is.
+  const order: string[] = []
+  setTimeout(() => order.push('shorter timer'), 190)
   broker.faults.delay('Produce', 200)
   await producer.send({ topic: 'orders', messages: [{ value: 'slow' }] })
-  t.ok(performance.now() - beganMs >= 195)
+  order.push('response')
+  t.strictSame(order, ['shorter timer', 'response'])
 })
 
 test('a cluster from startCluster has the same functions for tests as a single broker', async t => {

@@ -1,11 +1,16 @@
 // Three broker processes form a cluster although their directories were not formatted. They keep all acknowledged
 // records in three cases: one process is killed, all are stopped cleanly, all are killed. They refuse a directory that
 // belongs to another node or cluster.
+
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { format } from '../../broker/startup/format.ts'
+import { connect } from '../../clients/connection.ts'
 import { type LocalCluster, until } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../clients/launch/processes/layout.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { produce } from '../../protocol/messages/produce.ts'
+import { buildBatch } from '../../protocol/records/builder.ts'
 import { longOnly } from '../form.ts'
 import { withSlashes } from '../systems.ts'
 import { kafkaOf, leaderOf, local, over } from './local.ts'
@@ -97,6 +102,18 @@ async function restart(cluster: LocalCluster, ...nodeIds: number[]): Promise<voi
   await heals(cluster)
 }
 
+/** Sends a record for each partition to one node, with acks=all. Returns the error codes. */
+async function errorsOfWrites(cluster: LocalCluster, nodeId: number): Promise<number[]> {
+  const { host, port } = cluster.layout.find(each => each.nodeId === nodeId)!
+  const connection = await connect(host, port)
+  const records = buildBatch({ records: [{ timestamp: Date.now(), key: null, value: Buffer.from('single') }] })
+  const partitionData = Array.from({ length: PARTITIONS }, (_, index) => ({ index, records }))
+  const topicData = [{ name: TOPIC, partitionData }]
+  const { responses } = await connection.send(produce, 9, { acks: -1, timeoutMs: 1000, topicData })
+  connection.destroy()
+  return responses[0]!.partitionResponses.map(each => each.errorCode)
+}
+
 /** Returns the leader of each partition. */
 const partitionsOf = (cluster: LocalCluster): Promise<number>[] =>
   Array.from({ length: PARTITIONS }, (_, partition) => leaderOf(cluster, TOPIC, partition))
@@ -172,7 +189,7 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
     async t => {
       await kill(cluster, 1, 2)
       const before = load.acked.size
-      await new Promise(resolve => setTimeout(resolve, 1500))
+      t.notOk((await errorsOfWrites(cluster, 3)).includes(ErrorCode.NONE), 'the remaining node refuses or times out')
       // A record may still be acknowledged if it had reached two replicas before the nodes were killed.
       t.ok(load.acked.size <= before + PARTITIONS, `${load.acked.size - before} further records acknowledged`)
       await restart(cluster, 1, 2)
@@ -213,9 +230,9 @@ test('a stopped cluster starts again with the same records', LONG, async t => {
   await producer.connect()
   await producer.send({ topic: TOPIC, acks: -1, messages: [{ partition: 0, value: 'kept' }] })
   await producer.disconnect()
-  const startedAt = performance.now()
   await first.cluster.stop()
-  t.ok(performance.now() - startedAt < 10_000, `stopped after ${Math.round(performance.now() - startedAt)} ms`)
+  const logged = [...first.lines.values()].flat().join('\n')
+  t.notMatch(logged, 'controlled-shutdown-failed', 'no node waits until its time for a controlled shutdown is over')
   for (const node of first.cluster.layout) {
     t.match(readFileSync(`${node.directory}/.kafka_cleanshutdown`, 'utf8'), /brokerEpoch/, `node ${node.nodeId}`)
   }

@@ -53,7 +53,21 @@ test('the link proxy can forward bytes, hold them back, reset connections, and r
     socket.on('close', () => note(`${label} closed`))
     return socket
   }
-  const aWhile = () => new Promise(resolve => setTimeout(resolve, 50))
+  const uncut = new LinkProxy([node(1, 1), node(2, port)])
+  await uncut.start()
+  t.teardown(() => uncut.stop())
+  const uncutPort = JSON.parse(uncut.environmentOf(1).LINK_PORTS as string)[`127.0.0.1:${port}`]
+  /** Sends two messages, one after the other, through a proxy without cuts. Whatever was sent before them and is not
+   *  held back arrives before the second one. */
+  const overtake = async () => {
+    for (const text of [`probe ${received.length}a`, `probe ${received.length}b`]) {
+      net
+        .connect(uncutPort, '127.0.0.1')
+        .on('error', () => {})
+        .write(text)
+      await seen(`2 got ${text}`)
+    }
+  }
 
   const first = open('1')
   first.write('a')
@@ -65,11 +79,11 @@ test('the link proxy can forward bytes, hold them back, reset connections, and r
   first.write('c')
   sockets[0]?.write('d')
   await seen('1 got d')
-  await aWhile()
+  await overtake()
   t.notOk(received.includes('2 got c'), 'the bytes are held back')
   const late = open('late')
   late.write('e')
-  await aWhile()
+  await overtake()
   t.notOk(received.includes('2 got e'), 'bytes of a new connection are held back too')
   proxy.heal(1, 2)
   await seen('2 got c')
@@ -77,7 +91,7 @@ test('the link proxy can forward bytes, hold them back, reset connections, and r
 
   proxy.cut(2, 1, 'hold')
   sockets[0]?.resetAndDestroy()
-  await aWhile()
+  await overtake()
   t.notOk(received.includes('1 closed'), 'the end of a connection is held back too')
   proxy.heal(2, 1)
   await seen('1 closed')

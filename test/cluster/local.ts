@@ -1,13 +1,11 @@
 // A cluster of real broker processes for one test. It has its own ports and directory, and is removed when the test
 // ends.
-import { fileURLToPath } from 'node:url'
+
 import { Kafka, logLevel } from 'kafkajs'
 import type { Test } from 'tap'
 import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../clients/launch/processes/layout.ts'
-import { UNHOOKED } from '../process/broker-process.ts'
-
-const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+import { CLI, UNHOOKED } from '../harness/processes.ts'
 
 export interface LocalOptions {
   readonly directory: string

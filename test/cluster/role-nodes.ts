@@ -1,14 +1,15 @@
 // Real node processes, each with its own process.roles. A test configures and starts them one by one.
+
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { end, launch, run } from '../../scripts/kafka/process.ts'
+import { CLI } from '../harness/processes.ts'
 import { until } from '../interop/frame/suite.ts'
 import { withSlashes } from '../systems.ts'
 
-const MOLDAU = resolve(import.meta.dirname, '../../bin/moldau.cjs')
 const LISTENERS = ['broker', 'controller', 'http', 'spare'] as const
 const NODES = 5
 /** The test runner's hooks would slow down each start. */
@@ -72,7 +73,7 @@ export class RoleNodes {
     rmSync(output, { force: true })
     const child = kafka
       ? launch(kafka, ['kafka.Kafka', file], { env, output })
-      : launch(process.execPath, [MOLDAU, 'start', file], { env, output })
+      : launch(process.execPath, [CLI, 'start', file], { env, output })
     this.#running.set(nodeId, { child, ended: once(child, 'exit') })
     return await until(`node ${nodeId} is ready`, 90_000, () => {
       const text = readFileSync(output, 'utf8')
@@ -97,6 +98,6 @@ export class RoleNodes {
 
 /** Runs a command, and returns all that it has printed. */
 export async function moldau(...words: string[]): Promise<string> {
-  const { stdout, stderr } = await run(process.execPath, [MOLDAU, ...words], { env })
+  const { stdout, stderr } = await run(process.execPath, [CLI, ...words], { env })
   return stdout + stderr
 }

@@ -3,7 +3,7 @@
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { BrokerProcess } from './broker-process.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
 import { commit, committed, createTopic } from './load.ts'
 
 test("committed offsets are kept if the coordinators' cache is deleted, corrupt or outdated", async t => {

@@ -1,16 +1,30 @@
 // If a data directory has a problem, the broker reports the problem in one clear line. The process ends only if it
 // cannot continue, and no acknowledged record is lost.
+
 import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { until } from '../../clients/launch/processes/cluster.ts'
 import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import type { Ended } from '../../scripts/program.ts'
+import { SYNCED_ENDS } from '../../storage/catalog/directory/checkpoints.ts'
+import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
 import { shows } from '../harness/shows.ts'
 import { needsLinux, needsUnix } from '../systems.ts'
-import { BrokerProcess, type Ended, type ProcessOptions } from './broker-process.ts'
 import type { Fault } from './faults.ts'
 import { batchFor, createTopic, Refused, readAll, send } from './load.ts'
 
@@ -19,8 +33,8 @@ const FAULTS = new URL('./faults.js', import.meta.url).href
 const isRoot = process.getuid?.() === 0
 
 /** Checks that the process ended with status 1 and one line that starts with the program's name. */
-function endedInOneLine(t: Test, { code, stderr }: Ended, expected: RegExp): void {
-  const lines = stderr.split('\n').filter(line => line !== '' && !line.startsWith('{'))
+function endedInOneLine(t: Test, { code, err }: Ended, expected: RegExp): void {
+  const lines = err.split('\n').filter(line => line !== '' && !line.startsWith('{'))
   t.equal(code, 1, 'exit code')
   t.equal(lines.length, 1, 'one line of output')
   t.match(lines[0], expected)
@@ -44,13 +58,13 @@ async function startAndStop(o: ProcessOptions): Promise<void> {
 test('a broker refuses the data directory of another node or cluster', async t => {
   const directory = join(t.testdir(), 'data')
   await startAndStop({ directory, set: { 'moldau.cluster.id': 'first-cluster' } })
-  const cluster = BrokerProcess.spawn({ directory, set: { 'moldau.cluster.id': 'other-cluster' } })
+  const cluster = new BrokerProcess({ directory, set: { 'moldau.cluster.id': 'other-cluster' } })
   endedInOneLine(
     t,
     await cluster.ended,
     /^moldau: log directory \S+: it belongs to cluster first-cluster, this is cluster other-cluster$/
   )
-  const node = BrokerProcess.spawn({ directory, set: { 'node.id': 7 } })
+  const node = new BrokerProcess({ directory, set: { 'node.id': 7 } })
   endedInOneLine(
     t,
     await node.ended,
@@ -64,7 +78,7 @@ test('a broker refuses a data directory that another process uses', async t => {
   const first = await BrokerProcess.start({ directory })
   endedInOneLine(
     t,
-    await BrokerProcess.spawn({ directory }).ended,
+    await new BrokerProcess({ directory }).ended,
     /^moldau: log directory \S+: \S+\.lock is held by another process/
   )
   const connection = await first.connect()
@@ -86,10 +100,10 @@ test(
   async t => {
     const directory = isRoot ? mkdtempSync(join(tmpdir(), 'moldau-closed-')) : t.testdir()
     chmodSync(directory, 0o555)
-    const broker = BrokerProcess.spawn({ directory: join(directory, 'data'), ...(isRoot ? { uid: 65534 } : {}) })
+    const broker = new BrokerProcess({ directory: join(directory, 'data'), ...(isRoot ? { uid: 65534 } : {}) })
     const ended = await broker.ended
     // The user `nobody` may not be able to read the program itself. Then this test says nothing about the directory.
-    if (/Cannot find module|EACCES.*node_modules/.test(ended.stderr))
+    if (/Cannot find module|EACCES.*node_modules/.test(ended.err))
       t.comment('not tested: the user nobody cannot read the program')
     else endedInOneLine(t, ended, /^moldau: log directory \S+: permission denied \(.*EACCES\)$/)
     chmodSync(directory, 0o755)
@@ -185,9 +199,9 @@ test('a partition that has lost synced records goes offline untruncated; other p
   for (const partition of [0, 1]) {
     for (let i = 0; i < 3; i++) await send(connection, { topic: 'orders', partition, records: batchFor('v', i, 1) })
   }
-  while (!existsSync(join(directory, 'moldau-synced-end-checkpoint')))
-    await new Promise(resolve => setTimeout(resolve, 20))
-  await new Promise(resolve => setTimeout(resolve, 200))
+  const checkpoint = join(directory, SYNCED_ENDS)
+  const isNoted = async () => existsSync(checkpoint) && /^orders 0 3\b/m.test(readFileSync(checkpoint, 'utf8'))
+  await until(isNoted, 30_000, 'the checkpoint of all three records')
   await broker.kill()
   const file = join(directory, 'orders-0', `${'0'.repeat(20)}.log`)
   const size = statSync(file).size - 10
@@ -245,15 +259,9 @@ test(
       t.equal((await readAll(connection, 'orders', 0)).size, stored, 'all acknowledged records are readable')
       await connection.send(deleteTopics, 6, { topics: [{ name: 'orders' }], timeoutMs: 10_000 })
       await createTopic(connection, 'fresh', 1)
-      const began = Date.now()
-      for (;;) {
-        const offset = await send(connection, { topic: 'fresh', partition: 0, records: big() }).catch(error => {
-          if (Date.now() - began > 20_000) throw error
-          return null
-        })
-        if (offset !== null) break
-        await new Promise(resolve => setTimeout(resolve, 50))
-      }
+      const isAccepted = async () =>
+        (await refusalOf(send(connection, { topic: 'fresh', partition: 0, records: big() }))) === 0
+      await until(isAccepted, 20_000, 'free space')
       await broker.logs(/"disk-recovered"/)
       t.equal((await broker.stop()).code, 0)
     })

@@ -4,7 +4,7 @@
 import type { Connection } from '../../clients/connection.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { BrokerProcess, type ProcessOptions } from './broker-process.ts'
+import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
 import {
   batchFor,
   commit,

@@ -1,12 +1,12 @@
 // A group member that only sends heartbeats. It runs in its own thread, so that other work of the test cannot delay it.
 // It reports how long the slowest answer took, without the time in which the broker or this thread waited for a
 // processor.
+
 import { readFileSync } from 'node:fs'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { type Connection, connect } from '../../clients/connection.ts'
+import { type MemberIdentity, RawMember } from '../../clients/raw/member.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
-import { joinGroup } from '../../protocol/messages/join-group.ts'
-import { syncGroup } from '../../protocol/messages/sync-group.ts'
 import { coordinatorOf, Refused, untilAnswered } from './load.ts'
 
 export interface Beats {
@@ -21,8 +21,7 @@ interface Place {
 }
 
 const EVERY_MS = 50
-const SESSION_MS = 6000
-const MEMBER_ID_REQUIRED = 79
+const SETTINGS = { strategies: ['range'], sessionTimeoutMs: 6000, rebalanceTimeoutMs: 6000 }
 
 /** Resolves when the member has joined. The result is a function that stops the member and returns its report. */
 export async function watchedMember(place: Place): Promise<() => Promise<Beats>> {
@@ -38,36 +37,19 @@ export async function watchedMember(place: Place): Promise<() => Promise<Beats>>
   }
 }
 
-/** A member of a group. */
-export interface Member {
-  readonly groupId: string
-  readonly memberId: string
-  readonly generationId: number
-}
-
 /** Finds the coordinator, joins, and receives an assignment, as the only member of the group. */
-export async function joined(connection: Connection, groupId: string, metadata = Buffer.alloc(0)): Promise<Member> {
+export async function joined(
+  connection: Connection,
+  groupId: string,
+  metadata = Buffer.alloc(0)
+): Promise<MemberIdentity> {
   await coordinatorOf(connection, groupId)
-  const protocols = [{ name: 'range', metadata }]
-  const ask = (memberId: string) =>
-    connection.send(joinGroup, 5, {
-      groupId,
-      memberId,
-      protocolType: 'consumer',
-      protocols,
-      sessionTimeoutMs: SESSION_MS,
-      rebalanceTimeoutMs: SESSION_MS
-    })
-  const { memberId, generationId } = await untilAnswered(async () => {
-    const first = await ask('')
-    const answer = first.errorCode === MEMBER_ID_REQUIRED ? await ask(first.memberId) : first
-    if (answer.errorCode !== 0) throw new Refused(answer.errorCode, 'join')
-    return answer
+  const member = new RawMember({ ...SETTINGS, groupId })
+  return await untilAnswered(async () => {
+    const errorCode = await member.join(connection, metadata, metadata)
+    if (errorCode !== 0) throw new Refused(errorCode, 'join')
+    return member.identity
   })
-  const assignments = [{ memberId, assignment: metadata }]
-  const { errorCode } = await connection.send(syncGroup, 3, { groupId, generationId, memberId, assignments })
-  if (errorCode !== 0) throw new Refused(errorCode, 'sync')
-  return { groupId, memberId, generationId }
 }
 
 /** The total time for which a thread was ready to run but had to wait for a processor. */

@@ -1,12 +1,14 @@
 // Whatever clients do, the memory of a broker with default settings stays below 512 MB. Group members keep their
 // sessions, and every client eventually gets its response. If the broker grows far beyond the limit, the test kills the
 // broker.
+
 import { existsSync, readFileSync } from 'node:fs'
 import net from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import type { Connection } from '../../clients/connection.ts'
+import type { MemberIdentity } from '../../clients/raw/member.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { deleteGroups } from '../../protocol/messages/delete-groups.ts'
 import { fetch as fetchApi } from '../../protocol/messages/fetch.ts'
@@ -16,10 +18,10 @@ import { offsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { longOnly } from '../form.ts'
+import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
 import { needsLinux } from '../systems.ts'
-import { BrokerProcess, type ProcessOptions } from './broker-process.ts'
 import { createTopic, send } from './load.ts'
-import { joined, type Member, watchedMember } from './member.ts'
+import { joined, watchedMember } from './member.ts'
 
 const SLOW_DISK = fileURLToPath(new URL('./slow-disk.js', import.meta.url))
 const ON_LINUX = needsLinux('/proc')
@@ -63,8 +65,8 @@ async function watchedBroker(t: Test, o: Pick<ProcessOptions, 'env' | 'nodeOptio
 const isInFlight = (name: string): boolean => /^moldau_memory_(bytes|waiting)/.test(name)
 
 async function httpOf(broker: BrokerProcess): Promise<string> {
-  await eventually(async () => /http:\S+\/readyz/.test(broker.stdout))
-  return (/(http:\S+)\/readyz/.exec(broker.stdout) as RegExpExecArray)[1]!
+  await eventually(async () => /http:\S+\/readyz/.test(broker.out))
+  return (/(http:\S+)\/readyz/.exec(broker.out) as RegExpExecArray)[1]!
 }
 
 async function metrics(url: string): Promise<[name: string, value: number][]> {
@@ -301,7 +303,7 @@ test(
 const METADATA = Buffer.alloc(2048, 'm')
 
 /** Sends three heartbeats and three commits for a member. */
-async function live(connection: Connection, member: Member): Promise<void> {
+async function live(connection: Connection, member: MemberIdentity): Promise<void> {
   const { groupId, memberId, generationId } = member
   for (let committedOffset = 1; committedOffset <= 3; committedOffset++) {
     const partitions = Array.from({ length: 10 }, (_, partitionIndex) => ({

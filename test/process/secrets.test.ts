@@ -11,8 +11,8 @@ import { freePorts } from '../../clients/launch/processes/free-ports.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { networkOf, ofBroker, PLAIN_MODULE, passwordLogin, TRUST } from '../broker/security/login-fixture.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
 import { shows } from '../harness/shows.ts'
-import { BrokerProcess } from './broker-process.ts'
 
 const SECRET = 'hunter2'
 const JAAS = 'listener.name.sasl_ssl.plain.sasl.jaas.config'
@@ -82,7 +82,7 @@ test('a broker that runs and crashes shows no secret', async t => {
   seen.push(described, await metrics.text())
   broker.child.kill('SIGHUP')
   const ended = await broker.ended
-  t.match(ended.stderr, /authentication-failed.*planted/s)
+  t.match(ended.err, /authentication-failed.*planted/s)
   const reports = readdirSync(directory)
     .filter(each => each.endsWith('.json'))
     .map(each => readFileSync(`${directory}/${each}`, 'utf8'))
@@ -96,7 +96,7 @@ test('errors and warnings about settings show no secret', async t => {
     { 'ssl.kye.password': SECRET },
     { [JAAS]: `${PLAIN_MODULE} "${SECRET}` }
   ]) {
-    const ended = await BrokerProcess.spawn({ directory, set: { ...SETTINGS, ...wrong }, env }).ended
+    const ended = await new BrokerProcess({ directory, set: { ...SETTINGS, ...wrong }, env }).ended
     t.not(ended.code, 0)
     t.strictSame(leaksIn([ended]), [])
   }

@@ -11,9 +11,9 @@ import { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
 import { until } from '../interop/frame/suite.ts'
 import { needsLinux } from '../systems.ts'
-import { BrokerProcess } from './broker-process.ts'
 import { createTopic, send, untilAnswered } from './load.ts'
 
 const { skip } = needsLinux('sendfile')

@@ -9,7 +9,7 @@ import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
 import { upTo } from '../broker/limits/fixture.ts'
-import { BrokerProcess } from './broker-process.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
 
 const PARTITIONS = 50
 const PRODUCERS = 2500

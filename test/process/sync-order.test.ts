@@ -8,7 +8,7 @@ import { test } from 'tap'
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import type { Offset } from '../../protocol/types.ts'
-import { BrokerProcess } from './broker-process.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
 import { batchFor, createTopic } from './load.ts'
 import type { Recorded } from './recorder.ts'
 

@@ -1,12 +1,13 @@
 // Tests the build script with a small project. The script builds only after changes, and can replace a program that is
 // in use. npm's `prepare` builds the package only if it is installed as a dependency.
+
 import { spawn, spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
+import { UNHOOKED } from '../harness/processes.ts'
 import { shows } from '../harness/shows.ts'
-import { UNHOOKED } from '../process/broker-process.ts'
 
 const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
 

@@ -1,9 +1,10 @@
 // A start silently falls back to the separate modules if V8 rejects the compiled code, and then takes twice as long.
+
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { UNHOOKED } from '../process/broker-process.ts'
+import { UNHOOKED } from '../harness/processes.ts'
 
 const READER = `
   const bytes = fs.readFileSync(process.argv[1])

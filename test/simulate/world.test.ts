@@ -1,5 +1,6 @@
 // Tests the simulated environment. A run with a seed can be repeated exactly, even in another process. Networks, disks
 // and processes fail only as real ones do. A single real broker on a simulated machine loses no acknowledged record.
+
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
@@ -13,8 +14,8 @@ import { Dice } from '../../clients/simulate/world/random.ts'
 import { Trace } from '../../clients/simulate/world/trace.ts'
 import { type SimClient, World } from '../../clients/simulate/world/world.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { UNHOOKED } from '../harness/processes.ts'
 import { shows } from '../harness/shows.ts'
-import { UNHOOKED } from '../process/broker-process.ts'
 import { tell } from './replay.ts'
 
 test('a seed gives the same simulated run in this process and in another', async t => {

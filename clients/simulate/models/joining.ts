@@ -1,19 +1,20 @@
 // Joins a group: FindCoordinator, JoinGroup, and SyncGroup. If the member is the leader of the group, it assigns the
 // partitions of the single topic by range, and sends the assignment with SyncGroup.
+
 import { decodeAssignment, encodeAssignment, encodeSubscription } from '../../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
+import { type MemberAssignment, RawMember } from '../../raw/member.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Group } from './group.ts'
 
 const VERSIONS = { findCoordinator: 3, joinGroup: 7, syncGroup: 5 }
-const SESSION_MS = 10_000
 const REBALANCE_MS = 12_000
 const RESPONSE_TIMEOUT_MS = 4000
-const PROTOCOL = { protocolType: 'consumer', protocolName: 'range' }
+const SETTINGS = { strategies: ['range'], sessionTimeoutMs: 10_000, rebalanceTimeoutMs: REBALANCE_MS }
 
 export interface MemberOptions {
   readonly name: string
@@ -46,31 +47,19 @@ export async function memberOf(o: MemberOptions, memberId: string): Promise<Memb
   )
   if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return null
   const { nodeId } = found.response
-  const request = {
-    groupId: group.groupId,
-    sessionTimeoutMs: SESSION_MS,
-    rebalanceTimeoutMs: REBALANCE_MS,
-    memberId,
-    protocolType: PROTOCOL.protocolType,
-    protocols: [
-      { name: PROTOCOL.protocolName, metadata: encodeSubscription(1, { topics: [o.topic], ownedPartitions: [] }) }
-    ]
-  }
+  const member = new RawMember({ ...SETTINGS, groupId: group.groupId })
+  member.memberId = memberId
+  const request = member.joinRequest(encodeSubscription(1, { topics: [o.topic], ownedPartitions: [] }))
   const joined = await courier.ask(nodeId, joinGroup, VERSIONS.joinGroup, request, REBALANCE_MS + RESPONSE_TIMEOUT_MS)
   if (joined.kind !== 'answered') return null
-  const { errorCode, generationId, leader, members, memberId: mine } = joined.response
+  member.onJoinResponse(joined.response)
+  const { errorCode } = joined.response
+  const { generationId, memberId: mine } = member
   const again = { nodeId, generationId: -1, partitions: [] }
   if (errorCode === ErrorCode.MEMBER_ID_REQUIRED) return { ...again, memberId: mine }
   if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID && memberId !== '') return { ...again, memberId: '' }
   if (errorCode !== ErrorCode.NONE) return null
-  const assignments =
-    leader === mine
-      ? assign(
-          o,
-          members.map(each => each.memberId)
-        )
-      : []
-  const sync = { groupId: group.groupId, generationId, memberId: mine, ...PROTOCOL, assignments }
+  const sync = member.syncRequest(assign(o, member.members))
   const synced = await courier.ask(nodeId, syncGroup, VERSIONS.syncGroup, sync, REBALANCE_MS + RESPONSE_TIMEOUT_MS)
   if (synced.kind !== 'answered') return { ...again, memberId: mine }
   const { errorCode: syncError, assignment } = synced.response
@@ -81,8 +70,8 @@ export async function memberOf(o: MemberOptions, memberId: string): Promise<Memb
   return { nodeId, memberId: mine, generationId, partitions }
 }
 
-function assign(o: MemberOptions, memberIds: string[]): { memberId: string; assignment: Buffer }[] {
-  const sorted = [...memberIds].sort()
+function assign(o: MemberOptions, members: RawMember['members']): MemberAssignment[] {
+  const sorted = members.map(each => each.memberId).sort()
   const count = o.ledgers.length
   const each = Math.ceil(count / sorted.length)
   return sorted.map((memberId, index) => {

@@ -1,16 +1,18 @@
 // A read-process-write program for one partition of the input. Each transaction writes one record per input record to
 // two topics, and commits the offset. Half of the transactions also write to a compacted topic. Instances of the program
 // follow each other with the same transactional id, and some of their transactions go wrong on purpose.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import type { Protocol } from '../../raw/producer.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { fingerprintAt } from '../checkers/replicas/rows.ts'
 import type { Attempt, Transactions } from '../checkers/transactions.ts'
 import { Courier, sleep } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 import { fetchOnce } from './reader.ts'
-import { coordinatorOf, type Protocol, TransactionalProducer } from './transactional-producer.ts'
+import { coordinatorOf, TransactionalProducer } from './transactional-producer.ts'
 
 export const OUTPUTS = ['invoices', 'shipments'] as const
 export const STATE_TOPIC = 'totals'
@@ -167,7 +169,7 @@ export class Processor {
   async #end(producer: TransactionalProducer, attempt: Attempt, commits: boolean): Promise<boolean> {
     const { transactions } = this.#o
     if (commits) transactions.committing(attempt)
-    const isEnded = await producer.end(commits)
+    const isEnded = await producer.endTxn(commits)
     if (isEnded) transactions.ended(attempt, commits ? 'commit' : 'abort', 'the response to EndTxn')
     return isEnded
   }
@@ -187,7 +189,7 @@ export class Processor {
       return [() => producer.addPartition(topic), ...sends]
     })
     const offset = { partitionIndex: task, committedOffset: to, committedMetadata: String(number) }
-    parts.push([() => producer.addOffsets(GROUP), () => producer.sendOffset(GROUP, input.topic, offset)])
+    parts.push([() => producer.addOffsets(GROUP), () => producer.txnOffsetCommit(GROUP, input.topic, offset)])
     parts.push(...parts.splice(0, dice.below(parts.length)))
     const atOnce: Step = async () => (await Promise.all(parts.map(perform))).every(Boolean)
     const steps = dice.isOneIn(3) ? [atOnce] : parts.flat()

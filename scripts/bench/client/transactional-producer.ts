@@ -1,12 +1,11 @@
 // A transactional producer for the benchmark, on one broker. It sends the requests of the Java client with transaction
 // version 2, one at a time.
+
+import { type Call, firstError, RawProducer } from '../../../clients/raw/producer.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
-import { endTxn } from '../../../protocol/messages/end-txn.ts'
-import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
-import { produce } from '../../../protocol/messages/produce.ts'
-import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
 import { type BatchFrame, RecordsWriter, sealBatch } from '../../../protocol/records/builder.ts'
+import type { Api } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { CannotRun } from '../workload.ts'
 import { Pipe } from './pipe.ts'
@@ -23,17 +22,14 @@ const TEMPORARY: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER
 ])
 
-export class TransactionalProducer {
+export class TransactionalProducer extends RawProducer<true> {
   readonly pipe: Pipe
-  readonly #id: string
   readonly #records: Buffer
   readonly #frame: BatchFrame
-  #producerId = -1
-  #producerEpoch = -1
 
   private constructor(pipe: Pipe, id: string, recordCount: number) {
+    super(id, 2)
     this.pipe = pipe
-    this.#id = id
     const timestamp = Date.now()
     const writer = new RecordsWriter()
     for (let i = 0; i < recordCount; i++)
@@ -50,57 +46,27 @@ export class TransactionalProducer {
     }
     const pipe = await Pipe.open(await cluster.coordinator(id, TRANSACTION_KEY))
     const producer = new TransactionalProducer(pipe, id, recordsPerBatch)
-    const request = { transactionalId: id, transactionTimeoutMs: TIMEOUT_MS }
-    await untilDone('InitProducerId', async () => producer.#take(await ask(pipe, initProducerId, 5, request)))
+    await producer.initProducerId(TIMEOUT_MS, 'successor')
     return producer
   }
 
   /** Writes one batch to each partition from 0 to `partitions` - 1. The batch has sequence 0, so it must be the only
    *  write to these partitions in this transaction. */
   write(name: string, partitions: number): Promise<true> {
-    const draft = {
-      producerId: this.#producerId,
-      producerEpoch: this.#producerEpoch,
-      baseSequence: 0,
-      transactional: true
-    }
-    const records = sealBatch(draft, this.#frame, this.#records)
-    const partitionData = Array.from({ length: partitions }, (_, index) => ({ index, records }))
-    const request = { transactionalId: this.#id, acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name, partitionData }] }
-    return untilDone('Produce', async () => {
-      const results = (await ask(this.pipe, produce, 12, request)).responses[0]?.partitionResponses ?? []
-      return succeeded((results.find(each => each.errorCode !== ErrorCode.NONE) ?? results[partitions - 1])?.errorCode)
-    })
+    const records = sealBatch({ ...this.identity, baseSequence: 0, transactional: true }, this.#frame, this.#records)
+    return this.produceBatch(name, records, { timeoutMs: TIMEOUT_MS, partitions })
   }
 
   commitOffset(groupId: string, name: string, committedOffset: Offset): Promise<true> {
-    const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
-    const request = {
-      transactionalId: this.#id,
-      producerId: this.#producerId,
-      producerEpoch: this.#producerEpoch,
-      groupId,
-      topics
-    }
-    return untilDone('TxnOffsetCommit', async () =>
-      succeeded((await ask(this.pipe, txnOffsetCommit, 5, request)).topics[0]?.partitions[0]?.errorCode)
-    )
+    return this.txnOffsetCommit(groupId, name, { partitionIndex: 0, committedOffset })
   }
 
   commit(): Promise<true> {
-    const request = {
-      transactionalId: this.#id,
-      producerId: this.#producerId,
-      producerEpoch: this.#producerEpoch,
-      committed: true
-    }
-    return untilDone('EndTxn', async () => this.#take(await ask(this.pipe, endTxn, 5, request)))
+    return this.endTxn(true)
   }
 
-  #take(response: { errorCode: number; producerId: number; producerEpoch: number }): true | null {
-    this.#producerId = response.producerId
-    this.#producerEpoch = response.producerEpoch
-    return succeeded(response.errorCode)
+  protected perform<A extends Api>({ api, version, request, read }: Call<A>): Promise<true> {
+    return untilDone(api.name, async () => succeeded(firstError(read(await ask(this.pipe, api, version, request)))))
   }
 }
 

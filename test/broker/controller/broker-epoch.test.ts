@@ -1,11 +1,12 @@
 // A registration contains the previous broker epoch only if no acknowledged record can be missing.
+
 import { test } from 'tap'
 import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../../../broker/controller/broker-epoch.ts'
 import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
-import { chance } from '../../replication/controller/cluster.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
 
 type Policy = 'group-commit' | 'page-cache'
@@ -27,7 +28,7 @@ class Lives {
       nodeId: 1,
       clusterId: null,
       clock: new RealTurnsClock(),
-      random: chance(1),
+      random: seededRandom(1),
       settings,
       policy,
       tailCacheBytes: 1 << 20,
@@ -48,7 +49,7 @@ class Lives {
   }
 
   crash(): void {
-    this.files = this.files.crash({ below: chance(1).below }, 'drop')
+    this.files = this.files.crash(seededRandom(1), 'drop')
     this.#stores.crash(count => count)
   }
 }

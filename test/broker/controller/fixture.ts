@@ -1,5 +1,6 @@
 // The controller of one node on a disk in memory. The controller can be restarted. `Node` contains what survives a
 // crash, and `Life` contains what does not.
+
 import { Duplex } from 'node:stream'
 import type { Test } from 'tap'
 import { type BrokerConfig, loadConfig } from '../../../broker/config/config.ts'
@@ -20,7 +21,7 @@ import { Catalog } from '../../../storage/catalog/catalog.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
-import { chance } from '../../replication/controller/cluster.ts'
+import { type SeededRandom, seededRandom } from '../../harness/random.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
 
 const DIRECTORY = '/data'
@@ -30,7 +31,7 @@ export const METADATA = `${DIRECTORY}/__cluster_metadata-0`
 export class Node {
   files = new MemoryFiles()
   readonly clock = new RealTurnsClock()
-  readonly random: ReturnType<typeof chance>
+  readonly random: SeededRandom
   readonly stores = new MemoryKeyStores()
   /** The network on which the controller checks whether brokers are reachable. */
   network: Network = nodeNetwork
@@ -39,7 +40,7 @@ export class Node {
   readonly #bootstrap: () => Uint8Array
 
   constructor(o: { seed?: number; set?: string[]; bootstrap?: () => Uint8Array } = {}) {
-    this.random = chance(o.seed)
+    this.random = seededRandom(o.seed)
     this.config = loadConfig({ set: o.set ?? [] }).config
     this.#bootstrap = o.bootstrap ?? (() => bootstrapCheckpoint(this.clock.nowMs()))
   }

@@ -26,7 +26,7 @@ import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
 import type { CrashKind } from '../../../storage/files/memory-disk.ts'
-import { chance } from '../../replication/controller/cluster.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { until } from '../../storage/catalog/fixture.ts'
 
 export const RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
@@ -84,7 +84,7 @@ export class DiskNode {
   }
 
   cutPower(kind: CrashKind = 'drop', seed = 1): void {
-    this.files = this.files.crash(chance(seed), kind)
+    this.files = this.files.crash(seededRandom(seed), kind)
     this.#stores.crash()
     void this.#life.end()
   }

@@ -14,11 +14,11 @@ import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { until, type World, worldOf } from '../broker-fixture.ts'
 import { GROUP, queueOf } from '../shares/fixture.ts'
 import { producerOn, worldWithTopics } from '../transactions/fixture.ts'
-import { eventually } from '../transactions/raw-producer.ts'
 import { commit } from './commit.ts'
 
 async function metricsOf({ broker: { services, memory } }: World): Promise<Map<string, number>> {

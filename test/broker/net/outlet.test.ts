@@ -1,13 +1,14 @@
 // Tests how large responses are sent. They are written in order and in pieces. A connection writes one piece at a time,
 // and all connections together write a limited amount in one turn of the event loop. No matter how the connection ends,
 // the memory of a response is released only when the operating system no longer needs that memory.
+
 import { test } from 'tap'
 import type { ByteStream } from '../../../broker/net/network.ts'
 import { Outlet } from '../../../broker/net/outlet.ts'
 import { SENT_BYTES, TurnWork } from '../../../broker/net/turn-work.ts'
-import type { Clock } from '../../../broker/runtime/clock.ts'
 import { Holds, MemoryPool } from '../../../protocol/memory-pool.ts'
 import { FileSpan } from '../../../storage/log/read/file-span.ts'
+import { TestClock } from '../../harness/clock.ts'
 
 const MIB = 2 ** 20
 
@@ -50,17 +51,8 @@ class Peer {
 }
 
 function loop() {
-  let due: (() => void)[] = []
-  const clock = { endOfTurn: (fn: () => void) => due.push(fn) } as unknown as Clock
-  return {
-    turnWork: new TurnWork(clock, SENT_BYTES),
-    turn() {
-      const now = due
-      due = []
-      for (const fn of now) fn()
-      return now.length > 0
-    }
-  }
+  const clock = new TestClock()
+  return { turnWork: new TurnWork(clock, SENT_BYTES), turn: () => clock.endTurn() > 0 }
 }
 
 function opened(turnWork: TurnWork) {

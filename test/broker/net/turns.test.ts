@@ -1,10 +1,12 @@
 // Connections are served in turn: greedy clients and expensive requests do not fill a turn of the event loop.
+
 import { test } from 'tap'
 import { AcceptBursts } from '../../../broker/net/accept-bursts.ts'
 import { Handshakes } from '../../../broker/net/handshakes.ts'
 import { GREEDY_ALONE, GREEDY_REQUESTS, GreedyWork, USUAL_IN_FLIGHT } from '../../../broker/net/turn-work.ts'
-import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
+import { systemClock } from '../../../broker/runtime/clock.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { until } from '../broker-fixture.ts'
 import { frame, open, readUntil, serve } from './connection-fixture.ts'
 
@@ -77,15 +79,15 @@ test('large descriptions are built one in each turn, and a new client does not w
 })
 
 test('while connections arrive in every turn, most turns leave out postponed work', async t => {
-  const due: (() => void)[] = []
-  const bursts = new AcceptBursts({ endOfTurn: (fn: () => void) => due.push(fn) } as unknown as Clock)
+  const clock = new TestClock()
+  const bursts = new AcceptBursts(clock)
   const working: number[] = []
   for (let turn = 1; turn <= 72; turn++) {
     if (turn <= 70) bursts.accepted()
-    for (const fn of due.splice(0)) fn()
+    clock.endTurn()
     if (!bursts.isHurried) working.push(turn)
   }
-  t.strictSame([working, due], [[1, 2, 3, 32, 64, 71, 72], []])
+  t.strictSame([working, clock.endTurn()], [[1, 2, 3, 32, 64, 71, 72], 0])
 })
 
 test('the oldest and the newest TLS handshake take turns', async t => {

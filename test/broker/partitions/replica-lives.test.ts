@@ -1,5 +1,6 @@
 // Replicas are created and deleted as the metadata changes. After a restart, a broker does not lead in an epoch of its
 // earlier run.
+
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -8,8 +9,9 @@ import { ZERO_UUID } from '../../../protocol/types.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
 import { decideDeleteTopics } from '../../../replication/controller/topics.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { shows } from '../../harness/shows.ts'
-import { chance, register } from '../../replication/controller/cluster.ts'
+import { register } from '../../replication/controller/cluster.ts'
 import { takeCheckpoint } from '../../storage/log/state-access.ts'
 import { Cluster, type Node } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
@@ -100,7 +102,7 @@ test('a broker that restarts from a metadata snapshot does not lead in an epoch 
   one.isDeaf = false
   one.hear()
   one.isDeaf = true
-  register(cluster.on, 1, { incarnationId: chance(99).uuid() })
+  register(cluster.on, 1, { incarnationId: seededRandom(99).uuid() })
   one.metadata.replace(cluster.on.image.copy(), cluster.on.endOffset)
   one.brokerEpoch = cluster.on.image.brokers.get(1)?.brokerEpoch ?? -1
   one.partitions.allowLeading()

@@ -42,14 +42,8 @@ import { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
-import {
-  chance,
-  cluster,
-  heartbeat,
-  type Cluster as Paper,
-  register,
-  run
-} from '../../replication/controller/cluster.ts'
+import { seededRandom } from '../../harness/random.ts'
+import { cluster, heartbeat, type Cluster as Paper, register, run } from '../../replication/controller/cluster.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
 import { HeldSyncs } from './held-syncs.ts'
 import { Link, type SentRequest } from './link.ts'
@@ -93,7 +87,7 @@ export class Node {
   /** Starts a new process. The process is not registered yet. */
   async open(): Promise<void> {
     const { clock, config, id } = this
-    const random = chance(id)
+    const random = seededRandom(id)
     const logger = createLogger({ level: 'info', to: { write: line => this.lines.push(JSON.parse(line)) } })
     this.catalog = await Catalogs.open({
       files: this.held.over(this.disk),
@@ -235,7 +229,7 @@ export class Node {
     this.isUp = false
     for (const link of this.#links) link.close()
     this.#links.clear()
-    this.disk = this.disk.crash({ below: chance(this.id).below }, 'drop')
+    this.disk = this.disk.crash(seededRandom(this.id), 'drop')
     this.clock.forget()
     this.#stores.crash(count => count)
     const ms = this.clock.ms
@@ -338,7 +332,7 @@ export class Cluster {
   async restart(id: number): Promise<void> {
     const node = this.node(id)
     await node.open()
-    register(this.on, id, { incarnationId: chance(this.on.endOffset).uuid() })
+    register(this.on, id, { incarnationId: seededRandom(this.on.endOffset).uuid() })
     for (const each of this.nodes) each.hear()
     await node.enter()
     this.unfence(id)

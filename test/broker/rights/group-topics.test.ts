@@ -8,8 +8,8 @@ import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.t
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { streamsGroupDescribe } from '../../../protocol/messages/streams-group-describe.ts'
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { RawShareGroup } from '../groups/share/fixture.ts'
-import { eventually } from '../transactions/raw-producer.ts'
 import { securedCluster } from './fixture.ts'
 import { aclOf, addAcls, createResources, errorsIn, setAcls } from './users.ts'
 

@@ -1,20 +1,14 @@
 // Long lists are processed in slices, one in each turn of the event loop. No slice has more items than the limit or
 // lasts longer than a few milliseconds. Items that are removed in the meantime are skipped.
+
 import { test } from 'tap'
-import type { Clock } from '../../../broker/runtime/clock.ts'
 import { inSlices } from '../../../broker/runtime/slices.ts'
+import { TestClock } from '../../harness/clock.ts'
 
 test('a list is processed in order, in slices whose item count and duration are limited', async t => {
-  let nowMs = 0
-  const due: (() => void)[] = []
-  const clock: Clock = {
-    nowMs: () => nowMs,
-    monotonicMs: () => nowMs,
-    after: () => ({ cancel() {} }),
-    endOfTurn: fn => void due.push(fn)
-  }
+  const clock = new TestClock()
   const endTurn = async (): Promise<void> => {
-    for (const fn of due.splice(0)) fn()
+    clock.endTurn()
     await Promise.resolve()
   }
   const visited: number[] = []
@@ -22,7 +16,7 @@ test('a list is processed in order, in slices whose item count and duration are 
   let isOver = false
   const all = inSlices(clock, list, each => {
     visited.push(each)
-    if (each >= 512) nowMs += 2
+    if (each >= 512) clock.ms += 2
   }).then(() => {
     isOver = true
   })
@@ -34,7 +28,7 @@ test('a list is processed in order, in slices whose item count and duration are 
   await endTurn()
   t.strictSame(visited.slice(512), [513, 514, 515], 'a slice ends when it takes more than four milliseconds')
   t.equal(isOver, false)
-  while (due.length > 0) await endTurn()
+  while (clock.endTurn() > 0) await Promise.resolve()
   await all
   t.equal(visited.length, 599)
   t.strictSame(visited, [...list])
@@ -42,5 +36,5 @@ test('a list is processed in order, in slices whose item count and duration are 
   const few: number[] = []
   await inSlices(clock, [1, 2, 3], each => void few.push(each))
   t.strictSame(few, [1, 2, 3])
-  t.equal(due.length, 0, 'a short list needs no further turn')
+  t.equal(clock.endTurn(), 0, 'a short list needs no further turn')
 })

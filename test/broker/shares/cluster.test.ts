@@ -8,10 +8,10 @@ import { alterPartitionReassignments } from '../../../protocol/messages/alter-pa
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { securedCluster } from '../rights/fixture.ts'
 import { aclOf, oneRecordTo, setAcls } from '../rights/users.ts'
-import { eventually } from '../transactions/raw-producer.ts'
 import { GROUP, LONG, listShare, RawWorker } from './fixture.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType

@@ -8,9 +8,9 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import type { World } from '../broker-fixture.ts'
-import { eventually } from '../transactions/raw-producer.ts'
 import { queueOf } from './fixture.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType

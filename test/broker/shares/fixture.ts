@@ -12,8 +12,8 @@ import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.t
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { worldOf } from '../broker-fixture.ts'
-import { eventually } from '../transactions/raw-producer.ts'
 import { textOf } from './model.ts'
 
 export const GROUP = 'billing'

@@ -7,8 +7,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { eventually } from '../../harness/eventually.ts'
+import { TestProducer } from '../../harness/producer.ts'
 import { shows } from '../../harness/shows.ts'
-import { eventually, RawProducer } from '../transactions/raw-producer.ts'
 import { LONG, queueOf } from './fixture.ts'
 import { Model, textOf } from './model.ts'
 
@@ -92,7 +93,7 @@ test('transaction markers are never delivered; read_committed also hides open an
     { 'share.isolation.level': 'read_committed' },
     'transaction.state.log.num.partitions=1'
   )
-  const [a, producer] = [await worker('a'), new RawProducer(admin, 'writer', 2)]
+  const [a, producer] = [await worker('a'), new TestProducer(admin, 'writer', 2)]
   await producer.init()
   await producer.write('jobs', 'aborted')
   await producer.finish(false)

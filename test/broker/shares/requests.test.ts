@@ -4,10 +4,10 @@ import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../broker-fixture.ts'
 import { setQuotas } from '../quotas/fixture.ts'
-import { eventually } from '../transactions/raw-producer.ts'
 import { LONG, queueOf } from './fixture.ts'
 
 const { ACCEPT, RELEASE, RENEW } = AcknowledgeType

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import type { Connection } from '../../../clients/connection.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
+import { TestProducer } from '../../harness/producer.ts'
 import { committedRecords } from '../../storage/log/committed-records.ts'
 import { type World, worldOf } from '../broker-fixture.ts'
-import { RawProducer } from './raw-producer.ts'
 
 export async function worldWithTopics(t: Test, ...set: string[]): Promise<World> {
   const world = await worldOf(t, 'transaction.state.log.num.partitions=1', 'offsets.topic.num.partitions=1', ...set)
@@ -18,8 +18,8 @@ export async function producerOn(
   id: string,
   version: 0 | 2,
   timeoutMs?: number
-): Promise<RawProducer> {
-  const producer = new RawProducer(await world.connect(), id, version)
+): Promise<TestProducer> {
+  const producer = new TestProducer(await world.connect(), id, version)
   assert.equal(await producer.init(timeoutMs), 'NONE')
   return producer
 }

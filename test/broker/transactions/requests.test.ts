@@ -12,8 +12,8 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { listTransactions } from '../../../protocol/messages/list-transactions.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { eventually } from '../../harness/eventually.ts'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
-import { eventually } from './raw-producer.ts'
 
 for (const version of [0, 2] as const) {
   test(`transaction version ${version}: a commit makes records and offsets visible, an abort does not`, async t => {
@@ -36,14 +36,14 @@ for (const version of [0, 2] as const) {
       ['UNSTABLE_OFFSET_COMMIT', -1]
     )
     const waiting = committedIn({ client: await world.connect() }, 'b', 60_000)
-    t.equal(await producer.end(true), 'NONE')
+    t.equal(await producer.endTxn(true), 'NONE')
     t.equal(await producer.write('a', 'aborted'), 'NONE', 'the next transaction can begin at once')
     t.strictSame(await waiting, ['two'], 'the marker wakes a waiting consumer')
     t.equal(await producer.commitOffset('g', 'a', 9), 'NONE')
     await producer.finish(false)
     t.strictSame(await committedIn(producer, 'a'), ['one', 'plain'])
     t.equal(await producer.offsetOf('g', 'a', true), 5)
-    t.equal(producer.producerEpoch, version === 2 ? 2 : 0)
+    t.equal(producer.identity.producerEpoch, version === 2 ? 2 : 0)
   })
 
   test(`transaction version ${version}: a new producer fences the old one and aborts its transaction`, async t => {
@@ -54,10 +54,13 @@ for (const version of [0, 2] as const) {
     t.equal(await successor.write('a', 'new'), 'NONE')
     const writes = [await old.produce('a', 'x'), await old.produce('b', 'x'), await old.commitOffset('g', 'a', 1)]
     t.strictSame(
-      [...writes, await old.add('a', [0], 1), await old.end(true, 1)],
+      [...writes, await old.addPartitionsToTxn('a', [0], 1), await old.endTxn(true, 1)],
       Array(5).fill('INVALID_PRODUCER_EPOCH')
     )
-    t.strictSame([await old.add('a'), await old.end(true), await old.end(false)], Array(3).fill('PRODUCER_FENCED'))
+    t.strictSame(
+      [await old.addPartitionsToTxn('a'), await old.endTxn(true), await old.endTxn(false)],
+      Array(3).fill('PRODUCER_FENCED')
+    )
     await successor.finish(true)
     t.strictSame(await committedIn(successor, 'a'), ['new'])
   })
@@ -66,10 +69,10 @@ for (const version of [0, 2] as const) {
 test('a write is refused unless its partition is in the ongoing transaction', async t => {
   const world = await worldWithTopics(t)
   const producer = await producerOn(world, 'billing', 0)
-  t.equal(await producer.add('a', [0, 7]), 'OPERATION_NOT_ATTEMPTED,UNKNOWN_TOPIC_OR_PARTITION')
+  t.equal(await producer.addPartitionsToTxn('a', [0, 7]), 'OPERATION_NOT_ATTEMPTED,UNKNOWN_TOPIC_OR_PARTITION')
   t.equal(await producer.produce('a', 'x', { sequence: 0 }), 'INVALID_TXN_STATE')
   t.equal(await producer.produce('a', 'x', { sequence: 0, version: 11 }), 'TRANSACTION_ABORTABLE')
-  await producer.add('a')
+  await producer.addPartitionsToTxn('a')
   t.equal(
     await producer.produce('a', 'x', { sequence: 1 }),
     'OUT_OF_ORDER_SEQUENCE_NUMBER',
@@ -185,7 +188,7 @@ test('ListTransactions filters by state, producer id, duration and pattern', asy
   t.strictSame(await list({ stateFilters: ['Ongoing'], durationFilter: 499 }), ['shop-22'])
   t.strictSame(await list({ stateFilters: ['Ongoing'], durationFilter: 500 }), [])
   t.strictSame(await list({ stateFilters: ['Lost'] }), [])
-  t.strictSame(await list({ producerIdFilters: [idle.producerId] }), ['shop-1'])
+  t.strictSame(await list({ producerIdFilters: [idle.identity.producerId] }), ['shop-1'])
   t.strictSame(
     await list({ transactionalIdPattern: '(?i)SHOP-\\d' }),
     ['shop-1'],

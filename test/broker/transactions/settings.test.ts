@@ -1,8 +1,9 @@
 // Tests the effect of each transaction setting and limit on a real broker.
 import { test } from 'tap'
+import { eventually } from '../../harness/eventually.ts'
+import { TestProducer } from '../../harness/producer.ts'
 import { shows } from '../../harness/shows.ts'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
-import { eventually, RawProducer } from './raw-producer.ts'
 
 test('the replication factor and minimum ISR of __transaction_state are lowered to fit the cluster', async t => {
   const world = await worldWithTopics(
@@ -45,7 +46,7 @@ test('a transaction is aborted after its timeout, and an unused transactional id
   t.equal(await producer.state(), 'Ongoing', 'an id with an open transaction does not expire')
   await pass(200)
   await producer.reach('CompleteAbort')
-  t.equal(await producer.end(true), 'PRODUCER_FENCED')
+  t.equal(await producer.endTxn(true), 'PRODUCER_FENCED')
   t.strictSame(await committedIn(producer, 'a'), ['plain'])
   shows(
     t,
@@ -54,7 +55,7 @@ test('a transaction is aborted after its timeout, and an unused transactional id
   )
   await pass(1200)
   await producer.reach('TRANSACTIONAL_ID_NOT_FOUND')
-  t.equal(await producer.add('a'), 'INVALID_PRODUCER_ID_MAPPING')
+  t.equal(await producer.addPartitionsToTxn('a'), 'INVALID_PRODUCER_ID_MAPPING')
 })
 
 test('in transaction version 2, Produce adds partitions to the transaction even if verification is off', async t => {
@@ -86,7 +87,7 @@ test('a write that waits too long for the previous transaction gets a retriable 
 test('at the memory limit, existing transactional ids work, and new ids are refused with little logging', async t => {
   const world = await worldWithTopics(t, 'moldau.transactions.memory.bytes=73200')
   const longest = await producerOn(world, 'x'.repeat(32_767), 2)
-  const begin = (id: string) => new RawProducer(longest.client, id, 2).init()
+  const begin = (id: string) => new TestProducer(longest.client, id, 2).init()
   const lines = () => world.lines.filter(({ msg }) => msg === 'transaction-refused')
   t.strictSame([await begin('shop-0'), await begin('shop-0')], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
   shows(t, lines(), [{ level: 'warn', transactionalId: 'shop-0', reason: /moldau.transactions.memory.bytes/ }])

@@ -1,32 +1,17 @@
 // The commands for topics, settings, features and the state of a cluster. Each runs in a process of its own, as in a
 // script.
+
 import { execFile, spawnSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { startBroker, startCluster } from '../../../clients/index.ts'
 import { shows } from '../../harness/shows.ts'
-import { UNHOOKED } from '../../process/broker-process.ts'
 import { needsUnix } from '../../systems.ts'
-
-const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
-
-interface Result {
-  readonly code: number
-  readonly out: string
-  readonly err: string
-}
+import { type Result, run } from './command-process.ts'
 
 type Run = (...args: string[]) => Promise<Result>
 
 function runnerFor(bootstrap: string): Run {
-  const [command, ...unhooked] = UNHOOKED
-  const env = { PATH: process.env.PATH ?? '', MOLDAU_BOOTSTRAP: bootstrap }
-  return (...args) =>
-    new Promise(resolve => {
-      execFile(command, [...unhooked, COMMAND, ...args], { env }, (error, out, err) => {
-        resolve({ code: error === null ? 0 : Number(error.code), out, err })
-      })
-    })
+  return (...args) => run({ bootstrap }, args)
 }
 
 async function brokerFor(t: Test): Promise<Run> {

@@ -80,17 +80,19 @@ test('moldau produce reads records from lines, with keys and headers, or from a 
   const format = ['--exit', '--format', '%T %p %o [%k] [%v] %h %%\\t']
   const lines = await run(broker, ['consume', 'lines', ...format])
   t.equal(
-    lines.out.toString(),
+    lines.out,
     'lines 0 0 [k] [one] a=1,a=2=3 %\t\nlines 0 1 [k] [] a=1,a=2=3 %\t\nlines 0 2 [k] [two] a=1,a=2=3 %\t\n'
   )
   const wrong = await run(broker, ['produce', 'keys', '--key-separator', '::'], 'a::1\nb::2::3\nc\nd::4')
   shows(t, wrong, { code: 1, err: "moldau: line 3: it has no '::' after the key; 2 records acknowledged\n" })
-  t.equal((await run(broker, ['consume', 'keys', '--exit', '--format', '%k=%v'])).out.toString(), 'a=1\nb=2::3\n')
+  t.equal((await run(broker, ['consume', 'keys', '--exit', '--format', '%k=%v'])).out, 'a=1\nb=2::3\n')
   const content = Buffer.from([0, 10, 255, 13, 10])
   const directory = t.testdir()
   writeFileSync(`${directory}/binary`, content)
   shows(t, await run(broker, ['produce', 'file', '--file', `${directory}/binary`]), { code: 0 })
-  t.strictSame((await run(broker, ['consume', 'file', '--exit'])).out, Buffer.concat([content, Buffer.from('\n')]))
+  const consumer = start(broker, ['consume', 'file', '--exit'])
+  await consumer.ended
+  t.strictSame(consumer.outBytes, Buffer.concat([content, Buffer.from('\n')]))
 })
 
 test('moldau consume selects records by offset, time, partition, number and filter', async t => {
@@ -223,7 +225,7 @@ test('consumers of a group share the partitions, commit what they have printed, 
   while (!(await isShared()));
   const isAllRead = new Promise<void>(resolve => {
     const check = () => {
-      if (second.printed().length + third.printed().length >= 65) resolve()
+      if (second.outLines.length + third.outLines.length >= 65) resolve()
     }
     for (const { child } of [second, third]) child.stdout.on('data', check)
   })
@@ -236,7 +238,7 @@ test('consumers of a group share the partitions, commit what they have printed, 
     { code: 0, err: '' },
     { code: 0, err: '' }
   ])
-  const lines = [first, ...ended].flatMap(each => each.out.toString().split('\n').slice(0, -1).map(Number))
+  const lines = [first, ...ended].flatMap(each => each.out.split('\n').slice(0, -1).map(Number))
   const expected = input.flatMap((_, index) => [index, index])
   t.strictSame(
     lines.sort((a, b) => a - b),
@@ -244,5 +246,5 @@ test('consumers of a group share the partitions, commit what they have printed, 
     'each record once'
   )
   shows(t, await group(), { groupState: 'Empty', members: [] })
-  t.equal((await run(broker, [...args, '--exit'])).out.toString(), '', 'nothing is left')
+  t.equal((await run(broker, [...args, '--exit'])).out, '', 'nothing is left')
 })

@@ -44,7 +44,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
     '        0     3   5        2  1970-01-01T00:00:01.006Z  1970-01-01T00:00:01.008Z',
     '        1     3   5        2  1970-01-01T00:00:01.007Z  1970-01-01T00:00:01.009Z\n'
   ].join('\n')
-  t.equal(plan.out.toString(), table)
+  t.equal(plan.out, table)
   t.equal(plan.err, '4 records would be copied to copy, which does not exist yet (--create makes it)\n')
   shows(t, await run(broker, [...args, '--create']), {
     code: 0,
@@ -71,7 +71,7 @@ test("replay copies records to a new topic with the source's settings, and adds 
   await run(broker, ['replay', 'copy', '--from', 'start', '--into', 'other', '--filter', 'value=8'])
   shows(t, await read(t, broker, 'other'), [new RegExp(`^\\d\\|k1\\|8\\|${origin(0, 4)}$`)], 'the first origin')
   const filtered = await run(broker, [...args, '--dry-run', '-o', 'json', '--filter', 'key=k1'])
-  shows(t, JSON.parse(filtered.out.toString()).partitions, [
+  shows(t, JSON.parse(filtered.out).partitions, [
     { records: 1, first: 1008 },
     { records: 0, first: null }
   ])

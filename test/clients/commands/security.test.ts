@@ -1,12 +1,13 @@
 // Follows the steps of a new user, from `moldau secure` to a client with ACLs and a quota, and checks the messages of
 // each step.
+
 import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { test } from 'tap'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
+import { UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
-import { UNHOOKED } from '../../process/broker-process.ts'
 import { isPrivate, withSlashes } from '../../systems.ts'
 import { brokerWith, run, start } from './command-process.ts'
 
@@ -20,12 +21,10 @@ test('commands work against a broker that was set up by moldau secure', async t 
   const alice = `${directory}/alice.properties`
   const withLogin = async (config: string, words: string, input = '', ...more: string[]) => {
     const ended = await run(NO_BROKER, [...words.split(' '), ...more, '--config', config], input)
-    return { ...ended, out: ended.out.toString() }
+    return { ...ended, out: ended.out }
   }
   writeFileSync(file, `node.id=1\nlisteners=PLAINTEXT://localhost:${port}\nlog.dirs=${withSlashes(directory)}/data\n`)
-  const report = (
-    await run(NO_BROKER, ['secure', file, '--broker-port', `${brokerPort}`, '--days', '20'])
-  ).out.toString()
+  const report = (await run(NO_BROKER, ['secure', file, '--broker-port', `${brokerPort}`, '--days', '20'])).out
   t.notMatch(report, readFileSync(`${directory}/moldau-secrets/admin.password`, 'utf8').trim())
   const broker = start(NO_BROKER, ['start', file])
   t.teardown(async () => {
@@ -40,7 +39,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
       await admin.createTopics({ topics: [{ topic: 'orders' }] })
       await admin.disconnect()`
     await promisify(execFile)(UNHOOKED[0], [...UNHOOKED.slice(1), '--input-type=module', '-e', code])
-    t.equal((await run(NO_BROKER, ['health', file])).out.toString(), 'broker 1 serves clients\n')
+    t.equal((await run(NO_BROKER, ['health', file])).out, 'broker 1 serves clients\n')
     t.match(
       (await withLogin(admin, 'doctor')).out,
       /^ok .*\nwarning the certificate CN=moldau-node of broker 1 expires in/

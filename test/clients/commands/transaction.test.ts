@@ -45,6 +45,6 @@ test('moldau transaction lists and aborts open and hanging transactions, and mol
   t.match(await said('transaction', 'abort', 'other'), /^1 .*'other' has no open transaction/)
   t.match(await said('transaction', 'abort', '--producer', '1'), /^0 aborted the hanging transaction of faulty/)
   t.match(await said('transaction', 'abort', 'slow'), /^0 aborted the transaction of slow/)
-  t.equal(await slow.end(true), 'PRODUCER_FENCED')
+  t.equal(await slow.endTxn(true), 'PRODUCER_FENCED')
   t.equal(await said('consume', 'orders', '--from', 'start', '--exit'), '0 plain\n')
 })

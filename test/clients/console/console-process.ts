@@ -1,17 +1,17 @@
 // A broker process with its console, and Chromium to open the console. Debian's package `chromium` is used, or the
 // program that the variable CHROMIUM names.
-import { type ChildProcess, spawn } from 'node:child_process'
+
+import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { chromium, type Page } from 'playwright-core'
 import type { Test } from 'tap'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
-import { UNHOOKED } from '../../process/broker-process.ts'
+import { setFlags } from '../../../scripts/program.ts'
+import { startMoldau } from '../../harness/processes.ts'
 
-const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 const PROGRAM = process.env.CHROMIUM ?? '/usr/bin/chromium'
 
 /** Pass this as the `skip` option of a test that needs Chromium. */
@@ -53,33 +53,14 @@ export async function startProcess(
     'moldau.http.listener=localhost:0',
     ...settings
   ]
-  const [command, ...unhooked] = UNHOOKED
-  const child = spawn(command, [...unhooked, COMMAND, 'start', ...all.flatMap(each => ['--set', each])], {
-    env: { PATH: process.env.PATH ?? '' },
-    stdio: ['ignore', 'pipe', 'pipe']
-  })
-  const ended = new Promise(resolve => child.on('close', resolve))
+  const broker = startMoldau(['start', ...setFlags(all)])
   t.teardown(async () => {
-    child.kill('SIGKILL')
-    await ended
+    await broker.kill()
     rmSync(directory, { recursive: true, force: true })
   })
-  return { child, ...(await addressesIn(child, hasConsole ? /console (https?:\S+)/ : /http {4}(http:\S+)\/readyz/)) }
-}
-
-function addressesIn(child: ChildProcess, form: RegExp): Promise<Omit<ConsoleProcess, 'remote' | 'child'>> {
-  return new Promise((resolve, reject) => {
-    let text = ''
-    const look = (chunk: Buffer): void => {
-      text += chunk
-      const bootstrap = /ready on (\S+?),?\s/.exec(text)?.[1]
-      const address = form.exec(text)?.[1]
-      if (bootstrap !== undefined && address !== undefined) resolve({ bootstrap, address, output: () => text })
-    }
-    child.stdout?.on('data', look)
-    child.stderr?.on('data', look)
-    child.on('close', () => reject(new Error(`the broker has ended: ${text}`)))
-  })
+  const [, bootstrap = ''] = await broker.prints(/ready on (\S+?),?\s/)
+  const [, address = ''] = await broker.prints(hasConsole ? /console (https?:\S+)/ : /http {4}(http:\S+)\/readyz/)
+  return { child: broker.child, bootstrap, address, output: () => broker.output }
 }
 
 /** Opens a page in a browser, which is closed when the test ends. A script error on the page fails the test. */

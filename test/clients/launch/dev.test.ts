@@ -1,10 +1,5 @@
-// `moldau dev`: the settings files of its nodes are valid, and its commands work. The cluster is ready when the output
-// says so, and a second start continues with the existing data. No matter how the command ends, no broker process is
-// left.
-import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { connect } from '../../../clients/connection.ts'
@@ -19,8 +14,8 @@ import {
   reserveRange
 } from '../../../clients/launch/processes/layout.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { type NodeProgram, startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
-import { spawnNode } from '../../process/node-process.ts'
 import { needsUnix } from '../../systems.ts'
 import { run } from '../commands/command-process.ts'
 
@@ -34,7 +29,6 @@ const EXPORTED = {
   KAFKA_CONTROLLER_QUORUM_VOTERS: '7@localhost:1',
   KAFKA_NUM_PARTITIONS: '9'
 }
-const COMMAND = fileURLToPath(new URL('../../../bin/moldau.cjs', import.meta.url))
 
 test('moldau dev writes a valid settings file for each node, and all files have the same voters', async t => {
   const shared = ['num.partitions=4', 'log.retention.ms=5', 'broker.rack=a\\b\nc=d']
@@ -125,43 +119,11 @@ test('the commands that moldau dev reads from standard input are parsed', async 
   for (const [line, command] of verbs) t.strictSame(parseCommand(line), command, line)
 })
 
-interface Dev {
-  readonly child: ChildProcess
-  readonly ended: Promise<number | null>
-  out(): string
-  /** Waits until the output after position `from` contains `what`. */
-  printed(what: RegExp, from?: number): Promise<RegExpExecArray>
-}
-
-async function startDev(t: Test, cwd: string, ...args: string[]): Promise<Dev> {
+async function startDev(t: Test, cwd: string, ...args: string[]): Promise<NodeProgram> {
   const port = String(await reserveRange(MOST_BROKERS))
-  const child = spawnNode([COMMAND, 'dev', '--port', port, ...args], {
-    cwd,
-    env: { ...process.env, ...EXPORTED }
-  })
-  t.teardown(() => child.kill('SIGKILL'))
-  let out = ''
-  const checks = new Set<() => void>()
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => {
-      out += text
-      for (const check of checks) check()
-    })
-  }
-  const ended = new Promise<number | null>(resolve => child.on('close', resolve))
-  const printed = (what: RegExp, from = 0) =>
-    new Promise<RegExpExecArray>((resolve, reject) => {
-      const check = () => {
-        const match = what.exec(out.slice(from))
-        if (match === null) return
-        checks.delete(check)
-        resolve(match)
-      }
-      checks.add(check)
-      check()
-      void ended.then(() => reject(new Error(`ended before ${what}: ${out}`)))
-    })
-  return { child, ended, out: () => out, printed }
+  const dev = startMoldau(['dev', '--port', port, ...args], { cwd, env: { ...process.env, ...EXPORTED } })
+  t.teardown(() => dev.child.kill('SIGKILL'))
+  return dev
 }
 
 /** Creates a topic without giving a number of partitions. Returns how many partitions it got. */
@@ -190,42 +152,42 @@ async function goes(pid: number): Promise<boolean> {
 test('moldau dev starts, kills and restarts nodes by command, stops cleanly, and keeps the data', async t => {
   const directory = t.testdir()
   const first = await startDev(t, directory, '--brokers', '1', '--set', 'num.partitions=2')
-  await first.printed(/moldau is ready: 1 broker on 127\.0\.0\.1:\d+ after/)
-  const cluster = (await first.printed(/clusterId=(\S+)/))[1]
-  const { address } = (await first.printed(/1 broker on (?<address>\S+)/)).groups as { address: string }
+  await first.outputs(/moldau is ready: 1 broker on 127\.0\.0\.1:\d+ after/)
+  const cluster = (await first.outputs(/clusterId=(\S+)/))[1]
+  const { address } = (await first.outputs(/1 broker on (?<address>\S+)/)).groups as { address: string }
   t.equal(await partitionsOfNew(address), 2, 'the command line takes precedence over environment variables')
-  first.child.stdin?.write('kill 7\nk1\nkill 1\nfly 1\ns1\n')
-  await first.printed(/has no node 7/)
-  await first.printed(/node 1 was killed/)
-  await first.printed(/node 1 is not running/)
-  await first.printed(/does not know the command 'fly 1'/)
-  await first.printed(/node 1 is back/)
-  first.child.stdin?.write('status\n')
-  await first.printed(/node 1 {2}running +127\.0\.0\.1:\d+, pid \d+, leads 2, controller/)
-  first.child.stdin?.end('quit\n')
-  t.equal(await first.ended, 0)
-  t.match(first.out(), /moldau stopping[\s\S]*broker-stopped[\s\S]*moldau has stopped\n$/)
+  first.child.stdin.write('kill 7\nk1\nkill 1\nfly 1\ns1\n')
+  await first.outputs(/has no node 7/)
+  await first.outputs(/node 1 was killed/)
+  await first.outputs(/node 1 is not running/)
+  await first.outputs(/does not know the command 'fly 1'/)
+  await first.outputs(/node 1 is back/)
+  first.child.stdin.write('status\n')
+  await first.outputs(/node 1 {2}running +127\.0\.0\.1:\d+, pid \d+, leads 2, controller/)
+  first.child.stdin.end('quit\n')
+  t.equal((await first.ended).code, 0)
+  t.match(first.output, /moldau stopping[\s\S]*broker-stopped[\s\S]*moldau has stopped\n$/)
   t.match(readFileSync(`${directory}/moldau-cluster/node-1.properties`, 'utf8'), /^num\.partitions=2$/m)
 
   const second = await startDev(t, directory, '--brokers', '1')
   // After this, no commands can be typed. The cluster continues to run.
-  second.child.stdin?.end()
-  await second.printed(/moldau is ready/)
-  t.equal((await second.printed(/clusterId=(\S+)/))[1], cluster, 'the cluster id is the same after a restart')
+  second.child.stdin.end()
+  await second.outputs(/moldau is ready/)
+  t.equal((await second.outputs(/clusterId=(\S+)/))[1], cluster, 'the cluster id is the same after a restart')
   second.child.kill('SIGINT')
-  t.equal(await second.ended, 0)
+  t.equal((await second.ended).code, 0)
 })
 
 /** Types commands. The returned function waits for output that comes after these commands. */
-function typed(dev: Dev, ...lines: string[]): (what: RegExp) => Promise<RegExpExecArray> {
-  const from = dev.out().length
-  dev.child.stdin?.write(lines.map(each => `${each}\n`).join(''))
-  return what => dev.printed(what, from)
+function typed(dev: NodeProgram, ...lines: string[]): (what: RegExp) => Promise<RegExpExecArray> {
+  const from = dev.output.length
+  dev.child.stdin.write(lines.map(each => `${each}\n`).join(''))
+  return what => dev.outputs(what, from)
 }
 
 test('a command of moldau dev does not wait for the effects of earlier commands', needsUnix('SIGSTOP'), async t => {
   const dev = await startDev(t, t.testdir(), '--brokers', '3', '--set', 'moldau.http.listener=off')
-  const port = Number((await dev.printed(/3 brokers on 127\.0\.0\.1:(\d+)/))[1])
+  const port = Number((await dev.outputs(/3 brokers on 127\.0\.0\.1:(\d+)/))[1])
   const client = await connect('127.0.0.1', port)
   const topics = [{ name: 'orders', numPartitions: 6, replicationFactor: 3 }]
   t.equal((await client.send(createTopics, 7, { topics, timeoutMs: 10_000 })).topics[0]?.errorCode, 0)
@@ -255,49 +217,49 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
   process.kill(Number(pid), 'SIGSTOP')
   const again = typed(dev, 'stop 1', 'stop 1', 'start 1', 'kill 1', 'status')
   await again(/is shutting down[\s\S]*is stopping already[\s\S]*node 1 {2}stopping/)
-  t.notMatch(dev.out(), /is stopping already[\s\S]*(node 1 starts|node 1 was killed)/)
+  t.notMatch(dev.output, /is stopping already[\s\S]*(node 1 starts|node 1 was killed)/)
   process.kill(Number(pid), 'SIGCONT')
   await again(/node 1 starts[\s\S]*node 1 was killed/)
-  dev.child.stdin?.write('quit\nstart 1\n')
-  t.equal(await dev.ended, 0)
-  t.notMatch(dev.out(), /moldau stopping[\s\S]*node 1 starts/)
+  dev.child.stdin.write('quit\nstart 1\n')
+  t.equal((await dev.ended).code, 0)
+  t.notMatch(dev.output, /moldau stopping[\s\S]*node 1 starts/)
 })
 
 test('moldau dev refuses the directory of a running cluster; its brokers exit when moldau dev exits', async t => {
   const directory = t.testdir()
   const first = await startDev(t, directory, '--brokers', '1')
-  await first.printed(/moldau is ready/)
+  await first.outputs(/moldau is ready/)
   const file = `${directory}/moldau-cluster/node-1.properties`
   const text = readFileSync(file, 'utf8')
   const second = await startDev(t, directory, '--brokers', '1')
-  t.equal(await second.ended, 1)
-  t.match(second.out(), /^moldau: directory .+moldau-cluster: a cluster is running in it already;[^\n]*\n$/)
+  t.equal((await second.ended).code, 1)
+  t.match(second.output, /^moldau: directory .+moldau-cluster: a cluster is running in it already;[^\n]*\n$/)
   t.equal(readFileSync(file, 'utf8'), text, 'the refused command changes no file')
-  first.child.stdin?.write('status\n')
-  const pid = Number((await first.printed(/pid (\d+)/))[1])
+  first.child.stdin.write('status\n')
+  const pid = Number((await first.outputs(/pid (\d+)/))[1])
   first.child.kill('SIGKILL')
   await first.ended
   t.ok(await goes(pid), 'the broker ends after its parent process')
   const third = await startDev(t, directory, '--brokers', '1')
-  await third.printed(/moldau is ready/)
+  await third.outputs(/moldau is ready/)
   third.child.kill('SIGINT')
-  t.equal(await third.ended, 0)
+  t.equal((await third.ended).code, 0)
 })
 
 test("moldau dev ends with the broker's error if a broker cannot start", async t => {
   const directory = t.testdir({ 'moldau-cluster': { 'data-1': { 'orders-0': {} } } })
   const dev = await startDev(t, directory, '--brokers', '1')
-  t.equal(await dev.ended, 1)
-  t.match(dev.out(), /^moldau: node 1: log directory .*data-1: it holds orders-0 but no meta\.properties/m)
+  t.equal((await dev.ended).code, 1)
+  t.match(dev.output, /^moldau: node 1: log directory .*data-1: it holds orders-0 but no meta\.properties/m)
   const wrong = await startDev(t, directory, '--brokers', 'three')
-  t.equal(await wrong.ended, 2)
-  t.match(wrong.out(), /^moldau: .*'three' is invalid\. It must be a whole number\.\n$/m)
+  t.equal((await wrong.ended).code, 2)
+  t.match(wrong.output, /^moldau: .*'three' is invalid\. It must be a whole number\.\n$/m)
 })
 
 test('moldau dev --secure runs three brokers; the administrator can log in to the brokers and console', async t => {
   const cwd = t.testdir()
   const dev = await startDev(t, cwd, '--secure')
-  const [, address] = await dev.printed(/console (http:\S+)[\s\S]*Ctrl-C/)
+  const [, address] = await dev.outputs(/console (http:\S+)[\s\S]*Ctrl-C/)
   const admin = `${cwd}/moldau-cluster/secrets/admin`
   const password = readFileSync(`${admin}.password`, 'utf8').trim()
   const written = await run({ bootstrap: '' }, ['topic', 'create', 'orders', '--config', `${admin}.properties`])
@@ -310,11 +272,11 @@ test('moldau dev --secure runs three brokers; the administrator can log in to th
     [await statusWith(), await statusWith({ authorization: `Basic ${btoa(`admin:${password}`)}` })],
     [401, 200]
   )
-  t.notMatch(dev.out(), password)
-  dev.child.stdin?.write('kill 2\n')
-  await dev.printed(/node 2 was killed/)
+  t.notMatch(dev.output, password)
+  dev.child.stdin.write('kill 2\n')
+  await dev.outputs(/node 2 was killed/)
   dev.child.kill('SIGINT')
-  t.equal(await dev.ended, 0)
-  t.notMatch(dev.out(), 'wrong-security-protocol')
-  await (await startDev(t, cwd)).printed(/contains a secured cluster; start it with --secure/)
+  t.equal((await dev.ended).code, 0)
+  t.notMatch(dev.output, 'wrong-security-protocol')
+  await (await startDev(t, cwd)).outputs(/contains a secured cluster; start it with --secure/)
 })

@@ -1,5 +1,6 @@
 // A broker in this process can be killed, paused and disconnected as if it had a process of its own. The next broker
 // can use its directory. test/cluster/in-process.test.ts tests clusters of such brokers.
+
 import { existsSync, fstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
@@ -14,6 +15,7 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { TestClock } from '../../harness/clock.ts'
 
 /** A server on node 2 and a client on node 1. Each of them can be killed and paused, and the link between them can be
  *  cut. */
@@ -209,24 +211,12 @@ test('a killed broker resets its connections and refuses new ones', async t => {
 
 test('after a broker is killed, its timers and file operations have no effect', async t => {
   const life = new Life()
-  const due: { fn: () => void; isCancelled: boolean }[] = []
-  const clock = clockOf(life, {
-    nowMs: () => 1,
-    monotonicMs: () => 2,
-    after: (_, fn) => {
-      const entry = { fn, isCancelled: false }
-      due.push(entry)
-      return {
-        cancel: () => {
-          entry.isCancelled = true
-        }
-      }
-    },
-    endOfTurn: fn => void due.push({ fn, isCancelled: false })
-  })
+  const outer = new TestClock()
+  const clock = clockOf(life, outer)
   const ran: string[] = []
   const fire = () => {
-    for (const { fn, isCancelled } of due.splice(0)) if (!isCancelled) fn()
+    outer.advance(5)
+    outer.endTurn()
   }
   clock.after(5, () => ran.push('a'))
   life.pause()

@@ -6,9 +6,9 @@ import { directoryOf } from '../../../clients/launch/machine/host.ts'
 import { layoutOf } from '../../../clients/launch/machine/layout.ts'
 import { mergedMetrics } from '../../../clients/launch/machine/merged-metrics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { BrokerProcess } from '../../harness/broker-process.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../interop/frame/suite.ts'
-import { BrokerProcess } from '../../process/broker-process.ts'
 import { batchFor, readAll, send } from '../../process/load.ts'
 import { isWindows, needsLinux } from '../../systems.ts'
 
@@ -88,13 +88,13 @@ test('merged metrics have one header per metric, and a node label in each sample
 })
 
 function spawnMachine(t: Test, directory: string, set: Record<string, string | number>): BrokerProcess {
-  const machine = BrokerProcess.spawn({ directory, set })
+  const machine = new BrokerProcess({ directory, set })
   t.teardown(() => void machine.child.kill('SIGKILL'))
   return machine
 }
 
-const pidsOf = ({ stderr }: BrokerProcess, node: number): number[] =>
-  [...stderr.matchAll(new RegExp(`"node":${node},"pid":(\\d+)`, 'g'))].map(match => Number(match[1]))
+const pidsOf = ({ err }: BrokerProcess, node: number): number[] =>
+  [...err.matchAll(new RegExp(`"node":${node},"pid":(\\d+)`, 'g'))].map(match => Number(match[1]))
 
 test('a single-broker machine can be restarted with two brokers, and each comes back after kill -9', async t => {
   const directory = `${t.testdir()}/data`
@@ -138,12 +138,12 @@ test('a single-broker machine can be restarted with two brokers, and each comes 
   t.strictSame([...(await readAll(await machine.connect(), 'old', 0)).values()], ['kept:0'])
 
   const second = await spawnMachine(t, directory, { 'moldau.brokers': 2 }).ended
-  shows(t, second, { code: 1, stderr: /^moldau: broker 1: .*another/m })
+  shows(t, second, { code: 1, err: /^moldau: broker 1: .*another/m })
   machine.child.kill('SIGTERM')
-  const { code, stdout, stderr } = await machine.ended
+  const { code, out, err } = await machine.ended
   t.equal(code, 0)
-  t.equal(stdout.match(/is ready|has stopped/g)?.length, 2)
-  const events = stderr
+  t.equal(out.match(/is ready|has stopped/g)?.length, 2)
+  const events = err
     .trim()
     .split('\n')
     .map(line => JSON.parse(line))

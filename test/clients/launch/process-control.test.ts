@@ -1,10 +1,11 @@
 // The messages that replace signals on Windows. They work on every system, so they are tested on every system.
-import { spawn } from 'node:child_process'
+
 import { once } from 'node:events'
 import { type Test, test } from 'tap'
 import { byMessages } from '../../../clients/launch/processes/process-control.ts'
+import { Program, setFlags } from '../../../scripts/program.ts'
+import { CLI, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
-import { BrokerProcess, CLI, UNHOOKED } from '../../process/broker-process.ts'
 
 const MODULE = new URL('../../../clients/launch/processes/process-control.js', import.meta.url).href
 /** Prints a line before and after it handles a message. */
@@ -15,26 +16,22 @@ acceptControlMessages()
 process.on('message', ({ control }) => writeSync(1, 'after ' + control + '\\n'))
 process.on('SIGTERM', () => setImmediate(() => process.exit(0)))`
 
-function started(t: Test, ...args: string[]): BrokerProcess {
-  const [command, ...unhooked] = UNHOOKED
-  const child = new BrokerProcess(spawn(command, [...unhooked, ...args], { stdio: ['pipe', 'pipe', 'pipe', 'ipc'] }))
+function started(t: Test, ...args: string[]): Program {
+  const child = new Program([...UNHOOKED, ...args], { stdio: ['pipe', 'pipe', 'pipe', 'ipc'] })
   t.teardown(() => child.kill())
   return child
 }
 
 test('a paused process handles nothing until it is resumed', async t => {
-  const [paused, other] = [1, 2].map(() => started(t, '--input-type=module', '-e', CHILD)) as [
-    BrokerProcess,
-    BrokerProcess
-  ]
+  const [paused, other] = [1, 2].map(() => started(t, '--input-type=module', '-e', CHILD)) as [Program, Program]
   byMessages.pause(paused.child)
   byMessages.stop(paused.child)
   await paused.prints(/before pause/)
   byMessages.stop(other.child)
   await other.ended
-  t.equal(paused.stdout, 'before pause\n', 'another process has stopped meanwhile')
+  t.equal(paused.out, 'before pause\n', 'another process has stopped meanwhile')
   byMessages.resume(paused.child)
-  shows(t, await paused.ended, { code: 0, stdout: 'before pause\nafter pause\nbefore stop\nafter stop\n' })
+  shows(t, await paused.ended, { code: 0, out: 'before pause\nafter pause\nbefore stop\nafter stop\n' })
 })
 
 test('a paused process continues and ends when its parent has ended', async t => {
@@ -50,12 +47,12 @@ test('a paused process continues and ends when its parent has ended', async t =>
 
 test('a broker stops cleanly at the message, also if the message comes before its start', async t => {
   const set = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${t.testdir()}`, 'moldau.http.listener=off']
-  const start = () => started(t, CLI, 'start', '--with-parent', ...set.flatMap(each => ['--set', each]))
+  const start = () => started(t, CLI, 'start', '--with-parent', ...setFlags(set))
   const early = start()
   byMessages.stop(early.child)
   t.equal((await early.ended).code, 0)
   const ready = start()
-  await ready.ready()
+  await ready.prints(/is ready on/)
   byMessages.stop(ready.child)
-  shows(t, await ready.ended, { code: 0, stderr: /"broker-stopped"/ })
+  shows(t, await ready.ended, { code: 0, err: /"broker-stopped"/ })
 })

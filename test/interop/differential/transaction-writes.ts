@@ -60,7 +60,7 @@ const producing: Scenario = {
     await producer.compareState('refused')
     await write('not added', 0, {}, 1)
     await write('not added, sequence 5', 5, {}, 2)
-    if (!adds) await producer.add(stage.tag)
+    if (!adds) await producer.addPartitionsToTxn(stage.tag)
     await write('first', 0)
     await write('second', 1)
     await write('duplicate of the second', 1)
@@ -72,7 +72,7 @@ const producing: Scenario = {
     await comparePartition(stage, 'open')
     await producer.end('commit')
     await write('after the commit', 2, first)
-    if (!adds) await producer.add(stage.tag)
+    if (!adds) await producer.addPartitionsToTxn(stage.tag)
     await write('next transaction, gap', 7)
     await write('next transaction', adds ? 0 : 2)
     const second = producer.identity

@@ -1,5 +1,6 @@
 // Compares moldau with Apache Kafka: the requests to the transaction coordinator, in each state of a transactional id.
 // No response is compared while markers are written, because Kafka then answers CONCURRENT_TRANSACTIONS and moldau waits.
+import type { ProducerIdentity, Protocol } from '../../../clients/raw/producer.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
@@ -9,14 +10,7 @@ import { listTransactions } from '../../../protocol/messages/list-transactions.t
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { coordinated } from './groups.ts'
 import type { Scenario, Stage } from './stage.ts'
-import {
-  finalResponse,
-  type Identity,
-  type Protocol,
-  startedProducer,
-  TIMEOUT_MS,
-  type WireProducer
-} from './wire-producer.ts'
+import { finalResponse, startedProducer, TIMEOUT_MS, type WireProducer } from './wire-producer.ts'
 
 const STATES = ['Empty', 'Ongoing', 'CompleteCommit', 'CompleteAbort'] as const
 
@@ -73,7 +67,13 @@ const addingPartitions: Scenario = {
   api: addPartitionsToTxn,
   async play(stage, version) {
     await stage.createTopic(stage.tag, 3)
-    const add = (what: string, identity: Identity, partitions: number[], verifyOnly = false, name = stage.tag) =>
+    const add = (
+      what: string,
+      identity: ProducerIdentity,
+      partitions: number[],
+      verifyOnly = false,
+      name = stage.tag
+    ) =>
       stage.call(what, addPartitionsToTxn, version, {
         transactions: [{ ...identity, verifyOnly, topics: [{ name, partitions }] }],
         v3AndBelowTransactionalId: identity.transactionalId,

@@ -1,27 +1,21 @@
 // A transactional producer that sends single requests to one broker. Unlike a real client, it can use any version, id
 // and epoch, and it can continue a transaction on another broker program.
+
 import assert from 'node:assert/strict'
+import {
+  type Call,
+  firstError,
+  type ProducerIdentity,
+  type Protocol,
+  RawProducer
+} from '../../../clients/raw/producer.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
-import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
-import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
-import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
-import { produce } from '../../../protocol/messages/produce.ts'
-import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
+import type { Api } from '../../../protocol/schema.ts'
 import { until } from '../frame/suite.ts'
 import type { Stage } from './stage.ts'
-
-export interface Identity {
-  transactionalId: string
-  producerId: number
-  producerEpoch: number
-}
-
-/** With protocol 2, brokers add the partitions, and each transaction has its own epoch (KIP-890). */
-export type Protocol = 1 | 2
 
 export const TIMEOUT_MS = 900_000
 export const RECORD_TIME = 1_700_000_000_000
@@ -42,38 +36,31 @@ export function finalResponse<T extends { errorCode: number }>(send: () => Promi
   })
 }
 
-export class WireProducer {
+const recordsOf = (value: string) => [{ timestamp: RECORD_TIME, key: Buffer.from(value), value: Buffer.from(value) }]
+
+export class WireProducer extends RawProducer<void> {
   stage: Stage
-  identity: Identity
-  readonly #protocol: Protocol
-  /** The next sequence in partition 0 of each topic. */
-  readonly #sequences = new Map<string, number>()
 
   constructor(stage: Stage, name: string, protocol: Protocol = 1) {
+    super(`${stage.tag}-${name}`, protocol)
     this.stage = stage
-    this.identity = { transactionalId: `${stage.tag}-${name}`, producerId: -1, producerEpoch: -1 }
-    this.#protocol = protocol
+  }
+
+  /** Every request must succeed. Only InitProducerId is repeated, because it may find the coordinator loading. */
+  protected async perform<A extends Api>({ api, version, request, read }: Call<A>): Promise<void> {
+    const send = async () => ({ errorCode: firstError(read(await this.stage.send(api, version, request))) })
+    const { errorCode } = await (api.name === 'InitProducerId' ? finalResponse(send) : send())
+    assert.equal(errorCode, ErrorCode.NONE, `${api.name} has failed with error ${errorCode}`)
   }
 
   async init(): Promise<this> {
-    const { transactionalId } = this.identity
-    await finalResponse(() => this.stage.send(findCoordinator, 3, { keyType: 1, key: transactionalId }))
-    const request = { transactionalId, transactionTimeoutMs: TIMEOUT_MS }
-    const response = await finalResponse(() => this.stage.send(initProducerId, 5, request))
-    assert.equal(response.errorCode, ErrorCode.NONE)
-    this.continueAs(response)
+    await finalResponse(() => this.stage.send(findCoordinator, 3, { keyType: 1, key: this.identity.transactionalId }))
+    await this.initProducerId(TIMEOUT_MS, 'successor')
     return this
   }
 
-  /** Takes the id and the epoch from a response, if the response contains them. */
-  continueAs({ producerId, producerEpoch }: Omit<Identity, 'transactionalId'>): void {
-    if (producerId < 0) return
-    this.identity = { ...this.identity, producerId, producerEpoch }
-    this.#sequences.clear()
-  }
-
   /** Identities that differ from this producer's in one part. */
-  wrongIdentities(): [what: string, identity: Identity][] {
+  wrongIdentities(): [what: string, identity: ProducerIdentity][] {
     const { identity } = this
     return [
       ['empty id', { ...identity, transactionalId: '' }],
@@ -84,54 +71,27 @@ export class WireProducer {
     ]
   }
 
-  async add(topic: string): Promise<void> {
-    const { resultsByTopicV3AndBelow } = await this.stage.send(addPartitionsToTxn, 3, {
-      v3AndBelowTransactionalId: this.identity.transactionalId,
-      v3AndBelowProducerId: this.identity.producerId,
-      v3AndBelowProducerEpoch: this.identity.producerEpoch,
-      v3AndBelowTopics: [{ name: topic, partitions: [0] }]
-    })
-    assert.equal(resultsByTopicV3AndBelow[0]?.resultsByPartition[0]?.partitionErrorCode, ErrorCode.NONE)
-  }
-
   batch(value: string, more: Partial<BatchDraft>): Buffer {
-    const records = [{ timestamp: RECORD_TIME, key: Buffer.from(value), value: Buffer.from(value) }]
-    return buildBatch({ ...this.identity, transactional: true, records, ...more })
+    return buildBatch({ ...this.identity, transactional: true, records: recordsOf(value), ...more })
   }
 
   async write(topic: string, value: string): Promise<void> {
-    if (this.#protocol === 1) await this.add(topic)
+    if (this.protocol !== 2) await this.addPartitionsToTxn(topic)
     await this.writeWithoutAdding(topic, value)
   }
 
-  async writeWithoutAdding(topic: string, value: string): Promise<void> {
-    const baseSequence = this.#sequences.get(topic) ?? 0
-    const { responses } = await this.stage.send(produce, this.#protocol === 1 ? 11 : 12, {
-      transactionalId: this.identity.transactionalId,
-      acks: -1,
-      timeoutMs: LIMIT_MS,
-      topicData: [{ name: topic, partitionData: [{ index: 0, records: this.batch(value, { baseSequence }) }] }]
-    })
-    assert.equal(responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)
-    this.#sequences.set(topic, baseSequence + 1)
+  writeWithoutAdding(topic: string, value: string): Promise<void> {
+    return this.produceBatch(topic, this.batchOf(topic, recordsOf(value)), { timeoutMs: LIMIT_MS })
   }
 
   async commitOffset(groupId: string, topic: string, committedOffset: number): Promise<void> {
-    if (this.#protocol === 1) await this.stage.send(addOffsetsToTxn, 4, { ...this.identity, groupId })
-    const { topics } = await this.stage.send(txnOffsetCommit, this.#protocol === 1 ? 4 : 5, {
-      ...this.identity,
-      groupId,
-      topics: [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset }] }]
-    })
-    assert.equal(topics[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
+    if (this.protocol !== 2) await this.addOffsetsToTxn(groupId)
+    await this.txnOffsetCommit(groupId, topic, { partitionIndex: 0, committedOffset })
   }
 
   /** Resolves when all markers are written. */
   async end(how: 'commit' | 'abort'): Promise<void> {
-    const request = { ...this.identity, committed: how === 'commit' }
-    const response = await this.stage.send(endTxn, this.#protocol === 1 ? 4 : 5, request)
-    assert.equal(response.errorCode, ErrorCode.NONE)
-    this.continueAs(response)
+    await this.endTxn(how === 'commit')
     await this.settledState()
   }
 

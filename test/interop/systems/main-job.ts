@@ -1,7 +1,7 @@
 // What a developer does with moldau on any system: one broker with kafkajs and the commands, the package's functions,
 // and three brokers. The checks need nothing but Node.js, so they run on Windows, on macOS and under Wine (wine.ts).
+
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import type { Admin, Kafka } from 'kafkajs'
@@ -9,8 +9,10 @@ import { startBroker, startCluster } from '../../../clients/entry.ts'
 import { freePort } from '../../../clients/launch/processes/free-ports.ts'
 import { reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
+import { Program } from '../../../scripts/program.ts'
 import { LOCK_DIRECTORY } from '../../../storage/catalog/directory/partition-names.ts'
-import { BrokerProcess, CLI } from '../../process/broker-process.ts'
+import { BrokerProcess } from '../../harness/broker-process.ts'
+import { CLI } from '../../harness/processes.ts'
 import { kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import { type Checks, until } from '../frame/suite.ts'
 
@@ -43,34 +45,34 @@ export async function checkMainJob(scratch: string, checks: Checks, only = ''): 
 /** Starts `moldau` in one working directory, and remembers the processes. */
 class Programs {
   readonly folder: string
-  readonly #started: BrokerProcess[] = []
+  readonly #started: Program[] = []
 
   constructor(folder: string) {
     this.folder = folder
   }
 
-  start(...args: string[]): BrokerProcess {
-    return this.#remembered(new BrokerProcess(spawn(process.execPath, [CLI, ...args], { cwd: this.folder })))
+  start(...args: string[]): Program {
+    return this.#remembered(new Program([process.execPath, CLI, ...args], { cwd: this.folder }))
   }
 
   broker(directory: string, set: Readonly<Record<string, string | number>>): BrokerProcess {
-    return this.#remembered(BrokerProcess.spawn({ directory, set }))
+    return this.#remembered(new BrokerProcess({ directory, set }))
   }
 
   /** Runs a command that must succeed. Returns the lines of its output. */
   async run(words: string, input = ''): Promise<string[]> {
     const command = this.start(...words.split(' '))
     command.child.stdin?.end(input)
-    const { code, stdout, stderr } = await command.ended
-    assert.equal(code, 0, `moldau ${words}: ${stdout}${stderr}`)
-    return stdout.split('\n').slice(0, -1)
+    const { code, out, err } = await command.ended
+    assert.equal(code, 0, `moldau ${words}: ${out}${err}`)
+    return out.split('\n').slice(0, -1)
   }
 
   async killAll(): Promise<void> {
     await Promise.all(this.#started.map(each => each.kill()))
   }
 
-  #remembered(process: BrokerProcess): BrokerProcess {
+  #remembered<P extends Program>(process: P): P {
     this.#started.push(process)
     return process
   }
@@ -132,9 +134,9 @@ async function oneBroker(programs: Programs, checks: Checks): Promise<void> {
   await checks.check('a long topic name works, and a name that the disk cannot keep is refused', async () => {
     const long = 'x'.repeat(249)
     for (const name of [long, 'Orders', 'con', 'nul.x', 'dot.']) {
-      const { code, stderr } = await programs.start('topic', 'create', name, '-b', bootstrap).ended
+      const { code, err } = await programs.start('topic', 'create', name, '-b', bootstrap).ended
       if (code !== 0 && name !== long) {
-        assert.match(stderr, /case|Windows/)
+        assert.match(err, /case|Windows/)
         continue
       }
       await send(kafka, name, messagesOf([name]))
@@ -142,9 +144,9 @@ async function oneBroker(programs: Programs, checks: Checks): Promise<void> {
     }
   })
   await checks.check('a second broker on the directory is refused', async () => {
-    const { code, stderr } = await programs.broker(directory, {}).ended
+    const { code, err } = await programs.broker(directory, {}).ended
     assert.equal(code, 1)
-    assert.match(stderr, /a broker is already running on this directory/)
+    assert.match(err, /a broker is already running on this directory/)
   })
   await checks.check('after a kill and a restart, the records and the offsets of the group are there', async () => {
     await send(kafka, 'orders', messagesOf(['order-99']))
@@ -155,10 +157,10 @@ async function oneBroker(programs: Programs, checks: Checks): Promise<void> {
     assert.deepEqual(await valuesIn(kafka, 'orders', ORDERS.length + 1), [...ORDERS, 'order-99'])
   })
   await checks.check('the broker stops cleanly', async () => {
-    const { code, stdout, stderr } = await broker.stop()
+    const { code, out, err } = await broker.stop()
     assert.equal(code, 0)
-    assert.match(stdout, /moldau has stopped\n$/)
-    assert.doesNotMatch(stderr, /"level":"error"/)
+    assert.match(out, /moldau has stopped\n$/)
+    assert.doesNotMatch(err, /"level":"error"/)
   })
 }
 
@@ -229,13 +231,13 @@ async function inProcess(_: Programs, checks: Checks): Promise<void> {
 }
 
 /** Types a command into `moldau dev`, and waits for new output that matches. */
-async function typeInto(dev: BrokerProcess, line: string, answer: RegExp): Promise<string> {
-  const from = dev.stdout.length
+async function typeInto(dev: Program, line: string, answer: RegExp): Promise<string> {
+  const from = dev.out.length
   dev.child.stdin?.write(`${line}\r\n`)
-  await eventually(`${answer} after '${line}'`, () => answer.test(dev.stdout.slice(from))).catch(cause => {
-    throw new Error(`${cause.message}\n${dev.stdout.slice(from)}`)
+  await eventually(`${answer} after '${line}'`, () => answer.test(dev.out.slice(from))).catch(cause => {
+    throw new Error(`${cause.message}\n${dev.out.slice(from)}`)
   })
-  return dev.stdout.slice(from)
+  return dev.out.slice(from)
 }
 
 function isAlive(pid: number): boolean {
@@ -278,9 +280,9 @@ async function localCluster(programs: Programs, checks: Checks): Promise<void> {
   await check('quit stops every broker cleanly, a paused one too', async () => {
     await typeInto(dev, 'pause 3', /node 3 is paused/)
     await typeInto(dev, 'quit', /moldau has stopped/)
-    const { code, stderr } = await dev.ended
+    const { code, err } = await dev.ended
     assert.equal(code, 0)
-    for (const nodeId of [1, 2, 3]) assert.match(stderr, new RegExp(`node ${nodeId} \\|.* broker-stopped`))
+    for (const nodeId of [1, 2, 3]) assert.match(err, new RegExp(`node ${nodeId} \\|.* broker-stopped`))
   })
   await check('the next start has the records, and its brokers end when moldau dev is killed', async () => {
     dev = start()
@@ -298,9 +300,9 @@ async function otherCommands(programs: Programs, checks: Checks): Promise<void> 
   await checks.check('moldau start --brokers 2 stops both brokers cleanly', async () => {
     const machine = programs.broker(join(programs.folder, 'data'), { 'moldau.brokers': 2 })
     await machine.ready()
-    const { code, stderr } = await machine.stop()
+    const { code, err } = await machine.stop()
     assert.equal(code, 0)
-    assert.equal(stderr.match(/"broker-stopped"/g)?.length, 2, stderr)
+    assert.equal(err.match(/"broker-stopped"/g)?.length, 2, err)
   })
   await checks.check('a broker with two directories releases both at a clean stop', async () => {
     const [first, second] = [join(programs.folder, 'first'), join(programs.folder, 'second')]

@@ -1,5 +1,6 @@
 // A cluster in memory for the controller's tests. It consists of an image, settings that can be changed, and functions
 // that apply decisions.
+
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { decideActivation } from '../../../replication/controller/activation.ts'
@@ -8,6 +9,7 @@ import type { Decision, Rules } from '../../../replication/controller/decision.t
 import { FEATURES, METADATA_VERSION } from '../../../replication/controller/features.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { seededRandom } from '../../harness/random.ts'
 
 const CLUSTER_ID = 'cluster-of-this-test-00'
 
@@ -18,22 +20,12 @@ export interface Cluster {
   endOffset: number
 }
 
-/** Pseudo-random numbers from a seed. */
-export function chance(seed = 1) {
-  let state = seed
-  const below = (limit: number): number => {
-    state = (Math.imul(state, 1103515245) + 12345) >>> 1
-    return state % limit
-  }
-  return { below, uuid: () => Buffer.from(Array.from({ length: 16 }, () => below(256))).toString('base64url') }
-}
-
 export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}): Cluster {
   const made: Cluster = {
     image: new MetadataImage(),
     endOffset: 0,
     rules: {
-      random: chance(),
+      random: seededRandom(),
       numPartitions: 2,
       defaultReplicationFactor: 1,
       deleteTopicEnable: true,

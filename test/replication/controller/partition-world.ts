@@ -1,10 +1,12 @@
 // The simulated cluster of partitions.test.ts. It knows the records of every replica, and checks the state after each
 // decision of the controller.
+
 import assert from 'node:assert/strict'
 import { isActive } from '../../../replication/controller/decision.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { isDirectoryOnline, type Partition } from '../../../replication/metadata/partition.ts'
-import { type Cluster, chance, cluster, run } from './cluster.ts'
+import { type SeededRandom, seededRandom } from '../../harness/random.ts'
+import { type Cluster, cluster, run } from './cluster.ts'
 
 export interface Topic {
   readonly name: string
@@ -26,7 +28,7 @@ export interface World {
   readonly unclean: Set<number>
   /** For each broker that has lost its first log directory, the new directory. */
   readonly disks: Map<number, string>
-  readonly pick: ReturnType<typeof chance>
+  readonly pick: SeededRandom
   next: number
 }
 
@@ -34,7 +36,7 @@ export const BROKERS = [1, 2, 3, 4, 5]
 
 export function world(seed: number): World {
   const on = cluster(BROKERS)
-  const pick = chance(seed + 1)
+  const pick = seededRandom(seed + 1)
   const specs = [
     ...[[1], [2], [1]].map(([minIsr], index) => ({ minIsr: minIsr as number, factor: index + 1, isUnclean: false })),
     { minIsr: 2, factor: 3, isUnclean: false },

@@ -1,12 +1,14 @@
 // The placement of new partitions over brokers, machines and racks.
+
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { machineOf, Placement, type UsableBroker } from '../../../replication/controller/placement.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
+import { seededRandom } from '../../harness/random.ts'
 import { shows } from '../../harness/shows.ts'
-import { chance, cluster, register, run } from './cluster.ts'
+import { cluster, register, run } from './cluster.ts'
 
 function brokersOf(list: readonly Partial<UsableBroker>[]): UsableBroker[] {
   return list.map((each, brokerId) => ({ brokerId, rack: null, machine: null, fenced: false, load: 0, ...each }))
@@ -40,7 +42,7 @@ test('replicas span as many machines and racks as possible, and live brokers get
       )
     )
     const live = all.filter(each => !each.fenced)
-    const placement = new Placement(all, [], chance(seed))
+    const placement = new Placement(all, [], seededRandom(seed))
     if (live.length === 0 || factor > all.length) return assert.equal(typeof placement.place(count, factor), 'string')
     const partitions = placed(placement, count, factor)
     assert.equal(partitions.length, count)
@@ -61,7 +63,7 @@ test('many small topics are spread evenly over three machines with 32 brokers ea
   const all = brokersOf(Array.from({ length: 96 }, (_, id) => ({ machine: `m${id % 3}` })))
   const partitions: { replicas: number[] }[] = []
   for (let topic = 0; topic < 150; topic++) {
-    for (const replicas of placed(new Placement(all, [{ partitions }], chance(topic)), 2, 3))
+    for (const replicas of placed(new Placement(all, [{ partitions }], seededRandom(topic)), 2, 3))
       partitions.push({ replicas })
   }
   const leaders = partitions.map(({ replicas }) => replicas[0])
@@ -72,7 +74,7 @@ test('many small topics are spread evenly over three machines with 32 brokers ea
 
 test('a heavily loaded broker leads no partitions of small new topics, but leads part of a large topic', async t => {
   const partitions = [0, 1, 1, 2, 2].map(id => ({ replicas: [id] }))
-  const placement = new Placement(brokersOf([{ load: 50_000_000 }, {}, {}]), [{ partitions }], chance())
+  const placement = new Placement(brokersOf([{ load: 50_000_000 }, {}, {}]), [{ partitions }], seededRandom())
   t.strictSame([1, 1, 2].flatMap(count => placed(placement, count, 1).flat()).sort(), [1, 1, 2, 2])
   t.strictSame(placed(placement, 3, 1).flat().sort(), [0, 1, 2])
   t.strictSame(placed(placement, 1, 1, [{ replicas: [1] }, { replicas: [2] }]), [[0]], 'also when the topic grows')
@@ -80,7 +82,7 @@ test('a heavily loaded broker leads no partitions of small new topics, but leads
 
 test('when a broker fails, the new leaders of its partitions are spread over many brokers', async t => {
   const brokers = brokersOf([{}, {}, {}, {}])
-  const partitions = placed(new Placement(brokers, [], chance(5)), 400, 3)
+  const partitions = placed(new Placement(brokers, [], seededRandom(5)), 400, 3)
   for (const broker of brokers) {
     const next = partitions.filter(([leader]) => leader === broker.brokerId).map(replicas => replicas[1])
     const others = brokers.filter(each => each !== broker)

@@ -1,17 +1,16 @@
 // A coordinator is cut off from the other brokers and replaced, but clients can still reach the old coordinator. That
 // coordinator must not give a transactional program a response from its old state. Whole brokers run in simulated time.
+
 import assert from 'node:assert/strict'
 import { test } from 'tap'
 import { createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
 import { coordinatorOf, TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
-import { Courier, sleep } from '../../../clients/simulate/world/courier.ts'
-import { BROKER_PORT } from '../../../clients/simulate/world/layout.ts'
-import { World } from '../../../clients/simulate/world/world.ts'
+import { sleep } from '../../../clients/simulate/world/courier.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
+import { LIMIT_MS, play } from './stories.ts'
 
-const LIMIT_MS = 120_000
 const TOPIC = 'orders'
 const KEYS = { group: 'billing', transaction: 'biller' }
 const SETTINGS = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
@@ -19,18 +18,15 @@ const SETTINGS = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num
 type Ask = (producer: TransactionalProducer, formerId: number) => Promise<void>
 
 /** Commits one transaction, and calls `ask` when a coordinator of that transaction has been replaced. */
-async function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void> {
-  const world = new World({ seed: 1, brokers: 3, settings: SETTINGS })
-  const { clock, random, network } = world.client('client')
-  const bootstrap = new Map(world.nodes.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
-  const courier = new Courier({ clock, random, network, bootstrap }, 'client')
-  const producer = new TransactionalProducer(courier, KEYS.transaction, 0)
-  const play = async (): Promise<void> => {
+function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void> {
+  return play({ brokers: 3, settings: SETTINGS }, async (world, courier) => {
+    const { clock } = courier.room
+    const producer = new TransactionalProducer(courier, KEYS.transaction, 0)
     await createOwnTopic(courier, TOPIC, {})
     await coordinatorOf(courier, { kind: 'group', key: KEYS.group })
     const offset = { partitionIndex: 0, committedOffset: 1, committedMetadata: null }
     assert((await producer.init(LIMIT_MS)) && (await producer.addOffsets(KEYS.group)))
-    assert((await producer.sendOffset(KEYS.group, TOPIC, offset)) && (await producer.end(true)))
+    assert((await producer.txnOffsetCommit(KEYS.group, TOPIC, offset)) && (await producer.endTxn(true)))
     await sleep(clock, 1000)
     const former = world.node((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? -1)
     for (const { host } of world.nodes.filter(each => each !== former)) {
@@ -40,13 +36,7 @@ async function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void
     while (((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? former.id) === former.id)
       await sleep(clock, 500)
     await ask(producer, former.id)
-  }
-  try {
-    await world.start()
-    await world.until(play(), LIMIT_MS)
-  } finally {
-    world.end()
-  }
+  })
 }
 
 test('a group coordinator that was replaced while isolated refuses to return stable offsets', t =>

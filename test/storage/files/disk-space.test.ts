@@ -1,7 +1,9 @@
 // The broker estimates the free space between two checks. If it refuses an append because of this estimate, it checks
 // the free space again, even if a check is already running.
+
 import { test } from 'tap'
 import { DiskSpace } from '../../../storage/files/disk-space.ts'
+import { TestClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 
 const MIB = 1024 * 1024
@@ -14,11 +16,10 @@ function diskOf(reserveMiB: number) {
   }
   const changes: boolean[] = []
   const warnings: number[] = []
-  const clock = { nowMs: () => 0, monotonicMs: () => 0, endOfTurn() {}, after: () => ({ cancel() {} }) }
   const space = new DiskSpace({
     files: files as never,
     directory: '/',
-    clock,
+    clock: new TestClock(0),
     reserveBytes: () => reserveMiB * MIB,
     onChange: isLow => changes.push(isLow),
     onFilling: ({ freeBytes }) => warnings.push(freeBytes / MIB)

@@ -1,6 +1,7 @@
 // The requests of a classic member in a group that may also have members of the consumer protocol. An eager member
 // gives up its partitions before it joins. A cooperative member keeps its partitions and names them in its subscription
 // (KIP-429).
+
 import {
   decodeAssignment,
   decodeSubscription,
@@ -12,7 +13,8 @@ import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
-import type { Api, ResponseOf } from '../../../../protocol/schema.ts'
+import type { Api } from '../../../../protocol/schema.ts'
+import { type MemberAssignment, RawMember } from '../../../raw/member.ts'
 import { byTopic, keysOf, type TopicPartitions } from '../../checkers/groups/partition-keys.ts'
 import type { Dice } from '../../world/random.ts'
 import type { CoordinatorLink } from '../coordinator-link.ts'
@@ -20,17 +22,13 @@ import { type Feeds, FIXED_FEED, GROWING_FEED } from './feeds.ts'
 import { type Assignment, type Beat, type GroupProtocol, NOTHING, REBALANCE_MS, SESSION_MS } from './group-protocol.ts'
 
 const VERSIONS = { joinGroup: 7, syncGroup: 5, heartbeat: 4, leaveGroup: 4 }
-const PROTOCOL = { protocolType: 'consumer', protocolName: 'in-turn' }
+const SETTINGS = { strategies: ['in-turn'], sessionTimeoutMs: SESSION_MS, rebalanceTimeoutMs: REBALANCE_MS }
 const ID_LOST: readonly ErrorCode[] = [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_INSTANCE_ID]
 const PARTITIONS_LOST = [...ID_LOST, ErrorCode.ILLEGAL_GENERATION]
 const JOIN_AGAIN = [...PARTITIONS_LOST, ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.MEMBER_ID_REQUIRED]
 
-type Joined = ResponseOf<typeof joinGroup>['members']
-
-export class ClassicProtocol implements GroupProtocol {
-  memberId = ''
+export class ClassicProtocol extends RawMember implements GroupProtocol {
   readonly instanceId: string | null
-  epoch = -1
   readonly topics = [GROWING_FEED, FIXED_FEED]
   /** Called when this member computes the assignment. That happens only in a classic group. */
   onLeading: () => void = () => {}
@@ -39,13 +37,13 @@ export class ClassicProtocol implements GroupProtocol {
   readonly #isCooperative: boolean
   readonly #subscriptionVersion: number
   #next: 'join' | 'sync' | 'heartbeat' = 'join'
-  #joined: Joined = []
   #assignment = NOTHING
   /** The partitions in the last JoinGroup. */
   #claimed: readonly string[] = []
   #feedsVersion = 0
 
   constructor(link: CoordinatorLink, instanceId: string | null, dice: Dice, feeds: Feeds) {
+    super({ ...SETTINGS, groupId: link.groupId, instanceId })
     this.#link = link
     this.instanceId = instanceId
     this.#feeds = feeds
@@ -53,6 +51,10 @@ export class ClassicProtocol implements GroupProtocol {
     // rebalance would not trigger the second round.
     this.#isCooperative = instanceId === null && dice.isOneIn(2)
     this.#subscriptionVersion = dice.between(this.#isCooperative ? 1 : 0, 3)
+  }
+
+  get epoch(): number {
+    return this.generationId
   }
 
   async beat(owned: Assignment): Promise<Beat> {
@@ -65,13 +67,7 @@ export class ClassicProtocol implements GroupProtocol {
 
   async leave(): Promise<void> {
     if (this.instanceId !== null) return
-    const members = [{ memberId: this.memberId, groupInstanceId: null }]
-    await this.#link.ask(leaveGroup, VERSIONS.leaveGroup, { groupId: this.#link.groupId, members })
-  }
-
-  get #identity(): { groupId: string; memberId: string; groupInstanceId: string | null; generationId: number } {
-    const { memberId, instanceId, epoch } = this
-    return { groupId: this.#link.groupId, memberId, groupInstanceId: instanceId, generationId: epoch }
+    await this.#link.ask(leaveGroup, VERSIONS.leaveGroup, this.leaveRequest())
   }
 
   async #join(owned: Assignment): Promise<Beat> {
@@ -80,20 +76,10 @@ export class ClassicProtocol implements GroupProtocol {
     // so new partitions stay unassigned after that join.
     if (this.memberId !== '') this.#feedsVersion = this.#feeds.version
     const subscription = { topics: this.topics, ownedPartitions: byTopic(owned.active), generationId: this.epoch }
-    const metadata = encodeSubscription(this.#subscriptionVersion, subscription)
-    const request = {
-      ...this.#identity,
-      sessionTimeoutMs: SESSION_MS,
-      rebalanceTimeoutMs: REBALANCE_MS,
-      protocolType: PROTOCOL.protocolType,
-      protocols: [{ name: PROTOCOL.protocolName, metadata }]
-    }
+    const request = this.joinRequest(encodeSubscription(this.#subscriptionVersion, subscription))
     const response = await this.#link.ask(joinGroup, VERSIONS.joinGroup, request, REBALANCE_MS)
-    if (response?.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.memberId = response.memberId
+    if (response !== null) this.onJoinResponse(response)
     if (response?.errorCode !== ErrorCode.NONE) return this.#failed(joinGroup, response)
-    this.memberId = response.memberId
-    this.epoch = response.generationId
-    this.#joined = response.members
     if (response.leader === this.memberId) this.onLeading()
     this.#next = 'sync'
     return 'retry'
@@ -101,8 +87,7 @@ export class ClassicProtocol implements GroupProtocol {
 
   async #sync(): Promise<Beat> {
     this.#next = 'join'
-    const assignments = assign(this.#joined, this.#feeds.partitionsOf(this.topics))
-    const request = { ...this.#identity, ...PROTOCOL, assignments }
+    const request = this.syncRequest(assign(this.members, this.#feeds.partitionsOf(this.topics)))
     const response = await this.#link.ask(syncGroup, VERSIONS.syncGroup, request, REBALANCE_MS)
     if (response?.errorCode !== ErrorCode.NONE) return this.#failed(syncGroup, response)
     // An empty assignment makes the member rejoin, as in the Java client.
@@ -114,7 +99,7 @@ export class ClassicProtocol implements GroupProtocol {
   }
 
   async #heartbeat(): Promise<Beat> {
-    const response = await this.#link.ask(heartbeat, VERSIONS.heartbeat, this.#identity)
+    const response = await this.#link.ask(heartbeat, VERSIONS.heartbeat, this.identity)
     return response?.errorCode === ErrorCode.NONE ? this.#assignment : this.#failed(heartbeat, response)
   }
 
@@ -125,14 +110,14 @@ export class ClassicProtocol implements GroupProtocol {
     if (JOIN_AGAIN.includes(errorCode)) this.#next = 'join'
     if (ID_LOST.includes(errorCode)) this.memberId = ''
     if (!PARTITIONS_LOST.includes(errorCode)) return 'retry'
-    this.epoch = -1
+    this.generationId = -1
     return 'lost'
   }
 }
 
 /** Gives the partitions to the members in turn. A partition that another member still owns is left out. The owner then
  *  gives up the partition and joins again. */
-function assign(members: Joined, keys: readonly string[]): { memberId: string; assignment: Buffer }[] {
+function assign(members: RawMember['members'], keys: readonly string[]): MemberAssignment[] {
   const sorted = members.toSorted((one, other) => (one.memberId < other.memberId ? -1 : 1))
   const owned = sorted.map(({ metadata }) => keysIn(decodeSubscription(metadata).subscription.ownedPartitions))
   return sorted.map(({ memberId }, index) => {

@@ -6,12 +6,12 @@ import { EARLIEST, SHARE_GROUP_STATE } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
+import { eventually } from '../../../harness/eventually.ts'
 import { shows } from '../../../harness/shows.ts'
 import { until, worldOf } from '../../broker-fixture.ts'
 import { RawShareGroup } from '../../groups/share/fixture.ts'
 import { securedCluster } from '../../rights/fixture.ts'
 import { errorsIn } from '../../rights/users.ts'
-import { eventually } from '../../transactions/raw-producer.ts'
 import { ACKNOWLEDGED, AVAILABLE, batch, KEY, writeOf } from './fixture.ts'
 
 test('FindCoordinator creates __share_group_state from the settings, with at most one replica per broker', async t => {

@@ -1,0 +1,45 @@
+// Starts Node.js or `moldau` for a test: without hooks, and so that it can be sent signals on every system.
+
+import type { ChildProcessWithoutNullStreams, SpawnOptionsWithoutStdio, StdioOptions } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { Program } from '../../scripts/program.ts'
+import { isWindows } from '../systems.ts'
+
+export const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+
+/** The command that starts Node.js without NODE_OPTIONS. With this variable, editors load a hook into every Node.js
+ *  process. The hook would use the thread pool before the broker has set the size of the pool. */
+export const UNHOOKED: readonly [string, ...string[]] = isWindows
+  ? [process.execPath]
+  : ['env', '-u', 'NODE_OPTIONS', process.execPath]
+
+/** Turns messages into the events that Ctrl-C would cause. It removes itself from the options that child processes of
+ *  the program inherit. */
+const SIGNAL_HOOK = `data:text/javascript,${encodeURIComponent(`process.execArgv.splice(0, 2)
+process.on('message', ({ signal }) => signal && (process.emit(signal, signal) || process.exit(1)))
+process.channel?.unref()`)}`
+
+export interface NodeOptions extends SpawnOptionsWithoutStdio {
+  /** A program that starts Node.js, for example strace. */
+  readonly under?: readonly string[] | undefined
+}
+
+/** On Windows, a signal from another process always kills. So there, all signals but SIGKILL are sent as messages. */
+export class NodeProgram extends Program {
+  declare readonly child: ChildProcessWithoutNullStreams
+
+  constructor(args: readonly string[], { under = [], ...options }: NodeOptions = {}) {
+    const hook = isWindows ? ['--import', SIGNAL_HOOK] : []
+    const stdio: StdioOptions = isWindows ? ['pipe', 'pipe', 'pipe', 'ipc'] : 'pipe'
+    super([...under, ...UNHOOKED, ...hook, ...args], { ...options, stdio })
+    if (!isWindows) return
+    const { child } = this
+    const kill = child.kill.bind(child)
+    child.kill = (signal = 'SIGTERM') => (signal === 'SIGKILL' ? kill(signal) : child.send({ signal }, () => {}))
+  }
+}
+
+/** Starts the built command. Of the environment of the test, it gets only PATH. */
+export function startMoldau(args: readonly string[], options: NodeOptions = {}): NodeProgram {
+  return new NodeProgram([CLI, ...args], { ...options, env: { PATH: process.env.PATH ?? '', ...options.env } })
+}
