@@ -21,7 +21,7 @@ import { type LayoutOptions, layoutOf } from './world/layout.ts'
 import type { LogLine } from './world/node.ts'
 import { addUnderLoad, countFaults, noStatistics, type Statistics, type Struck } from './world/statistics.ts'
 import { Violation } from './world/violation.ts'
-import { World } from './world/world.ts'
+import { SimulatedCluster } from './world/world.ts'
 
 export interface RunOptions extends LayoutOptions {
   readonly seed: number
@@ -75,7 +75,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
 
 class Run {
   readonly #o: RunOptions
-  readonly #world: World
+  readonly #world: SimulatedCluster
   readonly #history = new History()
   readonly #watch: Watch
   readonly #watched: readonly WatchedNode[]
@@ -95,7 +95,12 @@ class Run {
     const { seed, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = CLIENT_KINDS } = options
     const layout = layoutOf(options, seed)
     const copies = copiesFor(seed, layout.replicationFactor)
-    this.#world = new World({ seed, layout, settings: settingsFor(seed, layout, rest, clients), skewMs: SKEW_MS })
+    this.#world = new SimulatedCluster({
+      seed,
+      layout,
+      settings: settingsFor(seed, layout, rest, clients),
+      skewMs: SKEW_MS
+    })
     this.#availability = new Availability(copies, node => this.#arena.machineOf(node))
     this.#watch = new Watch({
       nodeIds: this.#world.nodes.map(each => each.id),

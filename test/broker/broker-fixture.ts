@@ -28,7 +28,7 @@ export interface Record {
   readonly timestamp?: number
 }
 
-export class World {
+export class TestBroker {
   readonly broker: Broker
   readonly clock: RealTurnsClock
   readonly files: FaultyFiles
@@ -41,7 +41,7 @@ export class World {
   readonly #opened: Connection[] = []
   #client: Connection | null = null
 
-  constructor(parts: Pick<World, 'broker' | 'clock' | 'files' | 'lines' | 'directory' | 'holdSyncs'>) {
+  constructor(parts: Pick<TestBroker, 'broker' | 'clock' | 'files' | 'lines' | 'directory' | 'holdSyncs'>) {
     this.broker = parts.broker
     this.clock = parts.clock
     this.files = parts.files
@@ -180,20 +180,20 @@ class Brake {
 
 /** Starts a broker with these settings (`key=value`), in addition to the settings that every test needs. The broker is
  *  stopped when the test ends. */
-export async function worldOf(t: Test, ...set: string[]): Promise<World> {
+export async function worldOf(t: Test, ...set: string[]): Promise<TestBroker> {
   // t.testdir() cannot be used: tap removes that directory before the teardown, when the broker may still be writing.
   const directory = mkdtempSync(join(tmpdir(), 'moldau-test-'))
   const clock = new RealTurnsClock()
   const brake = new Brake()
   const files = brake.on(Recorder.create())
-  const lines: World['lines'] = []
+  const lines: TestBroker['lines'] = []
   const logger = createLogger({ level: 'info', to: { write: line => lines.push(JSON.parse(line)) } })
   const { config } = loadConfig({
     set: ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${directory}`, 'connections.max.idle.ms=-1', ...set]
   })
   const onFatal = (reason: Error) => world.mayFail || t.fail(reason.message)
   const broker = await startBroker({ config, logger, clock, random: systemRandom, files, onFatal })
-  const world: World = new World({ broker, clock, files, lines, directory, holdSyncs: () => brake.hold() })
+  const world: TestBroker = new TestBroker({ broker, clock, files, lines, directory, holdSyncs: () => brake.hold() })
   t.teardown(() => world.stop())
   return world
 }

@@ -272,7 +272,7 @@ test('the low watermark does not advance beyond the log start offset of a follow
 
 /** A leader and a simulated controller. The controller handles proposals late and refuses some, and its answers may be
  *  lost. */
-interface World {
+interface LeaderWithController {
   leader: Leader
   nowMs: number
   ends: Map<number, number>
@@ -285,7 +285,7 @@ interface World {
 
 type Move = { what: number; who: number; by: number }
 
-function perform(world: World, { what, who, by }: Move): void {
+function perform(world: LeaderWithController, { what, who, by }: Move): void {
   const { leader } = world
   const id = 2 + (who % 2)
   const see = (input: Input) => {
@@ -349,7 +349,7 @@ function perform(world: World, { what, who, by }: Move): void {
 
 function simulate(moves: readonly Move[]): void {
   const leader = leaderOf([1, 2, 3], { min: 2 })
-  const world: World = {
+  const world: LeaderWithController = {
     leader,
     nowMs: 0,
     ends: new Map([

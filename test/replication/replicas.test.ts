@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
-import { Cluster, perform } from './replicas.ts'
+import { perform, SimulatedReplicas } from './replicas.ts'
 
 /** Lets all nodes receive the metadata, sync and fetch, without further faults. */
-function heal(cluster: Cluster): void {
+function heal(cluster: SimulatedReplicas): void {
   for (const node of cluster.nodes) node.inbox = []
   for (let round = 0; round < 60; round++) {
     cluster.nowMs += 30
@@ -23,7 +23,7 @@ test('replicas lose no committed record in any order of crashes, elections and l
   let commits = 0
   fc.assert(
     fc.property(fc.array(move, { maxLength: 200, size: 'max' }), moves => {
-      const cluster = new Cluster()
+      const cluster = new SimulatedReplicas()
       for (const each of moves) {
         perform(cluster, each)
         cluster.check()
@@ -37,7 +37,7 @@ test('replicas lose no committed record in any order of crashes, elections and l
 })
 
 test('a follower ignores the response to a fetch sent before a truncation, even if the log has regrown', async t => {
-  const cluster = new Cluster()
+  const cluster = new SimulatedReplicas()
   const moves = [
     ...[
       [8, 0],

@@ -47,7 +47,7 @@ interface Proposal {
   readonly effect: LeaderEffect & { kind: 'propose-isr' }
 }
 
-export class Cluster {
+export class SimulatedReplicas {
   readonly nodes: Node[]
   nowMs = 0
   #values = 0
@@ -302,7 +302,7 @@ export class Cluster {
 
 export type Move = { what: number; who: number; by: number }
 
-export function perform(cluster: Cluster, { what, who, by }: Move): void {
+export function perform(cluster: SimulatedReplicas, { what, who, by }: Move): void {
   const node = cluster.node(1 + (who % 3))
   const ask = node.follower && askOf(node.follower)
   const request = ask && { by: node.id, brokerEpoch: node.brokerEpoch, ask, takesRecords: by !== 3 }

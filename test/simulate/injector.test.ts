@@ -4,7 +4,7 @@ import { test } from 'tap'
 import type { Arena } from '../../clients/simulate/faults/arena.ts'
 import { Injector } from '../../clients/simulate/faults/injector.ts'
 import type { Fault, FaultKind } from '../../clients/simulate/world/fault-kinds.ts'
-import { World } from '../../clients/simulate/world/world.ts'
+import { SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
 interface Story {
@@ -16,7 +16,7 @@ interface Story {
 }
 
 function story(arena: Partial<Arena> = {}): Story {
-  const world = new World({ seed: 1 })
+  const world = new SimulatedCluster({ seed: 1 })
   const notes: string[] = []
   const down = new Set<number>()
   const note = (what: string): void => void notes.push(what)

@@ -3,7 +3,7 @@
 // program, it prints the hash of the trace.
 import { pathToFileURL } from 'node:url'
 import { connect } from '../../clients/connection.ts'
-import { type SimClient, World } from '../../clients/simulate/world/world.ts'
+import { type SimClient, SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { produce } from '../../protocol/messages/produce.ts'
@@ -27,7 +27,7 @@ const DEATHS = ['kill', 'crash', 'power-off', 'stop', 'pause'] as const
 type Acked = Map<number, string>[]
 
 export async function tell(seed: number, deaths = 3): Promise<Story> {
-  const world = new World({ seed })
+  const world = new SimulatedCluster({ seed })
   const client = world.client('client')
   const acked: Acked = [new Map(), new Map(), new Map()]
   const story: string[] = []
@@ -47,7 +47,7 @@ export async function tell(seed: number, deaths = 3): Promise<Story> {
   return { hash: world.traceHash, acked: count, lost, events: world.agenda.count, deaths: story }
 }
 
-async function die(world: World, how: (typeof DEATHS)[number]): Promise<string> {
+async function die(world: SimulatedCluster, how: (typeof DEATHS)[number]): Promise<string> {
   const node = world.node(1)
   if (how === 'kill') node.kill()
   else if (how === 'crash') node.crash(world.dice.pick(['drop', 'mixed']))

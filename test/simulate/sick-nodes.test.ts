@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { type Connection, connect } from '../../clients/connection.ts'
 import { BROKER_PORT, DATA_DIRECTORY } from '../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../clients/simulate/world/node.ts'
-import { type SimClient, World } from '../../clients/simulate/world/world.ts'
+import { type SimClient, SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
@@ -18,12 +18,12 @@ const LIMIT_MS = 60_000
 const TOPIC = 'orders'
 
 class Sick {
-  readonly world: World
+  readonly world: SimulatedCluster
   readonly client: SimClient
   readonly #connections = new Map<string, Connection>()
 
   constructor(seed: number, settings: Record<string, string | number>, brokers = 3) {
-    this.world = new World({ seed, brokers, settings: { 'offsets.topic.num.partitions': 1, ...settings } })
+    this.world = new SimulatedCluster({ seed, brokers, settings: { 'offsets.topic.num.partitions': 1, ...settings } })
     this.client = this.world.client('client')
   }
 

@@ -5,7 +5,7 @@ import { connect } from '../../clients/connection.ts'
 import { ANSWER_MS, checkAnswered, checkMemory } from '../../clients/simulate/checkers/slow-clients.ts'
 import { type Manner, SlowClient } from '../../clients/simulate/models/slow-client.ts'
 import { BROKER_PORT } from '../../clients/simulate/world/layout.ts'
-import { World } from '../../clients/simulate/world/world.ts'
+import { SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { produce } from '../../protocol/messages/produce.ts'
@@ -13,7 +13,7 @@ import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, produceOf, SCAN_BYTES, write
 import { variant } from '../form.ts'
 
 async function clusterOf(t: Test, brokerIds = [1, 2, 3]) {
-  const world = new World({ seed: t.name, brokers: 3, settings: LITTLE_MEMORY })
+  const world = new SimulatedCluster({ seed: t.name, brokers: 3, settings: LITTLE_MEMORY })
   t.teardown(() => world.end())
   await world.start()
   const leader = world.node(1)

@@ -12,7 +12,7 @@ import { SimDisk } from '../../clients/simulate/world/disk.ts'
 import { SimProcess } from '../../clients/simulate/world/process.ts'
 import { Dice } from '../../clients/simulate/world/random.ts'
 import { Trace } from '../../clients/simulate/world/trace.ts'
-import { type SimClient, World } from '../../clients/simulate/world/world.ts'
+import { type SimClient, SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { UNHOOKED } from '../harness/processes.ts'
 import { shows } from '../harness/shows.ts'
@@ -114,7 +114,7 @@ test('a simulated process does nothing after it exits; after a pause, its timers
 
 /** Two machines. The second machine listens on port 1, and keeps what it receives. */
 async function pair(seed: number) {
-  const world = new World({ seed })
+  const world = new SimulatedCluster({ seed })
   const [near, far] = [world.client('near'), world.client('far')]
   const accepted: ByteStream[] = []
   const heard: string[] = []
@@ -369,7 +369,7 @@ test('on a simulated disk written data survives a kill, and only synced data sur
 })
 
 test('a paused simulated broker accepts connections, and responds when it continues', async t => {
-  const world = new World({ seed: 6 })
+  const world = new SimulatedCluster({ seed: 6 })
   const client = world.client('client')
   await world.start()
   const node = world.node(1)
@@ -391,7 +391,7 @@ test('a paused simulated broker accepts connections, and responds when it contin
   world.end()
 })
 
-function disturb(world: World): void {
+function disturb(world: SimulatedCluster): void {
   world.node(1).disk.inject({ operation: 'sync', path: '__cluster_metadata', code: 'EIO' })
   world.node(1).disk.inject({ operation: 'write', path: '__cluster_metadata', code: 'EIO' })
 }

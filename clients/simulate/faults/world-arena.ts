@@ -6,7 +6,7 @@ import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { DATA_DIRECTORY } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
-import type { World } from '../world/world.ts'
+import type { SimulatedCluster } from '../world/world.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
@@ -18,7 +18,7 @@ const SYNCED_ENDS_BYTES_MAX = 65_536
 const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
 
 export class WorldArena implements Arena {
-  readonly #world: World
+  readonly #world: SimulatedCluster
   readonly #clientHosts: readonly string[]
   readonly #dice: Dice
 
@@ -32,7 +32,7 @@ export class WorldArena implements Arena {
   /** The damaged node's faulty directories, including those whose fault has ended. */
   #faulty: string[] = []
 
-  constructor(world: World, clientHosts: readonly string[], ledgers: ReadonlyMap<string, Ledger>) {
+  constructor(world: SimulatedCluster, clientHosts: readonly string[], ledgers: ReadonlyMap<string, Ledger>) {
     this.#world = world
     this.#ledgers = ledgers
     this.#clientHosts = clientHosts

@@ -37,7 +37,7 @@ import { BROKER_PORT, RACKS } from '../world/layout.ts'
 import { EPOCH_MS } from '../world/process.ts'
 import type { Dice } from '../world/random.ts'
 import type { Statistics } from '../world/statistics.ts'
-import type { World } from '../world/world.ts'
+import type { SimulatedCluster } from '../world/world.ts'
 import { GroupWorkload } from './group-workload.ts'
 import { QueueWorkload } from './queue-workload.ts'
 import { type ClientKind, offsetsPartitionsFor, SKEW_MS } from './run-settings.ts'
@@ -68,7 +68,7 @@ interface Verifier extends Model {
 }
 
 export interface WorkloadOptions {
-  readonly world: World
+  readonly world: SimulatedCluster
   readonly watch: Watch
   readonly history: History
   readonly untilMs: number
@@ -94,7 +94,7 @@ export class Workload {
   voterChanger: VoterChanger | null = null
   readonly load: Load
   readonly hosts: string[] = []
-  readonly #world: World
+  readonly #world: SimulatedCluster
   readonly #watch: Watch
   readonly #history: History
   readonly #untilMs: number

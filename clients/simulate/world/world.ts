@@ -17,7 +17,7 @@ import { Dice } from './random.ts'
 import { Trace } from './trace.ts'
 import type { Violation } from './violation.ts'
 
-export interface WorldOptions {
+export interface SimulatedClusterOptions {
   readonly seed: number | string
   readonly brokers?: number
   /** The default is the layout of a fixed cluster with `brokers` nodes. */
@@ -43,7 +43,7 @@ const START_LIMIT_MS = 60_000
 const LINES_KEPT = 5000
 const SLAB_BYTES = 8 * 1024
 
-export class World {
+export class SimulatedCluster {
   readonly agenda = new Agenda()
   readonly trace = new Trace()
   readonly dice: Dice
@@ -66,7 +66,7 @@ export class World {
    *  interrupted. */
   #wrong: Violation | null = null
 
-  constructor(options: WorldOptions) {
+  constructor(options: SimulatedClusterOptions) {
     const { seed, brokers = 1, settings = {}, latency = { leastUs: 50, mostUs: 500 }, skewMs = 0 } = options
     const layout = options.layout ?? layoutOf({ brokers })
     this.layout = layout

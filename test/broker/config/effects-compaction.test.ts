@@ -6,14 +6,14 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf, lastOffset } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { rollSegment } from '../../storage/log/state-access.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
 const MINUTE_MS = 60_000
 const ALWAYS = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0.01', 'segment.ms': '1000' }
 
 /** Returns the offsets that a consumer reads from the beginning. */
-async function offsets(world: World, topic: string): Promise<number[]> {
+async function offsets(world: TestBroker, topic: string): Promise<number[]> {
   const found: number[] = []
   const end = await world.offset(topic, LATEST)
   for (let from = await world.offset(topic, EARLIEST); from < end; from = found.at(-1)! + 1) {
@@ -27,7 +27,7 @@ async function offsets(world: World, topic: string): Promise<number[]> {
 
 /** Writes four records with the same key. Each of the first three is in a closed segment of its own, and the last one
  *  is in the active segment. */
-async function fill(world: World, topic: string): Promise<void> {
+async function fill(world: TestBroker, topic: string): Promise<void> {
   for (const value of ['1', '2', '3', '4']) {
     await world.produce(topic, [{ key: 'k', value }])
     world.clock.advance(2000)
@@ -35,7 +35,7 @@ async function fill(world: World, topic: string): Promise<void> {
 }
 
 /** Advances the clock until only these offsets are left in the log. Returns how many minutes this took on the clock. */
-async function cleanedTo(world: World, topic: string, wanted: number[]): Promise<number> {
+async function cleanedTo(world: TestBroker, topic: string, wanted: number[]): Promise<number> {
   const began = world.clock.nowMs()
   const { cleaner } = world.broker.services.catalog.ofMetadata
   await until(async () => {

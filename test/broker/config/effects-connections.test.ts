@@ -9,12 +9,12 @@ import { describeTopicPartitions } from '../../../protocol/messages/describe-top
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const BROKER = 4
 
 /** Returns true if the broker answers a request on a new connection, and false if it closes the connection. */
-async function isServed(world: World): Promise<boolean> {
+async function isServed(world: TestBroker): Promise<boolean> {
   const connection = await world.connect()
   try {
     await connection.send(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })

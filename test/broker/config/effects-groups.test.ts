@@ -8,13 +8,13 @@ import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const MINUTE_MS = 60_000
 const AT_ONCE = 'group.initial.rebalance.delay.ms=0'
 
 /** Starts a broker with a topic `t`. Returns when the coordinator accepts requests for group `g`. */
-async function coordinating(t: Parameters<typeof worldOf>[0], ...set: string[]): Promise<World> {
+async function coordinating(t: Parameters<typeof worldOf>[0], ...set: string[]): Promise<TestBroker> {
   const world = await worldOf(t, 'offsets.topic.num.partitions=1', ...set)
   const client = await world.client()
   await until(
@@ -27,7 +27,7 @@ async function coordinating(t: Parameters<typeof worldOf>[0], ...set: string[]):
 }
 
 /** Uses version 3 of JoinGroup. In this version, a new member can join without asking for a member id first. */
-async function join(world: World, sessionTimeoutMs = 10_000, memberId = '') {
+async function join(world: TestBroker, sessionTimeoutMs = 10_000, memberId = '') {
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }]
   const request = {
     groupId: 'g',
@@ -41,7 +41,11 @@ async function join(world: World, sessionTimeoutMs = 10_000, memberId = '') {
 }
 
 /** Commits an offset without being a member, and returns the error code. */
-async function commit(world: World, committedOffset: number, committedMetadata: string | null = null): Promise<number> {
+async function commit(
+  world: TestBroker,
+  committedOffset: number,
+  committedMetadata: string | null = null
+): Promise<number> {
   const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata }] }]
   const response = await (await world.client()).send(offsetCommit, 8, { groupId: 'g', memberId: '', topics })
   return response.topics[0]!.partitions[0]!.errorCode
@@ -49,7 +53,7 @@ async function commit(world: World, committedOffset: number, committedMetadata: 
 
 /** Waits until no offset commit is in flight, and returns the committed offset: -1 if there is none, null after an
  *  error. */
-async function committed(world: World): Promise<number | null> {
+async function committed(world: TestBroker): Promise<number | null> {
   const response = await (await world.client()).send(offsetFetch, 7, {
     groupId: 'g',
     topics: [{ name: 't', partitionIndexes: [0] }],

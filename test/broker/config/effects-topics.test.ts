@@ -9,7 +9,7 @@ import { compressionOf, setCrc } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { unixPath } from '../../../storage/files/files-memory.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const TOPIC = 2
 const BROKER = 4
@@ -17,7 +17,7 @@ const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 
 /** Produces a record with this timestamp, and returns the error code. */
-async function taken(world: World, topic: string, timestamp: number): Promise<number> {
+async function taken(world: TestBroker, topic: string, timestamp: number): Promise<number> {
   return (await world.produce(topic, [{ value: 'v', timestamp }])).errorCode
 }
 
@@ -225,7 +225,7 @@ test('cleanup.policy: compact refuses records without a key; an empty policy ret
 })
 
 test('moldau.log.flush.policy, flush.messages, flush.ms determine when a log is synced', async t => {
-  const syncsOf = (world: World, topic: string) =>
+  const syncsOf = (world: TestBroker, topic: string) =>
     world.files.log.filter(
       each =>
         each.operation === 'fdatasync' && unixPath(each.path).includes(`/${topic}-0/`) && each.path.endsWith('.log')
@@ -304,7 +304,7 @@ test('log.flush.start.offset.checkpoint.interval.ms: log start offsets are store
 })
 
 test('a snapshot is written at metadata.log.max.record.bytes.between.snapshots or metadata.log.max.snapshot.interval.ms', async t => {
-  const snapshots = (world: World) =>
+  const snapshots = (world: TestBroker) =>
     readdirSync(`${world.directory}/__cluster_metadata-0`).filter(each => /^0*[1-9]\d*-.*\.checkpoint$/.test(each))
       .length
   const bySize = await worldOf(t, 'metadata.log.max.record.bytes.between.snapshots=1500')

@@ -1,7 +1,7 @@
 // Tests that the fetches of a follower skip idle partitions, and that no event of such a partition is missed or late.
 import { type Test, test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Cluster } from '../partitions/replication-fixture.ts'
+import type { ReplicatingBrokers } from '../partitions/replication-fixture.ts'
 import { clusterOf } from '../partitions/replication-story.ts'
 
 const LAG_MS = 30_000
@@ -9,11 +9,11 @@ const PARTITIONS = 4
 const SKIPPED = 3
 
 /** The time of the last fetch of broker 2 that the leader of the partition has noted. */
-function lastFetchMs(cluster: Cluster, index: number): number {
+function lastFetchMs(cluster: ReplicatingBrokers, index: number): number {
   return cluster.node(1).partition(index).leadership?.followers.get(2)?.lastFetchMs ?? -1
 }
 
-async function produce(cluster: Cluster, index: number): Promise<void> {
+async function produce(cluster: ReplicatingBrokers, index: number): Promise<void> {
   await cluster.pass(1)
   let errorCode: number | undefined
   void cluster
@@ -27,7 +27,7 @@ async function produce(cluster: Cluster, index: number): Promise<void> {
 }
 
 /** Partition 0 gets records, and all other partitions are idle. */
-async function busyCluster(t: Test): Promise<Cluster> {
+async function busyCluster(t: Test): Promise<ReplicatingBrokers> {
   const cluster = await clusterOf(t, { partitions: PARTITIONS, set: [`replica.lag.time.max.ms=${LAG_MS}`] })
   await cluster.node(1).produce('first', { index: SKIPPED })
   for (let round = 0; round < 3; round++) await produce(cluster, 0)

@@ -3,10 +3,10 @@
 import { test } from 'tap'
 import { shows } from '../../harness/shows.ts'
 import { batchOf, commit, offset, offsetsOf, worldOn } from './load-fixture.ts'
-import { World } from './world.ts'
+import { TestCoordinator } from './world.ts'
 
 test('below min.insync.replicas a coordinator loads its whole log, answers reads, and refuses writes', async t => {
-  const world = new World()
+  const world = new TestCoordinator()
   const [log] = world.logs
   if (!log) return
   log.isHeld = true

@@ -8,7 +8,7 @@ import { test } from 'tap'
 import type { JoinResponse, SyncResponse } from '../../../broker/groups/classic/step-context.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { World } from './world.ts'
+import { TestCoordinator } from './world.ts'
 
 const CLIENTS = 5
 const STATIC = 2
@@ -55,7 +55,7 @@ type Action = typeof action extends fc.Arbitrary<infer A> ? A : never
 const seen = { synced: 0, committed: 0, sought: 0, fetched: 0, lost: 0 }
 
 class History {
-  readonly world = new World()
+  readonly world = new TestCoordinator()
   readonly clients: Model[] = Array.from({ length: CLIENTS }, (_, i) => ({
     name: `c${i}`,
     groupInstanceId: i < STATIC ? `i${i}` : null,

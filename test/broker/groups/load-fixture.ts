@@ -4,7 +4,7 @@ import { encodeRecord, type GroupRecord } from '../../../broker/groups/state/rec
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { WALL_AT_START } from '../../harness/clock.ts'
-import { World } from './world.ts'
+import { TestCoordinator } from './world.ts'
 
 export function offset(group: string, topic: string, partition: number, at: number | null): GroupRecord {
   const value =
@@ -34,7 +34,7 @@ export function batchOf(records: readonly GroupRecord[], producerId?: number): B
   })
 }
 
-export async function offsetsOf(world: World, groupId: string, requireStable = false): Promise<string> {
+export async function offsetsOf(world: TestCoordinator, groupId: string, requireStable = false): Promise<string> {
   const fetched = world.coordinator.fetchOffsets({ groupId, topics: null, requireStable })
   await world.clock.settle()
   const { errorCode, response } = await fetched
@@ -47,7 +47,7 @@ export async function offsetsOf(world: World, groupId: string, requireStable = f
 }
 
 export async function commit(
-  world: World,
+  world: TestCoordinator,
   groupId: string,
   partition: number,
   committedOffset: number
@@ -68,8 +68,8 @@ export async function commit(
   return (await done).errorCode
 }
 
-export async function worldOn(batches: readonly Buffer[]): Promise<World> {
-  const world = new World()
+export async function worldOn(batches: readonly Buffer[]): Promise<TestCoordinator> {
+  const world = new TestCoordinator()
   for (const batch of batches) world.logs[0]?.append(batch)
   world.logs[0]?.commit()
   await world.clock.settle()

@@ -10,7 +10,7 @@ import { ZERO_UUID } from '../../../protocol/types.ts'
 import { WALL_AT_START } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
 import { batchOf, commit, offset, offsetsOf, worldOn } from './load-fixture.ts'
-import { World } from './world.ts'
+import { TestCoordinator } from './world.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -73,7 +73,7 @@ test('the coordinator loads partitions of __consumer_offsets that Apache Kafka h
 })
 
 test('a share group refuses requests of the classic group protocol, and does not expire', async t => {
-  const world = new World()
+  const world = new TestCoordinator()
   const head = buildBatch({
     partitionLeaderEpoch: 1,
     records: [
@@ -107,7 +107,7 @@ test('a share group refuses requests of the classic group protocol, and does not
 })
 
 test("group requests fail until the coordinator's log is loaded and fully committed", async t => {
-  const world = new World()
+  const world = new TestCoordinator()
   const [log] = world.logs
   if (!log) return
   log.isHeld = true
@@ -134,7 +134,7 @@ test("group requests fail until the coordinator's log is loaded and fully commit
 })
 
 test('a coordinator that cannot read its log returns errors instead of offsets', async t => {
-  const world = new World()
+  const world = new TestCoordinator()
   const [log] = world.logs
   if (!log) return
   const bad = batchOf([offset('g', 't', 0, 1)])
@@ -167,7 +167,7 @@ test('the coordinator loads a snapshot that matches its log', async t => {
 })
 
 test('the coordinator ignores a snapshot that does not match its log', async t => {
-  const start = async (spoil: (world: World) => unknown): Promise<World> => {
+  const start = async (spoil: (world: TestCoordinator) => unknown): Promise<TestCoordinator> => {
     const world = await worldOn([])
     await commit(world, 'g', 0, 1)
     await world.restart('clean')
@@ -177,7 +177,7 @@ test('the coordinator ignores a snapshot that does not match its log', async t =
     await world.restart('crash')
     return world
   }
-  const used = (world: World): unknown =>
+  const used = (world: TestCoordinator): unknown =>
     world.lines.find(each => each.message === 'groups-loaded')?.data.snapshotOffset
   t.equal(used(await start(() => {})), 1, 'the unchanged snapshot is used')
   const shorter = await start(world => world.logs[0]?.batches.splice(0))
@@ -188,7 +188,7 @@ test('the coordinator ignores a snapshot that does not match its log', async t =
   t.equal(await offsetsOf(other, 'g'), 't:0=2')
   const old = await start(world => world.clock.advance(13 * HOUR_MS))
   t.equal(used(old), -1, 'the snapshot may be older than deleted tombstones')
-  const tombstonesFor = (ms: number, ageMs: number) => (world: World) => {
+  const tombstonesFor = (ms: number, ageMs: number) => (world: TestCoordinator) => {
     for (const log of world.logs) log.deleteRetentionMs = ms
     return world.clock.advance(ageMs)
   }
@@ -203,7 +203,7 @@ test('the coordinator ignores a snapshot that does not match its log', async t =
     "tombstones are kept for only twice the snapshot's age"
   )
   t.equal(used(await start(tombstonesFor(0, 0))), -1, 'tombstones are not kept')
-  const head = (world: World): { slot: number; stamp: string; format: number; groups: unknown[] } =>
+  const head = (world: TestCoordinator): { slot: number; stamp: string; format: number; groups: unknown[] } =>
     world.snapshots.entries.get('groups/0') as { slot: number; stamp: string; format: number; groups: unknown[] }
   const torn = await start(world => world.snapshots.entries.delete(`groups/0/${head(world).slot}/0`))
   t.equal(used(torn), -1, 'one part of the snapshot is missing')
@@ -280,7 +280,7 @@ test('no timer remains when all members have left a group', async t => {
 
 test('LeaveGroup succeeds only if the removal of the member is committed', async t => {
   for (const fate of ['refused', 'resigned', 'stored'] as const) {
-    const world = new World()
+    const world = new TestCoordinator()
     world.settings.initialRebalanceDelayMs = 0
     await world.start()
     const log = world.logs[0]!

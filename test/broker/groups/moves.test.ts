@@ -9,21 +9,21 @@ import { errorName } from '../../../protocol/errors.ts'
 import { lastOffset } from '../../../protocol/records/batch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { SimulatedClock } from '../../harness/clock.ts'
-import { type MemoryLog, World } from './world.ts'
+import { type MemoryLog, TestCoordinator } from './world.ts'
 
 /** Several brokers, each with a replica of the same partition. */
-class Cluster {
+class CoordinatorReplicas {
   readonly clock = new SimulatedClock()
-  readonly brokers: readonly World[]
+  readonly brokers: readonly TestCoordinator[]
   leader = 0
   epoch = 0
 
   constructor(count = 3) {
-    this.brokers = Array.from({ length: count }, () => new World(1, this.clock))
+    this.brokers = Array.from({ length: count }, () => new TestCoordinator(1, this.clock))
     for (const { log } of this.all()) log.isHeld = true
   }
 
-  *all(): Generator<{ id: number; world: World; log: MemoryLog }> {
+  *all(): Generator<{ id: number; world: TestCoordinator; log: MemoryLog }> {
     for (const [id, world] of this.brokers.entries()) yield { id, world, log: world.logs[0]! }
   }
 
@@ -88,7 +88,7 @@ class Cluster {
   }
 }
 
-function commit(on: Cluster, id: number, group: string, partition: number, committedOffset: number) {
+function commit(on: CoordinatorReplicas, id: number, group: string, partition: number, committedOffset: number) {
   const partitions = [{ partitionIndex: partition, committedOffset, committedLeaderEpoch: 0, committedMetadata: null }]
   const request = {
     groupId: group,
@@ -103,7 +103,7 @@ function commit(on: Cluster, id: number, group: string, partition: number, commi
 
 /** Returns the committed offsets of a group as text, or the name of the error. Returns null if the coordinator does not
  *  respond yet. */
-async function fetched(on: Cluster, id: number, groupId: string): Promise<string | null> {
+async function fetched(on: CoordinatorReplicas, id: number, groupId: string): Promise<string | null> {
   await on.clock.settle()
   let shown: string | null = null
   const fetching = on.coordinator(id).fetchOffsets({ groupId, topics: null, requireStable: false })
@@ -120,7 +120,7 @@ async function fetched(on: Cluster, id: number, groupId: string): Promise<string
   return shown
 }
 
-async function answered<T>(on: Cluster, response: T | Promise<T>): Promise<T | null> {
+async function answered<T>(on: CoordinatorReplicas, response: T | Promise<T>): Promise<T | null> {
   let got: T | null = null
   void Promise.resolve(response).then(each => {
     got = each
@@ -130,7 +130,7 @@ async function answered<T>(on: Cluster, response: T | Promise<T>): Promise<T | n
 }
 
 test("a follower keeps the groups' state current, and becomes coordinator without reading the log again", async t => {
-  const on = new Cluster()
+  const on = new CoordinatorReplicas()
   on.elect(0)
   await on.clock.settle()
   for (let i = 0; i < 20; i++) {
@@ -153,7 +153,7 @@ test("a follower keeps the groups' state current, and becomes coordinator withou
 })
 
 test('a new coordinator answers when the end of its log is committed, and returns all committed offsets', async t => {
-  const on = new Cluster()
+  const on = new CoordinatorReplicas()
   on.elect(0)
   await on.clock.settle()
   void commit(on, 0, 'g', 0, 1)
@@ -174,7 +174,7 @@ test('a new coordinator answers when the end of its log is committed, and return
 })
 
 test('waiting group requests are answered at once when the coordinator loses its leadership', async t => {
-  const on = new Cluster()
+  const on = new CoordinatorReplicas()
   on.elect(0)
   await on.clock.settle()
   const protocols = [{ name: 'range', metadata: Buffer.alloc(4) }]
@@ -207,7 +207,7 @@ test('waiting group requests are answered at once when the coordinator loses its
 })
 
 test('a coordinator that loses its leadership while it loads the log stops loading, and returns errors', async t => {
-  const on = new Cluster()
+  const on = new CoordinatorReplicas()
   on.elect(0)
   await on.clock.settle()
   void commit(on, 0, 'g', 0, 1)
@@ -231,7 +231,7 @@ test('a coordinator that loses its leadership while it loads the log stops loadi
 })
 
 test('a coordinator that loses its leadership reverts changes that were not committed', async t => {
-  const on = new Cluster()
+  const on = new CoordinatorReplicas()
   on.elect(0)
   await on.clock.settle()
   void commit(on, 0, 'g', 0, 1)
@@ -250,7 +250,7 @@ test('a coordinator that loses its leadership reverts changes that were not comm
 })
 
 test('the coordinator reads its log again if the log was replaced, or truncated below the applied offset', async t => {
-  const on = new Cluster(2)
+  const on = new CoordinatorReplicas(2)
   on.elect(0)
   await on.clock.settle()
   for (const value of [1, 2, 3]) void commit(on, 0, 'g', 0, value)
@@ -276,7 +276,7 @@ test('the coordinator reads its log again if the log was replaced, or truncated 
 })
 
 test("followers write snapshots of the groups' state too", async t => {
-  const on = new Cluster(2)
+  const on = new CoordinatorReplicas(2)
   on.elect(0)
   await on.clock.settle()
   for (let i = 0; i < 1_100; i++) {
@@ -305,7 +305,7 @@ interface Move {
 }
 
 async function simulate(moves: readonly Move[]): Promise<void> {
-  const on = new Cluster()
+  const on = new CoordinatorReplicas()
   on.elect(0)
   await on.clock.settle()
   const acked = new Map<string, number>()

@@ -8,7 +8,7 @@ import { errorName } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { WALL_AT_START } from '../../harness/clock.ts'
-import { World } from './world.ts'
+import { TestCoordinator } from './world.ts'
 
 interface Actor {
   readonly name: string
@@ -42,7 +42,7 @@ async function tell(text: string): Promise<string> {
 }
 
 class Teller {
-  readonly #world = new World()
+  readonly #world = new TestCoordinator()
   readonly #actors = new Map<string, Actor>()
   #said: string[] = []
   #isStarted = false

@@ -135,7 +135,7 @@ function rebuffered(value: unknown): unknown {
 
 export type MutableSettings = { -readonly [K in keyof GroupSettings]: GroupSettings[K] }
 
-export class World {
+export class TestCoordinator {
   readonly clock: SimulatedClock
   readonly settings: MutableSettings = {
     minSessionTimeoutMs: 6_000,

@@ -16,11 +16,11 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 const UNKNOWN_ID = 'zzzzzzzzzzzzzzzzzzzzzw'
 
-const epochOf = (world: World, topic: string): number =>
+const epochOf = (world: TestBroker, topic: string): number =>
   world.broker.services.metadata.image.topicsByName.get(topic)?.partitions[0]?.leaderEpoch ?? -1
 
 type Asked = { partitionIndex?: number; timestamp: number; currentLeaderEpoch?: number }

@@ -5,7 +5,7 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const KIB = 1024
 const MIB = KIB * KIB
@@ -18,7 +18,7 @@ const batchOf = (bytes: number) => {
   return buildBatch({ records: [{ timestamp: 1, key: null, value }] })
 }
 
-async function fill(world: World, sizes: readonly number[], index = 0): Promise<void> {
+async function fill(world: TestBroker, sizes: readonly number[], index = 0): Promise<void> {
   const client = await world.client()
   for (const size of sizes) {
     const topicData = [{ name: 't', partitionData: [{ index, records: batchOf(size) }] }]
@@ -38,7 +38,7 @@ interface Asked {
 
 /** Sends a fetch. Returns whether it waited until its timeout, and how many bytes it got. The clock does not advance
  *  while the broker reads. */
-async function ask(world: World, { minBytes, limits, from = 0, maxBytes = 50 * MIB }: Asked) {
+async function ask(world: TestBroker, { minBytes, limits, from = 0, maxBytes = 50 * MIB }: Asked) {
   const partitions = limits.map((partitionMaxBytes, partition) => ({
     partition,
     partitionMaxBytes,
@@ -58,7 +58,7 @@ async function ask(world: World, { minBytes, limits, from = 0, maxBytes = 50 * M
   return { hasWaited, bytes }
 }
 
-async function filled(t: Test, sizes: readonly number[], ...settings: string[]): Promise<World> {
+async function filled(t: Test, sizes: readonly number[], ...settings: string[]): Promise<TestBroker> {
   const world = await worldOf(t, ...settings)
   await world.create('t', {}, 2)
   await fill(world, sizes)

@@ -12,7 +12,7 @@ import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 /** A batch with one record of this size. */
 const BATCH = buildBatch({ records: [{ timestamp: 1_700_000_000_000, key: null, value: Buffer.alloc(300, 'v') }] })
@@ -209,7 +209,7 @@ test('a fetch session returns only changed partitions, and the longest-waiting p
 })
 
 /** Counts how often a fetch reads the state of a partition. */
-function looksAt(world: World): { count: number } {
+function looksAt(world: TestBroker): { count: number } {
   const { partitions } = world.broker.services
   const looks = { count: 0 }
   const locate = partitions.locateTarget.bind(partitions)

@@ -20,7 +20,7 @@ import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Api } from '../../../protocol/schema.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const APIS = new Map<string, Api>(
   [
@@ -94,12 +94,12 @@ class Names {
 }
 
 class Conversation {
-  readonly #world: World
+  readonly #world: TestBroker
   readonly #names = new Names()
   readonly #connections: Connection[] = []
   readonly #parked = new Map<number, Promise<unknown>>()
 
-  constructor(world: World) {
+  constructor(world: TestBroker) {
     this.#world = world
   }
 

@@ -13,7 +13,7 @@ import { batchesOf, checkBatch } from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const TIME = 1_700_000_000_000
 const NO_LEADER = { leaderId: -1, leaderEpoch: -1 }
@@ -254,7 +254,7 @@ test("damaged batches are refused with Apache Kafka's errors and do not change t
   t.equal(await soundBatches(world), taken, 'every accepted batch is in the log with a valid checksum')
 })
 
-async function soundBatches(world: World): Promise<number> {
+async function soundBatches(world: TestBroker): Promise<number> {
   const { records } = await world.fetch('t', 0)
   let count = 0
   for (const position of batchesOf(records as Buffer)) {

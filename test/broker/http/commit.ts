@@ -1,9 +1,14 @@
 // Commits an offset for partition 0 without being a member of the group, as tools do.
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
-import { until, type World } from '../broker-fixture.ts'
+import { type TestBroker, until } from '../broker-fixture.ts'
 
-export async function commit(world: World, groupId: string, topic: string, committedOffset: number): Promise<void> {
+export async function commit(
+  world: TestBroker,
+  groupId: string,
+  topic: string,
+  committedOffset: number
+): Promise<void> {
   const client = await world.client()
   await client.send(findCoordinator, 1, { key: groupId, keyType: 0 })
   const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: null }] }]

@@ -16,12 +16,12 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 import { GROUP, queueOf } from '../shares/fixture.ts'
 import { producerOn, worldWithTopics } from '../transactions/fixture.ts'
 import { commit } from './commit.ts'
 
-async function metricsOf({ broker: { services, memory } }: World): Promise<Map<string, number>> {
+async function metricsOf({ broker: { services, memory } }: TestBroker): Promise<Map<string, number>> {
   const texts = await new Metrics({ turns: new LoopTurns(), memory, connections: 1, replicas: services }).read()
   const lines = texts.join('').trim().split('\n')
   return new Map(

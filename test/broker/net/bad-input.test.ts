@@ -8,7 +8,7 @@ import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const int16 = (value: number): Buffer => {
   const bytes = Buffer.alloc(2)
@@ -56,14 +56,14 @@ const ENDED: [what: string, bytes: Buffer, line: RegExp][] = [
   ['SSH', Buffer.from('SSH-2.0-OpenSSH_9.6\r\n'), /socket\.request\.max\.bytes/]
 ]
 
-async function open(world: World): Promise<Socket> {
+async function open(world: TestBroker): Promise<Socket> {
   const socket = connect({ port: world.broker.listeners[0]?.port ?? 0, host: '127.0.0.1' })
   await new Promise((resolve, reject) => socket.once('connect', resolve).once('error', reject))
   return socket
 }
 
 /** Sends these bytes and returns everything that arrives until the broker closes the connection. */
-async function untilEnd(world: World, bytes: Buffer): Promise<Buffer> {
+async function untilEnd(world: TestBroker, bytes: Buffer): Promise<Buffer> {
   const socket = await open(world)
   const received: Buffer[] = []
   socket.on('data', chunk => received.push(chunk as Buffer))
@@ -77,7 +77,7 @@ async function untilEnd(world: World, bytes: Buffer): Promise<Buffer> {
 const isServed = async (connection: Connection): Promise<boolean> =>
   (await connection.send(metadata, 12, { topics: [] })).brokers.length === 1
 
-const ends = (world: World) => world.lines.filter(each => each.msg === 'connection-ended')
+const ends = (world: TestBroker) => world.lines.filter(each => each.msg === 'connection-ended')
 
 test('an invalid frame closes only its own connection, with one log line', async t => {
   const world = await worldOf(t, 'socket.request.max.bytes=1000000')

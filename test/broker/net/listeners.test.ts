@@ -13,9 +13,9 @@ import { describeQuorum } from '../../../protocol/messages/describe-quorum.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
-const portOf = (world: World, name: string): number =>
+const portOf = (world: TestBroker, name: string): number =>
   world.broker.listeners.find(each => each.name === name)?.port ?? 0
 
 /** Connects to the broker at `host`. Returns all responses that contain the address of a broker. */

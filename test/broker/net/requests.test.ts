@@ -17,7 +17,7 @@ import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 const batchOf = (bytes: number): Buffer =>
   buildBatch({ records: [{ timestamp: 1_700_000_000_000, key: null, value: Buffer.alloc(bytes, 'v') }] })
@@ -36,7 +36,7 @@ const wait = (fetchOffset: number) => ({
 
 const latest = { replicaId: -1, topics: [{ name: 't', partitions: [{ partitionIndex: 0, timestamp: LATEST }] }] }
 
-const endOf = (world: World): number =>
+const endOf = (world: TestBroker): number =>
   world.broker.services.partitions.locate('t', null, 0).partition?.logEndOffset ?? -1
 
 /** Adds `name` to `order` when the response has arrived. */
@@ -100,7 +100,7 @@ test('many requests on one connection take effect in order', async t => {
 /**
  * Sends requests as fast as possible, until the broker stops reading. Returns how many requests the broker has read.
  */
-async function taken(world: World, client: Connection, count: number, bytes: number) {
+async function taken(world: TestBroker, client: Connection, count: number, bytes: number) {
   const answers = Array.from({ length: count }, () => client.send(produce, 9, append(bytes)))
   let before = -1
   let quiet = 0
@@ -170,7 +170,10 @@ const NODE_2 = 'AAAAAAAAAAAAAAAAAAAAIg'
 
 /** Registers a second broker, and creates a topic with a replica on it. That broker does not exist: the test sends its
  *  requests. */
-async function followedBy2(world: World, controller: Connection): Promise<{ brokerEpoch: number; topicId: string }> {
+async function followedBy2(
+  world: TestBroker,
+  controller: Connection
+): Promise<{ brokerEpoch: number; topicId: string }> {
   const { brokerEpoch } = await controller.send(brokerRegistration, 4, {
     brokerId: 2,
     clusterId: world.broker.clusterId,
@@ -202,7 +205,7 @@ function isSure(isSo: boolean, what: string): void {
 }
 
 /** Opens consumers that do not read their responses, until these responses fill the memory for consumers. */
-async function slowReaders(world: World): Promise<Socket[]> {
+async function slowReaders(world: TestBroker): Promise<Socket[]> {
   const { answers } = world.broker.memory
   const sockets: Socket[] = []
   const port = world.broker.listeners[0]?.port ?? 0

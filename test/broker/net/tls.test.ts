@@ -19,7 +19,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World } from '../broker-fixture.ts'
+import { type TestBroker, until } from '../broker-fixture.ts'
 import {
   authority,
   connectWith,
@@ -40,13 +40,13 @@ const BROKER = 4
 const otherAuthority = await createAuthority('test authority')
 const alice = await issue(authority, { subject: 'CN=Alice,OU=sales', hosts: [] })
 
-async function tlsSocket(world: World, options: ConnectionOptions = {}): Promise<TLSSocket> {
+async function tlsSocket(world: TestBroker, options: ConnectionOptions = {}): Promise<TLSSocket> {
   const socket = connect({ host: '127.0.0.1', port: world.portOf('SECURE'), ca: authority.certificate, ...options })
   await once(socket, 'secureConnect')
   return socket
 }
 
-async function shownCertificate(world: World): Promise<string | undefined> {
+async function shownCertificate(world: TestBroker): Promise<string | undefined> {
   const socket = await tlsSocket(world)
   const shown = socket.getPeerX509Certificate()?.toString()
   socket.destroy()

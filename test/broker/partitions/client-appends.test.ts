@@ -9,14 +9,14 @@ import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.t
 import { prepareCompression } from '../../../protocol/records/compression.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, until, worldOf } from '../broker-fixture.ts'
 
 await prepareCompression()
 
 const MIB = 1024 * 1024
 
 /** A batch with one record that compresses well. */
-function batchOf(world: World, size: number, draft: Partial<BatchDraft> = {}): Buffer {
+function batchOf(world: TestBroker, size: number, draft: Partial<BatchDraft> = {}): Buffer {
   const records = [{ timestamp: world.clock.nowMs(), key: null, value: Buffer.alloc(size, 'x') }]
   return buildBatch({ compression: 'gzip', records, ...draft })
 }

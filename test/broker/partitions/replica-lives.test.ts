@@ -13,11 +13,11 @@ import { seededRandom } from '../../harness/random.ts'
 import { shows } from '../../harness/shows.ts'
 import { register } from '../../replication/controller/cluster.ts'
 import { takeCheckpoint } from '../../storage/log/state-access.ts'
-import { Cluster, type Node } from './replication-fixture.ts'
+import { type Node, ReplicatingBrokers } from './replication-fixture.ts'
 import { clusterOf, isOne } from './replication-story.ts'
 
 test('a broker creates and deletes its replicas as the metadata changes', async t => {
-  const cluster = await Cluster.start([1, 2, 3])
+  const cluster = await ReplicatingBrokers.start([1, 2, 3])
   t.teardown(() => cluster.stop())
   await cluster.create('a', [[1, 2]])
   const [one, two, three] = cluster.nodes as [Node, Node, Node]
@@ -112,7 +112,7 @@ test('a broker that restarts from a metadata snapshot does not lead in an epoch 
 })
 
 test('topic settings that change while a log is being opened apply to that log', async t => {
-  const cluster = await Cluster.start([1, 2, 3])
+  const cluster = await ReplicatingBrokers.start([1, 2, 3])
   t.teardown(() => cluster.stop())
   const { ofMetadata: catalog } = cluster.node(2).catalog
   const open = catalog.getOrCreate.bind(catalog)

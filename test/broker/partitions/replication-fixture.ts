@@ -43,7 +43,7 @@ import { MemoryKeyStores } from '../../../storage/catalog/directory/snapshot-cac
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { seededRandom } from '../../harness/random.ts'
-import { cluster, heartbeat, type Cluster as Paper, register, run } from '../../replication/controller/cluster.ts'
+import { type ControllerState, cluster, heartbeat, register, run } from '../../replication/controller/cluster.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
 import { HeldSyncs } from './held-syncs.ts'
 import { Link, type SentRequest } from './link.ts'
@@ -61,7 +61,7 @@ export const RESERVE_BYTES = 100_000
 
 export class Node {
   readonly id: number
-  readonly cluster: Cluster
+  readonly cluster: ReplicatingBrokers
   readonly config: BrokerConfig
   readonly held = new HeldSyncs()
   disk = new MemoryFiles()
@@ -78,7 +78,7 @@ export class Node {
   readonly #links = new Set<Link>()
   #stores = new MemoryKeyStores()
 
-  constructor(of: Cluster, id: number, set: readonly string[]) {
+  constructor(of: ReplicatingBrokers, id: number, set: readonly string[]) {
     this.cluster = of
     this.id = id
     this.config = loadConfig({ set: [`node.id=${id}`, ...set] }).config
@@ -247,8 +247,8 @@ export class Node {
   }
 }
 
-export class Cluster {
-  readonly on: Paper
+export class ReplicatingBrokers {
+  readonly on: ControllerState
   readonly records: MetadataRecord[] = []
   readonly firstOffset: number
   readonly nodes: Node[]
@@ -274,8 +274,8 @@ export class Cluster {
     this.nodes = ids.map(id => new Node(this, id, set))
   }
 
-  static async start(ids: readonly number[], set: readonly string[] = []): Promise<Cluster> {
-    const made = new Cluster(ids, set)
+  static async start(ids: readonly number[], set: readonly string[] = []): Promise<ReplicatingBrokers> {
+    const made = new ReplicatingBrokers(ids, set)
     for (const node of made.nodes) {
       await node.open()
       await node.enter()

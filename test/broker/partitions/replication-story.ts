@@ -2,13 +2,13 @@
 import type { Test } from 'tap'
 import type { Partition } from '../../../broker/partitions/partition/partition.ts'
 import { wholeBatches } from '../../../broker/partitions/whole-batches.ts'
-import { Cluster, type Node } from './replication-fixture.ts'
+import { type Node, ReplicatingBrokers } from './replication-fixture.ts'
 
 export async function clusterOf(
   t: Test,
   o: { set?: string[]; partitions?: number; min?: number } = {}
-): Promise<Cluster> {
-  const cluster = await Cluster.start([1, 2, 3], o.set ?? [])
+): Promise<ReplicatingBrokers> {
+  const cluster = await ReplicatingBrokers.start([1, 2, 3], o.set ?? [])
   t.teardown(() => cluster.stop())
   const replicas = Array.from({ length: o.partitions ?? 1 }, () => [1, 2, 3])
   await cluster.create('a', replicas, { 'min.insync.replicas': String(o.min ?? 1) })

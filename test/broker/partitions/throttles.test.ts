@@ -5,12 +5,12 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/reassignments.ts'
 import { shows } from '../../harness/shows.ts'
-import { Cluster } from './replication-fixture.ts'
+import { ReplicatingBrokers } from './replication-fixture.ts'
 import { isOne } from './replication-story.ts'
 
 const RECORD = 'x'.repeat(1000)
 
-function configure(cluster: Cluster, resourceName: string, name: string, value: string | null): void {
+function configure(cluster: ReplicatingBrokers, resourceName: string, name: string, value: string | null): void {
   const resourceType = resourceName === 'a' ? ResourceType.TOPIC : ResourceType.BROKER
   const resources = [
     { resourceType, resourceName, configs: [{ name, value, configOperation: value === null ? 1 : 0 }] }
@@ -18,21 +18,21 @@ function configure(cluster: Cluster, resourceName: string, name: string, value: 
   cluster.decide(decideIncrementalAlterConfigs(cluster.on.image, resources, false, cluster.on.rules))
 }
 
-async function reassign(cluster: Cluster, replicas: number[], indexes = [0]): Promise<void> {
+async function reassign(cluster: ReplicatingBrokers, replicas: number[], indexes = [0]): Promise<void> {
   const topics = [{ name: 'a', partitions: indexes.map(partitionIndex => ({ partitionIndex, replicas })) }]
   const { image, rules } = cluster.on
   cluster.decide(decideAlterPartitionReassignments(image, { topics, allowReplicationFactorChange: true }, rules))
   await cluster.settled()
 }
 
-async function pass(cluster: Cluster, ms: number): Promise<void> {
+async function pass(cluster: ReplicatingBrokers, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 10) await cluster.pass(10)
 }
 
 /** Creates a cluster with three partitions. Partition 0 has 100 KB on broker 1. Partition 1 is empty on broker 1, and
  *  partition 2 is in sync on brokers 1 and 2. */
-async function filled(t: Test, settings: readonly string[] = []): Promise<Cluster> {
-  const cluster = await Cluster.start([1, 2, 3], settings)
+async function filled(t: Test, settings: readonly string[] = []): Promise<ReplicatingBrokers> {
+  const cluster = await ReplicatingBrokers.start([1, 2, 3], settings)
   t.teardown(() => cluster.stop())
   await cluster.create('a', [[1], [1], [1]], { 'min.insync.replicas': '2' })
   await Promise.all(Array.from({ length: 100 }, () => cluster.node(1).produce(RECORD)))
@@ -41,7 +41,7 @@ async function filled(t: Test, settings: readonly string[] = []): Promise<Cluste
   return cluster
 }
 
-const THROTTLES: Record<string, (cluster: Cluster, rate: string | null) => void> = {
+const THROTTLES: Record<string, (cluster: ReplicatingBrokers, rate: string | null) => void> = {
   leader(cluster, rate) {
     configure(cluster, 'a', 'leader.replication.throttled.replicas', '0:1, 1:1, 2:1')
     configure(cluster, '1', 'leader.replication.throttled.rate', rate)

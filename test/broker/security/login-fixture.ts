@@ -10,7 +10,7 @@ import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { createAuthority, type Issued, issue } from '../../../clients/admin/secure/authority.ts'
 import type { Connection } from '../../../clients/connection.ts'
 import { createDelegationToken } from '../../../protocol/messages/create-delegation-token.ts'
-import { type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
 export type Settings = Readonly<Record<string, string>>
 
@@ -31,7 +31,7 @@ export function assignments(settings: Settings): string[] {
 }
 
 /** A broker with an open listener, and a listener SECURE with this protocol. */
-export function secureWorld(t: Test, protocol: string, settings: Settings): Promise<World> {
+export function secureWorld(t: Test, protocol: string, settings: Settings): Promise<TestBroker> {
   return worldOf(
     t,
     'listeners=PLAINTEXT://127.0.0.1:0,SECURE://127.0.0.1:0',
@@ -45,7 +45,7 @@ export function networkOf(settings: Settings, clock: Clock = systemClock): Promi
   return clientNetwork(new Map(Object.entries(settings)), clock)
 }
 
-export async function connectWith(world: World, settings: Settings): Promise<Connection> {
+export async function connectWith(world: TestBroker, settings: Settings): Promise<Connection> {
   return await world.connect('SECURE', await networkOf(settings, world.clock))
 }
 
@@ -61,7 +61,7 @@ export async function userOf(connection: Connection | Promise<Connection>): Prom
   return response.tokenRequesterPrincipalName
 }
 
-export function linesOf(world: World, event: string): World['lines'] {
+export function linesOf(world: TestBroker, event: string): TestBroker['lines'] {
   return world.lines.filter(each => each.msg === event)
 }
 

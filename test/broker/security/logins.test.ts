@@ -18,7 +18,7 @@ import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.t
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { saltPassword } from '../../../protocol/scram.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World } from '../broker-fixture.ts'
+import { type TestBroker, until } from '../broker-fixture.ts'
 import {
   connectWith,
   linesOf,
@@ -36,7 +36,7 @@ const ALICE = passwordLogin('PLAIN', 'alice', 'right')
 const BOB = passwordLogin('PLAIN', 'bob', 'his')
 const REFUSED = { code: 'ERR_AUTHENTICATION' }
 
-function saslWorld(t: Test, settings: Settings = {}): Promise<World> {
+function saslWorld(t: Test, settings: Settings = {}): Promise<TestBroker> {
   return secureWorld(t, 'SASL_PLAINTEXT', {
     'sasl.enabled.mechanisms': MECHANISMS.join(),
     [PLAIN_JAAS]: `${PLAIN_MODULE} user_alice="right" user_bob="his" user_carol="hers";`,

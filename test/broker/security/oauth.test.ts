@@ -12,7 +12,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { saslAuthenticate } from '../../../protocol/messages/sasl-authenticate.ts'
 import { saslHandshake } from '../../../protocol/messages/sasl-handshake.ts'
 import { shows } from '../../harness/shows.ts'
-import { until, type World } from '../broker-fixture.ts'
+import { type TestBroker, until } from '../broker-fixture.ts'
 import {
   connectWith,
   identityProvider,
@@ -26,18 +26,18 @@ import {
 const CLIENT = { 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': 'OAUTHBEARER' }
 const REFUSED = { code: 'ERR_AUTHENTICATION', message: /invalid_token/ }
 
-function oauthWorld(t: Test, settings: Settings): Promise<World> {
+function oauthWorld(t: Test, settings: Settings): Promise<TestBroker> {
   return secureWorld(t, 'SASL_PLAINTEXT', { 'sasl.enabled.mechanisms': 'OAUTHBEARER', ...settings })
 }
 
 async function withProvider(t: Test, settings: Settings = {}, isDown = false) {
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() })
   provider.state.isDown = isDown
-  const world: World = await oauthWorld(t, { ...provider.settings, ...settings })
+  const world: TestBroker = await oauthWorld(t, { ...provider.settings, ...settings })
   return { provider, world }
 }
 
-function userWith(world: World, token: string | Promise<string>): Promise<string> {
+function userWith(world: TestBroker, token: string | Promise<string>): Promise<string> {
   const credentials = () => ({
     mechanism: 'OAUTHBEARER',
     client: oauthClient(async () => token, new Map([['trace', '1']]))
@@ -116,7 +116,7 @@ test('signing keys can come from a file, and the user name can come from a confi
   const key = 'sasl.oauthbearer.jwks.endpoint.url'
   const file = `${t.testdir()}/keys.json`
   writeFileSync(file, await (await fetch(provider.settings[key]!)).text())
-  const world: World = await oauthWorld(t, {
+  const world: TestBroker = await oauthWorld(t, {
     ...provider.settings,
     [key]: pathToFileURL(file).href,
     'sasl.oauthbearer.sub.claim.name': 'email'

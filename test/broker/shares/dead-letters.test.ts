@@ -10,7 +10,7 @@ import { batchesOf } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { shows } from '../../harness/shows.ts'
-import type { World } from '../broker-fixture.ts'
+import type { TestBroker } from '../broker-fixture.ts'
 import { queueOf } from './fixture.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
@@ -18,7 +18,7 @@ const NAME = 'errors.deadletterqueue.topic.name'
 const ENABLE = 'errors.deadletterqueue.group.enable'
 const COPYING = { [NAME]: 'dlq.jobs', 'errors.deadletterqueue.copy.record.enable': 'true' }
 
-async function lettersOf(world: World) {
+async function lettersOf(world: TestBroker) {
   const bytes = (await world.fetch('dlq.jobs', 0)).records as Buffer
   return [...batchesOf(bytes)].flatMap(at => [...decodeRecords(bytes, at)])
 }

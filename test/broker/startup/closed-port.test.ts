@@ -9,10 +9,10 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { probe } from '../../../broker/net/peers.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/world/layout.ts'
-import { World } from '../../../clients/simulate/world/world.ts'
+import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 
 test('a broker that waits for its quorum refuses clients, and accepts other controllers', async t => {
-  const world = new World({ seed: 1, brokers: 3 })
+  const world = new SimulatedCluster({ seed: 1, brokers: 3 })
   t.teardown(() => world.end())
   await world.start()
   const { network, clock } = world.client('early')

@@ -5,16 +5,16 @@ import type { Connection } from '../../../clients/connection.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { TestProducer } from '../../harness/producer.ts'
 import { committedRecords } from '../../storage/log/committed-records.ts'
-import { type World, worldOf } from '../broker-fixture.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 
-export async function worldWithTopics(t: Test, ...set: string[]): Promise<World> {
+export async function worldWithTopics(t: Test, ...set: string[]): Promise<TestBroker> {
   const world = await worldOf(t, 'transaction.state.log.num.partitions=1', 'offsets.topic.num.partitions=1', ...set)
   for (const name of ['a', 'b']) await world.create(name)
   return world
 }
 
 export async function producerOn(
-  world: Pick<World, 'connect'>,
+  world: Pick<TestBroker, 'connect'>,
   id: string,
   version: 0 | 2,
   timeoutMs?: number

@@ -1,13 +1,13 @@
 // Creates AlterPartition requests like those of a leader, for tests.
 import { errorName } from '../../../protocol/errors.ts'
 import { decideAlterPartition } from '../../../replication/controller/alter-partition.ts'
-import { type Cluster, partition, run } from './cluster.ts'
+import { type ControllerState, partition, run } from './cluster.ts'
 
-export const epochOf = (on: Cluster, id: number): number => on.image.brokers.get(id)?.brokerEpoch ?? -1
-export const topicIdOf = (on: Cluster): string => on.image.topicsByName.get('a')?.topicId ?? ''
+export const epochOf = (on: ControllerState, id: number): number => on.image.brokers.get(id)?.brokerEpoch ?? -1
+export const topicIdOf = (on: ControllerState): string => on.image.topicsByName.get('a')?.topicId ?? ''
 
 /** Sends an AlterPartition request of broker `from` (by default the leader) with the current epochs. */
-export function alter(on: Cluster, isr: readonly number[], change: object = {}, from = partition(on).leader) {
+export function alter(on: ControllerState, isr: readonly number[], change: object = {}, from = partition(on).leader) {
   const { leaderEpoch, partitionEpoch } = partition(on)
   const asked = {
     partitionIndex: 0,

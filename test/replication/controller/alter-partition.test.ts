@@ -11,7 +11,7 @@ import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
 import { alter, epochOf } from './alter-fixture.ts'
 import {
-  type Cluster,
+  type ControllerState,
   cluster,
   directoryOf,
   heartbeat,
@@ -207,7 +207,7 @@ test("a new controller allows a broker to shut down only after determining the b
   )
 })
 
-function update(on: Cluster, levels: [string, number, number?][], validateOnly = false, voters = [100]) {
+function update(on: ControllerState, levels: [string, number, number?][], validateOnly = false, voters = [100]) {
   const featureUpdates = levels.map(([feature, maxVersionLevel, upgradeType = 1]) => ({
     feature,
     maxVersionLevel,

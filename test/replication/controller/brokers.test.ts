@@ -10,7 +10,7 @@ import { decideBalance, decideElectLeaders, decideUncleanElections } from '../..
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { shows } from '../../harness/shows.ts'
 import {
-  type Cluster,
+  type ControllerState,
   cluster,
   directoryOf,
   heartbeat,
@@ -26,7 +26,7 @@ const LEVEL = 30
 
 /** Simulates a new process of the broker: it registers with a new incarnation id, without a controlled shutdown
  *  before. */
-function restart(on: Cluster, brokerId: number, isClean: boolean, life = 'second') {
+function restart(on: ControllerState, brokerId: number, isClean: boolean, life = 'second') {
   const epoch = on.image.brokers.get(brokerId)?.brokerEpoch ?? -1
   const incarnationId = idOf(`life ${life} of ${brokerId}`)
   const response = register(on, brokerId, { incarnationId, previousBrokerEpoch: isClean ? epoch : -1 })
@@ -313,7 +313,7 @@ function simulate(moves: readonly Move[]): void {
 
 /** Removes a replica from the in-sync set, as the controller does for an AlterPartition request. If fewer than
  *  min.insync.replicas remain, the removed replica becomes an eligible leader replica. */
-function dropFromIsr(on: Cluster, id: number): void {
+function dropFromIsr(on: ControllerState, id: number): void {
   const { isr, elr } = partition(on)
   const left = isr.filter(one => one !== id)
   const eligibleLeaderReplicas = left.length < 2 ? [...elr, id] : []
@@ -328,7 +328,12 @@ function elrAfter({ isr, elr }: ReturnType<typeof partition>, joined: number) {
   return { eligibleLeaderReplicas: isr.length + 1 >= 2 ? [] : elr.filter(id => id !== joined) }
 }
 
-function check(on: Cluster, before: ReturnType<typeof partition>, has: Map<number, number>, commits: number): void {
+function check(
+  on: ControllerState,
+  before: ReturnType<typeof partition>,
+  has: Map<number, number>,
+  commits: number
+): void {
   const now = partition(on)
   const { leader, isr, elr, leaderEpoch, leaderRecoveryState } = now
   assert.ok(

@@ -13,15 +13,15 @@ import { seededRandom } from '../../harness/random.ts'
 
 const CLUSTER_ID = 'cluster-of-this-test-00'
 
-export interface Cluster {
+export interface ControllerState {
   readonly image: MetadataImage
   readonly rules: Rules
   /** The end offset of the metadata log. Each record has one offset. */
   endOffset: number
 }
 
-export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}): Cluster {
-  const made: Cluster = {
+export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}): ControllerState {
+  const made: ControllerState = {
     image: new MetadataImage(),
     endOffset: 0,
     rules: {
@@ -61,7 +61,7 @@ export function cluster(brokerIds: readonly number[], rules: Partial<Rules> = {}
 }
 
 /** Applies the records of a decision and returns its response. */
-export function run<T>(on: Cluster, { records, response }: Decision<T>): T {
+export function run<T>(on: ControllerState, { records, response }: Decision<T>): T {
   for (const record of records) on.image.apply(record)
   on.endOffset += records.length
   return response
@@ -102,7 +102,7 @@ export const idOf = (text: string): string => Buffer.from(text.padEnd(16).slice(
 export const directoryOf = (brokerId: number): string => idOf(`directory of ${brokerId}`)
 
 export function register(
-  on: Cluster,
+  on: ControllerState,
   brokerId: number,
   o: Parameters<typeof registration>[1] = {},
   hasSession = false
@@ -116,7 +116,7 @@ export function register(
 }
 
 export function heartbeat(
-  on: Cluster,
+  on: ControllerState,
   brokerId: number,
   o: {
     wantFence?: boolean
@@ -147,7 +147,11 @@ export function heartbeat(
 }
 
 /** A cluster with a topic `a` that has one partition on these replicas. */
-export function withTopic(brokerIds: number[], replicas: number[], configs: Record<string, string> = {}): Cluster {
+export function withTopic(
+  brokerIds: number[],
+  replicas: number[],
+  configs: Record<string, string> = {}
+): ControllerState {
   const on = cluster(brokerIds)
   const topic = {
     name: 'a',
@@ -160,4 +164,5 @@ export function withTopic(brokerIds: number[], replicas: number[], configs: Reco
   return on
 }
 
-export const partition = (on: Cluster) => on.image.topicsByName.get('a')?.partitions[0] ?? assert.fail('no partition')
+export const partition = (on: ControllerState) =>
+  on.image.topicsByName.get('a')?.partitions[0] ?? assert.fail('no partition')

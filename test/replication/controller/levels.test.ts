@@ -14,10 +14,10 @@ import { decideCreatePartitions, decideCreateTopics } from '../../../replication
 import { decideUpdateFeatures } from '../../../replication/controller/update-features.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
-import { type Cluster, cluster, directoryOf, heartbeat, idOf, register, run, withTopic } from './cluster.ts'
+import { type ControllerState, cluster, directoryOf, heartbeat, idOf, register, run, withTopic } from './cluster.ts'
 
 /** Creates a new cluster. All its voters support metadata.version levels up to `commonLevel`. */
-function begunAt(commonLevel: number, bootstrap: ReturnType<typeof initialFeatureRecords> = []): Cluster {
+function begunAt(commonLevel: number, bootstrap: ReturnType<typeof initialFeatureRecords> = []): ControllerState {
   const on = { ...cluster([]), image: new MetadataImage(), endOffset: 0 }
   const self = { nodeId: 100, incarnationId: idOf('controller'), isBroker: true, controllerEndPoints: [] }
   const facts = { ...self, minInsyncReplicas: 1, newClusterId: () => 'cluster-of-this-test-00', bootstrap, commonLevel }
@@ -25,7 +25,7 @@ function begunAt(commonLevel: number, bootstrap: ReturnType<typeof initialFeatur
   return on
 }
 
-const raise = (on: Cluster, maxVersionLevel: number) => {
+const raise = (on: ControllerState, maxVersionLevel: number) => {
   const featureUpdates = [{ feature: 'metadata.version', maxVersionLevel, upgradeType: 1, allowDowngrade: false }]
   return run(
     on,

@@ -8,15 +8,21 @@ import {
 } from '../../../replication/controller/reassignments.ts'
 import { shows } from '../../harness/shows.ts'
 import { alter } from './alter-fixture.ts'
-import { type Cluster, directoryOf, partition, run, withTopic } from './cluster.ts'
+import { type ControllerState, directoryOf, partition, run, withTopic } from './cluster.ts'
 
-function reassign(on: Cluster, replicas: number[] | null, allowReplicationFactorChange = true, name = 'a', index = 0) {
+function reassign(
+  on: ControllerState,
+  replicas: number[] | null,
+  allowReplicationFactorChange = true,
+  name = 'a',
+  index = 0
+) {
   const topics = [{ name, partitions: [{ partitionIndex: index, replicas }] }]
   const decision = decideAlterPartitionReassignments(on.image, { topics, allowReplicationFactorChange }, on.rules)
   return errorName(run(on, decision).responses?.[0]?.partitions?.[0]?.errorCode ?? 0)
 }
 
-const moving = (on: Cluster, topics: { name: string; partitionIndexes: number[] }[] | null = null) =>
+const moving = (on: ControllerState, topics: { name: string; partitionIndexes: number[] }[] | null = null) =>
   decideListPartitionReassignments(on.image, { topics }).response.topics
 
 test('a reassignment removes the old replicas, even the leader, once the new replicas are in sync', async t => {

@@ -6,7 +6,7 @@ import { isActive } from '../../../replication/controller/decision.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { isDirectoryOnline, type Partition } from '../../../replication/metadata/partition.ts'
 import { type SeededRandom, seededRandom } from '../../harness/random.ts'
-import { type Cluster, cluster, run } from './cluster.ts'
+import { type ControllerState, cluster, run } from './cluster.ts'
 
 export interface Topic {
   readonly name: string
@@ -18,8 +18,8 @@ export interface Topic {
   committed: readonly number[]
 }
 
-export interface World {
-  readonly on: Cluster
+export interface RandomCluster {
+  readonly on: ControllerState
   readonly brokers: readonly number[]
   readonly topics: readonly Topic[]
   /** Brokers that are running. */
@@ -34,7 +34,7 @@ export interface World {
 
 export const BROKERS = [1, 2, 3, 4, 5]
 
-export function world(seed: number): World {
+export function world(seed: number): RandomCluster {
   const on = cluster(BROKERS)
   const pick = seededRandom(seed + 1)
   const specs = [
@@ -58,7 +58,7 @@ export function world(seed: number): World {
   return { on, brokers: BROKERS, topics, up: new Set(BROKERS), unclean: new Set(), disks: new Map(), pick, next: 1 }
 }
 
-export const partitionOf = (w: World, topic: Topic): Partition =>
+export const partitionOf = (w: RandomCluster, topic: Topic): Partition =>
   w.on.image.topicsByName.get(topic.name)?.partitions[0] ?? assert.fail('no partition')
 
 export function checkChange(topic: Topic, before: Partition, now: Partition, joining: readonly number[]): void {
@@ -72,7 +72,7 @@ export function checkChange(topic: Topic, before: Partition, now: Partition, joi
   assert.ok(wasComplete, `${topic.name}: leader ${now.leader} was neither in sync nor eligible`)
 }
 
-export function checkState(w: World, topic: Topic, before: Partition): void {
+export function checkState(w: RandomCluster, topic: Topic, before: Partition): void {
   const now = partitionOf(w, topic)
   const { leader, isr, elr, replicas, directories, addingReplicas, removingReplicas, lastKnownElr } = now
   const { brokers } = w.on.image

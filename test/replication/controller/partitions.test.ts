@@ -19,10 +19,18 @@ import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { changed, type Partition } from '../../../replication/metadata/partition.ts'
 import { directoryOf, heartbeat, idOf, register, run } from './cluster.ts'
 import { checkMoveIsDone } from './move-check.ts'
-import { checkChange, checkState, logOf, partitionOf, type Topic, type World, world } from './partition-world.ts'
+import {
+  checkChange,
+  checkState,
+  logOf,
+  partitionOf,
+  type RandomCluster,
+  type Topic,
+  world
+} from './partition-world.ts'
 
 /** Applies a decision, checks each record that changes a partition, and then checks the state of all partitions. */
-function decided<T>(w: World, decision: Decision<T>, joining: readonly number[] = [], isCancel = false): T {
+function decided<T>(w: RandomCluster, decision: Decision<T>, joining: readonly number[] = [], isCancel = false): T {
   const before = new Map(w.topics.map(topic => [topic, partitionOf(w, topic)]))
   const ids = new Map(w.topics.map(topic => [w.on.image.topicsByName.get(topic.name)?.topicId, topic]))
   for (const one of decision.records) {
@@ -40,7 +48,7 @@ function decided<T>(w: World, decision: Decision<T>, joining: readonly number[] 
 
 /** Simulates the work of the brokers on a partition: the leader appends, the followers replicate, and records that all
  *  in-sync replicas have are acknowledged. */
-function turn(w: World, topic: Topic): void {
+function turn(w: RandomCluster, topic: Topic): void {
   const { leader, isr, replicas, leaderRecoveryState } = partitionOf(w, topic)
   for (const id of topic.logs.keys()) if (!replicas.includes(id)) topic.logs.delete(id)
   if (leader < 0 || !w.up.has(leader)) return
@@ -60,7 +68,7 @@ function turn(w: World, topic: Topic): void {
   if (upto > topic.committed.length) topic.committed = log.slice(0, upto)
 }
 
-function propose(w: World, topic: Topic, isr: readonly number[], tamper: object = {}): string {
+function propose(w: RandomCluster, topic: Topic, isr: readonly number[], tamper: object = {}): string {
   const { image, rules } = w.on
   const { leader, leaderEpoch, partitionEpoch } = partitionOf(w, topic)
   const asked = {
@@ -83,7 +91,7 @@ function propose(w: World, topic: Topic, isr: readonly number[], tamper: object 
 
 /** Changes the in-sync set as a leader does: adds live replicas that have caught up, or removes a slow replica. Then
  *  sends an outdated request, which the controller must refuse. */
-function alterIsr(w: World, topic: Topic, who: number): void {
+function alterIsr(w: RandomCluster, topic: Topic, who: number): void {
   const { leader, isr, replicas, leaderEpoch, partitionEpoch } = partitionOf(w, topic)
   if (leader < 0 || !w.up.has(leader)) return
   const isCaughtUp = (id: number) => w.up.has(id) && `${logOf(topic, id)}` === `${logOf(topic, leader)}`
@@ -108,7 +116,7 @@ function alterIsr(w: World, topic: Topic, who: number): void {
   assert.equal(partitionOf(w, topic), was, 'a refused request changes nothing')
 }
 
-function reassign(w: World, topic: Topic): void {
+function reassign(w: RandomCluster, topic: Topic): void {
   const { image, rules } = w.on
   const shuffled = [...w.brokers].sort(() => w.pick.below(3) - 1)
   const replicas = w.pick.below(4) === 0 ? null : shuffled.slice(0, 1 + w.pick.below(3))
@@ -131,7 +139,7 @@ function reassign(w: World, topic: Topic): void {
   if (now.leader !== -1 && now.leaderRecoveryState === 1) topic.committed = [...logOf(topic, now.leader)]
 }
 
-function come(w: World, id: number): void {
+function come(w: RandomCluster, id: number): void {
   const isClean = !w.unclean.has(id)
   const epoch = w.on.image.brokers.get(id)?.brokerEpoch ?? -1
   const before = new Map(w.topics.map(topic => [topic, partitionOf(w, topic)]))
@@ -146,7 +154,7 @@ function come(w: World, id: number): void {
   for (const [topic, was] of before) checkState(w, topic, was)
 }
 
-function crash(w: World, id: number, keeps: boolean): void {
+function crash(w: RandomCluster, id: number, keeps: boolean): void {
   if (!w.up.delete(id) || keeps) return
   w.unclean.add(id)
   for (const { logs } of w.topics) {
@@ -155,7 +163,7 @@ function crash(w: World, id: number, keeps: boolean): void {
   }
 }
 
-function stop(w: World, id: number): void {
+function stop(w: RandomCluster, id: number): void {
   for (let round = 0; round < 3 && w.up.has(id); round++) {
     const before = new Map(w.topics.map(topic => [topic, partitionOf(w, topic)]))
     const response = heartbeat(w.on, id, { wantShutDown: true, shutdownOffset: 0 })
@@ -167,7 +175,7 @@ function stop(w: World, id: number): void {
   assert.ok(!w.up.has(id), 'a broker without leaderships may stop')
 }
 
-function setMinIsr(w: World, topic: Topic, minIsr: number): void {
+function setMinIsr(w: RandomCluster, topic: Topic, minIsr: number): void {
   // configs.test.ts tests this change for partitions without a leader.
   if (partitionOf(w, topic).leader < 0) return
   const config = { name: 'min.insync.replicas', configOperation: 0, value: String(minIsr) }
@@ -182,7 +190,7 @@ interface Move {
   readonly topic: number
 }
 
-function step(w: World, { what, who, topic: index }: Move): void {
+function step(w: RandomCluster, { what, who, topic: index }: Move): void {
   const id = w.brokers[who]!
   const topic = w.topics[index]!
   const { image, rules } = w.on
@@ -218,7 +226,7 @@ function step(w: World, { what, who, topic: index }: Move): void {
 
 /** If a leader is marked as recovering, only the leader's records count as committed from now on. The leader may report
  *  that it has recovered. */
-function recover(w: World): void {
+function recover(w: RandomCluster): void {
   for (const topic of w.topics) {
     const { leader, leaderRecoveryState } = partitionOf(w, topic)
     if (leaderRecoveryState === 0 || leader < 0 || !w.up.has(leader)) continue
@@ -230,7 +238,7 @@ function recover(w: World): void {
 
 /** If all brokers that could lead the partition have lost their disks, an administrator requests an unclean
  *  election. */
-function rescue(w: World, { name }: Topic): void {
+function rescue(w: RandomCluster, { name }: Topic): void {
   const partition = w.on.image.topicsByName.get(name)?.partitions[0]
   if (partition?.leader !== -1 || partition.lastKnownElr.length > 0 || w.disks.size === 0) return
   const request = { electionType: 1, topicPartitions: [{ topic: name, partitions: [0] }] }
@@ -239,7 +247,7 @@ function rescue(w: World, { name }: Topic): void {
 
 /** All brokers return and catch up. Then every reassignment must end, all replicas must be in sync, and the preferred
  *  replicas must lead. */
-function settle(w: World): void {
+function settle(w: RandomCluster): void {
   for (const id of w.brokers) {
     if (!w.up.has(id)) come(w, id)
     if (!isActive(w.on.image.brokers.get(id))) {

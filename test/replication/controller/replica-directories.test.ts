@@ -5,10 +5,10 @@ import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../protocol/constant
 import { errorName } from '../../../protocol/errors.ts'
 import { decideAssignReplicasToDirs } from '../../../replication/controller/replica-directories.ts'
 import { shows } from '../../harness/shows.ts'
-import { type Cluster, directoryOf, heartbeat, idOf, partition, run, withTopic } from './cluster.ts'
+import { type ControllerState, directoryOf, heartbeat, idOf, partition, run, withTopic } from './cluster.ts'
 
 function assign(
-  on: Cluster,
+  on: ControllerState,
   brokerId: number,
   id: string,
   o: { topicId?: string; indexes?: number[]; brokerEpoch?: number } = {}

@@ -8,17 +8,18 @@ import { isLastLiveIsrMember } from '../../../replication/controller/delayed-reg
 import { decideBalance } from '../../../replication/controller/leaders.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics.ts'
 import { shows } from '../../harness/shows.ts'
-import { type Cluster, heartbeat, partition, run, withTopic } from './cluster.ts'
+import { type ControllerState, heartbeat, partition, run, withTopic } from './cluster.ts'
 
-const topicIdOf = (on: Cluster): string => on.image.topicsByName.get('a')?.topicId ?? ''
+const topicIdOf = (on: ControllerState): string => on.image.topicsByName.get('a')?.topicId ?? ''
 
 /** Returns the same cluster, except that the brokers in `full` have reported a full disk. */
-const withFull = (on: Cluster, ...full: number[]): Cluster => ({
+const withFull = (on: ControllerState, ...full: number[]): ControllerState => ({
   ...on,
   rules: { ...on.rules, hasRoom: id => !full.includes(id) }
 })
 
-const fence = (on: Cluster, id: number) => run(on, { records: decideFence(on.image, id, on.rules), response: null })
+const fence = (on: ControllerState, id: number) =>
+  run(on, { records: decideFence(on.image, id, on.rules), response: null })
 
 test('a broker with a full disk leaves the in-sync set and loses its leaderships', async t => {
   for (const id of [1, 2]) {
@@ -56,7 +57,7 @@ test('a broker with a full disk joins no in-sync set and regains no leadership, 
   const on = withTopic([1, 2, 3], [1, 2, 3])
   heartbeat(on, 1, { isFull: true })
   const full = withFull(on, 1)
-  const propose = (cluster: Cluster) => {
+  const propose = (cluster: ControllerState) => {
     const { leader: brokerId, leaderEpoch, partitionEpoch } = partition(cluster)
     const asked = { partitionIndex: 0, leaderEpoch, partitionEpoch, leaderRecoveryState: 0, newIsr: [2, 3, 1] }
     const topics = [{ topicId: topicIdOf(cluster), partitions: [{ ...asked, newIsrWithEpochs: [] }] }]
@@ -78,7 +79,7 @@ test('a broker with a full disk joins no in-sync set and regains no leadership, 
 
 test('new partitions get leaders on brokers with free space, if there are any', async t => {
   const on = withTopic([1, 2, 3], [1])
-  const create = (cluster: Cluster, name: string) => {
+  const create = (cluster: ControllerState, name: string) => {
     const topic = { name, numPartitions: 6, replicationFactor: 3, assignments: [], configs: [] }
     run(cluster, decideCreateTopics(cluster.image, { topics: [topic], validateOnly: false }, cluster.rules))
     return cluster.image.topicsByName.get(name)?.partitions ?? []

@@ -7,7 +7,7 @@ import { decideVoterChange, type VoterChange } from '../../../replication/quorum
 import { findVoter, PLACEHOLDER_DIRECTORY, voterOf } from '../../../replication/quorum/voters.ts'
 import type { QuorumNode } from './node.ts'
 import { checkProgress, cut, fault, leaderOf, restart, restartNow } from './simulation.ts'
-import { World } from './world.ts'
+import { SimulatedQuorum } from './world.ts'
 
 const FAULTS_MS = 15_000
 /** With this value as the time, the leader treats every node as live. Safety must not depend on which nodes the leader
@@ -19,7 +19,7 @@ const UPGRADE: VoterChange = { kind: 'upgrade', registered: new Map(), allowsPla
 export function simulateChanges(seed: number): number {
   const voters = [1, 3, 2, 4][seed % 4]!
   const observers = Math.max(1, 3 + (seed % 3) - voters)
-  const world = new World({ seed, voters, observers, isFormatted: true, step, isCalm: true })
+  const world = new SimulatedQuorum({ seed, voters, observers, isFormatted: true, step, isCalm: true })
   // In some runs one voter starts late, so that the upgrade gives it a placeholder.
   const late = voters > 2 && seed % 8 < 4 ? world.nodes[0] : undefined
   for (const node of world.nodes) if (node !== late) node.start()
@@ -42,12 +42,12 @@ export function simulateChanges(seed: number): number {
   return changes
 }
 
-function anyNode(world: World): QuorumNode {
+function anyNode(world: SimulatedQuorum): QuorumNode {
   return world.nodes[world.below(world.nodes.length)]!
 }
 
 /** Adds or removes a random node. The leader often fails right after the append. */
-function changeAny(world: World, leader: QuorumNode): void {
+function changeAny(world: SimulatedQuorum, leader: QuorumNode): void {
   toggle(world, leader, anyNode(world), () => {
     const dice = world.chance()
     if (dice < 0.1) world.after(world.chance() * 40, null, () => restart(world, leader, false))
@@ -66,7 +66,7 @@ function changeAny(world: World, leader: QuorumNode): void {
 /** Makes one voter change: removes the node if it is a voter, and otherwise adds it. Two other changes take precedence:
  *  a pending upgrade of kraft.version, and the removal of a voter whose disk was lost. A placeholder is either removed
  *  or taken over by its node. */
-function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended = (): void => {}): void {
+function toggle(world: SimulatedQuorum, leader: QuorumNode, node: QuorumNode, onAppended = (): void => {}): void {
   if (!leader.isUp || leader.leads === -1 || world.paused.has(leader)) return
   leader.run(() => {
     const { kraftVersion, voters } = leader.quorum.voterSet
@@ -87,7 +87,7 @@ function toggle(world: World, leader: QuorumNode, node: QuorumNode, onAppended =
 
 /** Replaces the disk of a random node, but only if every voter set that may still be in effect keeps a majority without
  *  that node. */
-function wipeAny(world: World): void {
+function wipeAny(world: SimulatedQuorum): void {
   const node = anyNode(world)
   const from = world.invariants.committed.findLastIndex(entry => entry.voters)
   const sets = world.nodes.flatMap(({ disk }) => disk.log.slice(from).flatMap(({ voters }) => (voters ? [voters] : [])))
@@ -100,7 +100,7 @@ function wipeAny(world: World): void {
   node.start()
 }
 
-function settle(world: World): void {
+function settle(world: SimulatedQuorum): void {
   world.heal()
   world.runUntil(world.nowMs + 4500)
   for (const node of world.nodes)

@@ -15,7 +15,7 @@ import {
 } from '../../../replication/quorum/step.ts'
 import { staticVoters, type Voter, VoterHistory, type VoterSet, voterOf } from '../../../replication/quorum/voters.ts'
 import type { Entry } from './invariants.ts'
-import type { World } from './world.ts'
+import type { SimulatedQuorum } from './world.ts'
 
 /** The step function is a parameter, so that a test can plant bugs in it. */
 export type Step = (quorum: Quorum, input: Input, at: At) => Effect[]
@@ -48,7 +48,7 @@ export interface Disk {
 
 export class QuorumNode {
   readonly id: number
-  readonly #world: World
+  readonly #world: SimulatedQuorum
   disk: Disk = { log: [], syncedEndOffset: 0, stored: null }
   quorum!: Quorum
   life = 0
@@ -74,7 +74,7 @@ export class QuorumNode {
   #ticks = 0
   #fetches = 0
 
-  constructor(id: number, world: World) {
+  constructor(id: number, world: SimulatedQuorum) {
     this.id = id
     this.#world = world
     this.hasList = world.voters.includes(id)

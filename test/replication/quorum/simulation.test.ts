@@ -5,7 +5,7 @@ import { highWatermarkForFetch, step } from '../../../replication/quorum/step.ts
 import { byForm } from '../../form.ts'
 import { simulateChanges } from './changing-voters.ts'
 import { leaderOf, simulate } from './simulation.ts'
-import { World } from './world.ts'
+import { SimulatedQuorum } from './world.ts'
 
 const count = Number(process.env.QUORUM_SEEDS ?? byForm({ short: 60, long: 200 }))
 const one = process.env.QUORUM_SEED
@@ -39,7 +39,13 @@ test('a simulated quorum whose voters change loses no committed record, and reco
 test('within half a second after the quorum leader is killed, a new leader has committed a record', async t => {
   let worstMs = 0
   for (let seed = 1; seed <= 50; seed++) {
-    const world = new World({ seed, voters: seed % 2 === 0 ? 3 : 5, isFormatted: seed % 3 === 0, step, isCalm: true })
+    const world = new SimulatedQuorum({
+      seed,
+      voters: seed % 2 === 0 ? 3 : 5,
+      isFormatted: seed % 3 === 0,
+      step,
+      isCalm: true
+    })
     for (const node of world.nodes) node.start()
     world.runUntil(2_000)
     const leader = leaderOf(world)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { type Effect, step } from '../../../replication/quorum/step.ts'
 import type { QuorumNode, Step } from './node.ts'
-import { World } from './world.ts'
+import { SimulatedQuorum } from './world.ts'
 
 export interface Outcome {
   readonly events: number
@@ -16,7 +16,7 @@ const PEACE_MS = 5_000
 
 export function simulate(seed: number, planted: Step = step): Outcome {
   const voters = [3, 5, 3, 1, 3, 5, 4, 2][seed % 8]!
-  const world = new World({ seed, voters, isFormatted: (seed >> 3) % 2 === 0, step: planted })
+  const world = new SimulatedQuorum({ seed, voters, isFormatted: (seed >> 3) % 2 === 0, step: planted })
   for (const node of world.nodes) world.after(world.chance() * 300, null, () => node.start())
   world.runUntil(300)
   // Half of the runs begin without faults, so that some records are already committed when the faults begin.
@@ -39,7 +39,7 @@ export function simulate(seed: number, planted: Step = step): Outcome {
   return checkPeace(world, absent)
 }
 
-export function fault(world: World): void {
+export function fault(world: SimulatedQuorum): void {
   const node = world.nodes[world.below(world.nodes.length)]!
   const other = world.nodes[world.below(world.nodes.length)]!
   const dice = world.chance()
@@ -67,14 +67,14 @@ export function fault(world: World): void {
   }
 }
 
-function nemesis(world: World, node: QuorumNode, effect: Effect, cruelty: number): void {
+function nemesis(world: SimulatedQuorum, node: QuorumNode, effect: Effect, cruelty: number): void {
   const isVote = (effect.kind === 'response' && effect.isGranted) || effect.kind === 'send-vote'
   if (!isVote && effect.kind !== 'lead' && effect.kind !== 'advance-high-watermark') return
   if (world.chance() > (effect.kind === 'advance-high-watermark' ? cruelty / 20 : cruelty)) return
   world.after(0, null, () => strike(world, node))
 }
 
-function strike(world: World, node: QuorumNode): void {
+function strike(world: SimulatedQuorum, node: QuorumNode): void {
   const other = world.nodes[world.below(world.nodes.length)]!
   const dice = world.chance()
   if (dice < 0.5) restart(world, node, false)
@@ -87,7 +87,7 @@ function strike(world: World, node: QuorumNode): void {
   }
 }
 
-export function cut(world: World, keys: readonly string[]): void {
+export function cut(world: SimulatedQuorum, keys: readonly string[]): void {
   for (const key of keys) world.cuts.add(key)
   world.after(world.chance() * 4000, null, () => {
     for (const key of keys) world.cuts.delete(key)
@@ -96,7 +96,7 @@ export function cut(world: World, keys: readonly string[]): void {
 
 /** Restarts a node, possibly with an empty disk. A disk is wiped only if all other disks are intact, and only if there
  *  are at least three nodes, all of them static voters. */
-export function restart(world: World, node: QuorumNode, isWiping: boolean): void {
+export function restart(world: SimulatedQuorum, node: QuorumNode, isWiping: boolean): void {
   if (!node.isUp) return
   world.crash(node)
   const isWhole = world.nodes.every(other => other === node || (!other.isWiped && other.disk.stored !== null))
@@ -108,7 +108,7 @@ export function restart(world: World, node: QuorumNode, isWiping: boolean): void
 
 /** Ends the faults. One node may stay down forever, but only if no node has lost its disk. A node that has lost its
  *  disk needs responses from all other nodes. */
-function settle(world: World): QuorumNode | null {
+function settle(world: SimulatedQuorum): QuorumNode | null {
   world.heal()
   const isWhole = world.nodes.every(node => !node.isWiped && node.disk.stored !== null)
   const candidate = world.nodes[world.below(world.nodes.length)]!
@@ -124,13 +124,13 @@ function settle(world: World): QuorumNode | null {
   return absent
 }
 
-export function restartNow(world: World, node: QuorumNode): void {
+export function restartNow(world: SimulatedQuorum, node: QuorumNode): void {
   world.crash(node)
   node.start()
 }
 
 /** Checks that all nodes follow the same leader in the same epoch, and that a new record is committed on every node. */
-export function checkProgress(world: World, nodes: readonly QuorumNode[]): QuorumNode {
+export function checkProgress(world: SimulatedQuorum, nodes: readonly QuorumNode[]): QuorumNode {
   const leader = leaderOf(world)
   assert(leader, 'there is no leader')
   const { epoch } = leader.quorum
@@ -148,7 +148,7 @@ export function checkProgress(world: World, nodes: readonly QuorumNode[]): Quoru
   return leader
 }
 
-function checkPeace(world: World, absent: QuorumNode | null): Outcome {
+function checkPeace(world: SimulatedQuorum, absent: QuorumNode | null): Outcome {
   const nodes = world.nodes.filter(node => node !== absent)
   world.runUntil(world.nowMs + PEACE_MS)
   const leader = checkProgress(world, nodes)
@@ -176,6 +176,6 @@ function checkPeace(world: World, absent: QuorumNode | null): Outcome {
   return { events: world.events, epochs: epoch, committed: world.invariants.committed.length }
 }
 
-export function leaderOf(world: World): QuorumNode | undefined {
+export function leaderOf(world: SimulatedQuorum): QuorumNode | undefined {
   return world.nodes.filter(node => node.isUp && node.leads !== -1).sort((left, right) => right.leads - left.leads)[0]
 }

@@ -30,7 +30,7 @@ interface Event {
 
 type Answer = Effect & { kind: 'response' }
 
-export class World {
+export class SimulatedQuorum {
   readonly voters: number[]
   readonly nodes: QuorumNode[]
   readonly isFormatted: boolean

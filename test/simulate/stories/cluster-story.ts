@@ -4,7 +4,7 @@
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { BROKER_PORT } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
-import { type SimClient, World } from '../../../clients/simulate/world/world.ts'
+import { type SimClient, SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
@@ -50,7 +50,7 @@ export async function tellOfCluster(o: StoryOptions): Promise<ClusterStory> {
 }
 
 class Story {
-  readonly world: World
+  readonly world: SimulatedCluster
   readonly #o: StoryOptions
   readonly #client: SimClient
   readonly #acked = Array.from({ length: PARTITIONS }, () => new Map<number, string>())
@@ -63,7 +63,7 @@ class Story {
   constructor(o: StoryOptions) {
     this.#o = o
     const settings = { 'min.insync.replicas': 2, 'offsets.topic.num.partitions': 3 }
-    this.world = new World({ seed: o.seed, brokers: o.brokers ?? 3, settings })
+    this.world = new SimulatedCluster({ seed: o.seed, brokers: o.brokers ?? 3, settings })
     this.#client = this.world.client('client')
     if (o.onLine !== undefined) this.world.trace.onLine = o.onLine
   }
@@ -244,7 +244,7 @@ class Story {
   }
 }
 
-function strike(world: World, node: SimNode, fault: FaultName): void {
+function strike(world: SimulatedCluster, node: SimNode, fault: FaultName): void {
   const others = world.nodes.filter(each => each !== node)
   if (fault === 'kill') node.kill()
   else if (fault === 'crash') node.crash(world.dice.pick(['drop', 'mixed']))

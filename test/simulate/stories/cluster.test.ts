@@ -2,7 +2,7 @@
 // Every acknowledged record can be read afterwards. If the failure of a node can be detected at once, writes are
 // interrupted for less than a second.
 import { test } from 'tap'
-import { World } from '../../../clients/simulate/world/world.ts'
+import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { byForm } from '../../form.ts'
 import { tellOfCluster } from './cluster-story.ts'
 import { tellOfStop } from './gap-story.ts'
@@ -15,7 +15,7 @@ const SILENT = ['power-off', 'pause', 'isolate', 'one-way'] as const
 const SEEDS = byForm({ short: 1, long: 3 })
 
 test('three simulated nodes form a cluster', async t => {
-  const world = new World({ seed: 5, brokers: 3 })
+  const world = new SimulatedCluster({ seed: 5, brokers: 3 })
   await world.start()
   t.ok(world.nowMs < 1000, `ready after ${world.nowMs} ms`)
   await world.run(1000)
@@ -52,7 +52,7 @@ test('a controlled shutdown makes partitions and the controller unavailable for 
 
 test('a node with a failing disk hands over its leaderships before it exits, even if it is the controller', async t => {
   for (const isController of [true, false]) {
-    const world = new World({ seed: 3, brokers: 3 })
+    const world = new SimulatedCluster({ seed: 3, brokers: 3 })
     await world.start()
     const victim = world.nodes.find(({ broker }) => broker!.services.controller.isActive === isController)!
     const [other] = world.nodes.filter(node => node !== victim)
@@ -75,7 +75,7 @@ test('a node with a failing disk hands over its leaderships before it exits, eve
 })
 
 test('a topic that is requested while the controller changes is created, or reported as missing', async t => {
-  const world = new World({ seed: 8, brokers: 3 })
+  const world = new SimulatedCluster({ seed: 8, brokers: 3 })
   await world.start()
   const controller = world.nodes.find(({ broker }) => broker!.services.controller.isActive)!
   const [other] = world.nodes.filter(node => node !== controller)

@@ -4,7 +4,7 @@
 import { type Connection, connect } from '../../../clients/connection.ts'
 import { BROKER_PORT } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
-import { type SimClient, World } from '../../../clients/simulate/world/world.ts'
+import { type SimClient, SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -44,7 +44,7 @@ export async function tellOfStop(o: {
 }
 
 class Story {
-  readonly world: World
+  readonly world: SimulatedCluster
   readonly #partitions: number
   readonly #client: SimClient
   readonly #onLine: (line: string) => void
@@ -57,7 +57,7 @@ class Story {
   #isStopping = false
 
   constructor(seed: number, partitions: number, onLine: (line: string) => void) {
-    this.world = new World({ seed, brokers: 3, settings: { 'min.insync.replicas': 2 } })
+    this.world = new SimulatedCluster({ seed, brokers: 3, settings: { 'min.insync.replicas': 2 } })
     this.#partitions = partitions
     this.#onLine = onLine
     this.#client = this.world.client('client')

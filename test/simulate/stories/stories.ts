@@ -7,7 +7,7 @@ import { TransactionalProducer } from '../../../clients/simulate/models/transact
 import { Courier, sleep } from '../../../clients/simulate/world/courier.ts'
 import { BROKER_PORT, layoutOf } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
-import { World, type WorldOptions } from '../../../clients/simulate/world/world.ts'
+import { SimulatedCluster, type SimulatedClusterOptions } from '../../../clients/simulate/world/world.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
@@ -24,10 +24,10 @@ const REJECT = 3
 const RECORD = { key: Buffer.from('key'), value: Buffer.alloc(100) }
 
 export async function play<T>(
-  options: Omit<WorldOptions, 'seed'>,
-  scene: (world: World, courier: Courier) => Promise<T>
+  options: Omit<SimulatedClusterOptions, 'seed'>,
+  scene: (world: SimulatedCluster, courier: Courier) => Promise<T>
 ): Promise<T> {
-  const world = new World({ seed: 1, ...options })
+  const world = new SimulatedCluster({ seed: 1, ...options })
   const { clock, random, network } = world.client('client')
   const bootstrap = new Map(world.brokers.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
   try {

@@ -13,12 +13,12 @@ import {
   encodeAssignment,
   encodeSubscription
 } from '../../../../protocol/cluster/consumer-protocol.ts'
-import { World } from '../world.ts'
+import { TestCoordinator } from '../world.ts'
 
 export const CLIENT = { clientId: 'client', clientHost: '/127.0.0.1', apiVersion: 1 }
 
 /** A coordinator with the topic `t` of four partitions. Assignments and classic rebalances are not delayed. */
-export class Scene extends World {
+export class Scene extends TestCoordinator {
   readonly topicId = this.surroundings.setTopic('t', 4)
   readonly log = this.logs[0]!
 

@@ -5,7 +5,7 @@ import { type Network, nodeNetwork } from '../../../../broker/net/network.ts'
 import { ANSWER_MS, checkAnswered, checkMemory } from '../../../../clients/simulate/checkers/slow-clients.ts'
 import { type Manner, SlowClient } from '../../../../clients/simulate/models/slow-client.ts'
 import { variant } from '../../../form.ts'
-import { until, type World } from '../../broker-fixture.ts'
+import { type TestBroker, until } from '../../broker-fixture.ts'
 import { keyStoreOf, networkOf, ofBroker, secureWorld, TRUST } from '../../security/login-fixture.ts'
 import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, SCAN_BYTES, write } from './crowds.ts'
 
@@ -30,7 +30,7 @@ const WAYS: readonly Way[] = [
 ]
 
 /** Resolves when no byte has moved and no file operation has run for many turns of the event loop. */
-async function quiet(world: World): Promise<void> {
+async function quiet(world: TestBroker): Promise<void> {
   const moved = (): number =>
     [...world.broker.memory.connections].reduce(
       (sum, each) => sum + each.sender.movedBytes() + each.buffer.movedBytes(),
