@@ -1,3 +1,5 @@
+// The command `moldau`, each time in a process of its own. Tests flags, exit codes, the messages for errors, the line
+// that says that the broker is ready, and how SIGINT and SIGTERM stop the broker.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { test } from 'tap'

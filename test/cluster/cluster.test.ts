@@ -219,6 +219,8 @@ test('kafkajs loses no acknowledged record while the processes of a three-node c
   t.ok(load.acked.size > 200, `${load.acked.size} records acknowledged`)
   const failures = [...lines.values()].flat().filter(line => /"level":"(error|fatal)"/.test(line))
   t.strictSame(failures.slice(0, 20), [], 'no node has logged an error')
+  // The directory of the test cannot be removed while the nodes write to it.
+  await cluster.kill()
 })
 
 test('a stopped cluster starts again with the same records', LONG, async t => {

@@ -1,3 +1,6 @@
+// `moldau dev`: the settings files of its nodes are valid, and its commands work. The cluster is ready when the output
+// says so, and a second start continues with the existing data. No matter how the command ends, no broker process is
+// left.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
