@@ -7,7 +7,7 @@ import type { Broker, Outside } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Sources } from './config/sources/sources.ts'
 import { loadStartSettings } from './config/start-settings.ts'
-import { Lookout } from './http/monitoring.ts'
+import { Monitoring } from './http/monitoring.ts'
 import type { ParentLink } from './http/parent.ts'
 import type { AddRoutes } from './http/server.ts'
 import { hostGateway } from './net/host-gateway.ts'
@@ -89,10 +89,10 @@ async function runBroker(
   const turns = new LoopTurns()
   turns.start()
   const { startBroker } = await import('./broker.ts')
-  const lookout = new Lookout({ config, clock: systemClock, turns, addRoutes, logger, parent })
+  const monitoring = new Monitoring({ config, clock: systemClock, turns, addRoutes, logger, parent })
   const gateway = hostGateway()
   try {
-    const onListening = (outside: Outside): void => lookout.begin(outside)
+    const onListening = (outside: Outside): void => monitoring.begin(outside)
     const cancelled = ended.then(() => pause(CANCEL_AFTER_MS))
     const options = { config, logger, hostGateway: gateway, onFatal: end, onListening, cancelled }
     // A starting broker may have no open socket.
@@ -103,7 +103,7 @@ async function runBroker(
       greetingOf(broker, config, process.env, container) + (gateway === null ? '' : addressHelp(config))
     )
     for (const line of readyLines) process.stdout.write(`${line}\n`)
-    const http = await lookout.entered()
+    const http = await monitoring.brokerStarted()
     if (http !== null) {
       const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
       process.stdout.write(`${http.hasMore ? `  console ${address}\n` : ''}  http    ${address}/readyz\n`)
@@ -116,7 +116,7 @@ async function runBroker(
     await keepingAlive(broker.stop())
   } finally {
     // The HTTP server is closed last, so that probes can see that the broker stops.
-    await lookout.close()
+    await monitoring.close()
   }
 }
 

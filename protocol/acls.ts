@@ -75,16 +75,16 @@ export interface AclFilter {
 }
 
 /** Returns why a filter is invalid, or null. */
-export function filterFault(filter: AclFilter): string | null {
+export function filterRefusal(filter: AclFilter): string | null {
   return (
-    codeFault('resource type', AclResource, filter.resourceTypeFilter) ??
-    codeFault('pattern type', AclPattern, filter.patternTypeFilter) ??
-    codeFault('operation', AclOperation, filter.operation) ??
-    codeFault('permission type', AclPermission, filter.permissionType)
+    codeRefusal('resource type', AclResource, filter.resourceTypeFilter) ??
+    codeRefusal('pattern type', AclPattern, filter.patternTypeFilter) ??
+    codeRefusal('operation', AclOperation, filter.operation) ??
+    codeRefusal('permission type', AclPermission, filter.permissionType)
   )
 }
 
-function codeFault(field: string, codes: Readonly<Record<string, number>>, code: number): string | null {
+function codeRefusal(field: string, codes: Readonly<Record<string, number>>, code: number): string | null {
   return Object.values(codes).includes(code) ? null : `there is no ${field} with the code ${code}`
 }
 

@@ -227,9 +227,9 @@ function answered(follower: Follower, input: Input & { kind: 'answered' }, effec
 /** Whether the request `ask` still matches the follower's state `now`. If not, the response is stale: the request was
  *  sent in an earlier leader epoch or before a truncation. The last epoch is compared too, because a truncated log can
  *  grow back to the same end offset. */
-function isSame(now: FetchAsk, ask: FetchAsk): boolean {
-  const isSamePlace = now.fetchOffset === ask.fetchOffset && now.lastFetchedEpoch === ask.lastFetchedEpoch
-  return isSamePlace && now.leaderEpoch === ask.leaderEpoch
+function isSame(now: FetchAsk, position: FetchAsk): boolean {
+  const isSamePlace = now.fetchOffset === position.fetchOffset && now.lastFetchedEpoch === position.lastFetchedEpoch
+  return isSamePlace && now.leaderEpoch === position.leaderEpoch
 }
 
 /** Returns the offset to truncate to when this log diverges from the leader's. `leader` is the diverging epoch from the

@@ -9,8 +9,8 @@ import type { Address } from '../net/network.ts'
 import { checkTogether } from './consistency.ts'
 import { directoriesOf } from './directories.ts'
 import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } from './endpoints.ts'
-import { groupComplaint } from './group-bounds.ts'
-import { logConfigOf, topicComplaint } from './log-settings.ts'
+import { groupRefusal } from './group-bounds.ts'
+import { logConfigOf, topicRefusal } from './log-settings.ts'
 import { type MemoryFacts, memoryFacts, type ProcessMemory, processMemory, withDefaultsFor } from './process-memory.ts'
 import { differsByListener, namesFor } from './settings/of-listener.ts'
 import { canonicalText, parseSetting } from './settings/setting.ts'
@@ -226,25 +226,25 @@ export class BrokerConfig {
   }
 
   /** Validates the settings of a topic. Returns a one-line error message, or null if they are valid. */
-  topicComplaint(overrides: ReadonlyMap<string, string>): string | null {
-    return topicComplaint(overrides, key => this.textOf(key))
+  topicRefusal(overrides: ReadonlyMap<string, string>): string | null {
+    return topicRefusal(overrides, key => this.textOf(key))
   }
 
   /** Validates the settings of a group. Returns a one-line error message, or null if they are valid. */
-  groupComplaint(overrides: ReadonlyMap<string, string>): string | null {
-    return groupComplaint(overrides, key => this.textOf(key))
+  groupRefusal(overrides: ReadonlyMap<string, string>): string | null {
+    return groupRefusal(overrides, key => this.textOf(key))
   }
 
   /** Applies the dynamic settings from the metadata log. Ignores values that are not valid for this broker. Returns one
    *  line for each ignored value and for each unknown setting. */
   applyDynamic(brokerOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): string[] {
-    const complaints: string[] = []
-    this.#ofBroker = usable(brokerOverrides, complaints)
-    this.#ofCluster = usable(clusterDefaults, complaints)
+    const refusals: string[] = []
+    this.#ofBroker = usable(brokerOverrides, refusals)
+    this.#ofCluster = usable(clusterDefaults, refusals)
     this.#unknown = { ofBroker: unknownIn(brokerOverrides), ofCluster: unknownIn(clusterDefaults) }
     for (const key of new Set([...this.#unknown.ofBroker.keys(), ...this.#unknown.ofCluster.keys()])) {
       const why = underlyingKey(key) === null ? unknownReason(key) : `${key}: one value applies to all listeners`
-      complaints.push(`${why}; the setting is kept, without effect`)
+      refusals.push(`${why}; the setting is kept, without effect`)
     }
     this.#throttles = new Map(
       [...this.#ofCluster, ...this.#ofBroker].filter(([key]) => settingOf('broker quota', key) !== undefined)
@@ -256,7 +256,7 @@ export class BrokerConfig {
     const keys = [...before.keys(), ...this.#texts.keys()]
     const changed = new Set(keys.filter(key => this.#texts.get(key) !== before.get(key)))
     if (changed.size > 0) for (const listener of this.#changeListeners) listener(changed)
-    return complaints
+    return refusals
   }
 
   /** Calls `listener` with the changed keys after each change. Returns a function to unsubscribe. */
@@ -338,13 +338,13 @@ function unknownIn(overrides: ReadonlyMap<string, string>): ReadonlyMap<string, 
 }
 
 /** Returns one line for each of these dynamic settings that a broker ignores because it is read-only or invalid. */
-export function dynamicComplaints(overrides: ReadonlyMap<string, string>): string[] {
-  const complaints: string[] = []
-  usable(overrides, complaints)
-  return complaints
+export function dynamicRefusals(overrides: ReadonlyMap<string, string>): string[] {
+  const refusals: string[] = []
+  usable(overrides, refusals)
+  return refusals
 }
 
-function usable(overrides: ReadonlyMap<string, string>, complaints: string[]): ReadonlyMap<string, string> {
+function usable(overrides: ReadonlyMap<string, string>, refusals: string[]): ReadonlyMap<string, string> {
   const kept = new Map<string, string>()
   for (const [key, text] of overrides) {
     const setting =
@@ -352,8 +352,7 @@ function usable(overrides: ReadonlyMap<string, string>, complaints: string[]): R
     if (setting === undefined) continue
     if (setting.update === 'read-only') {
       // The controller stores some of moldau's own read-only settings, such as the cluster id.
-      if (!key.startsWith('moldau.'))
-        complaints.push(`${key}: the dynamic value is ignored; set it in the settings file`)
+      if (!key.startsWith('moldau.')) refusals.push(`${key}: the dynamic value is ignored; set it in the settings file`)
       continue
     }
     try {
@@ -361,7 +360,7 @@ function usable(overrides: ReadonlyMap<string, string>, complaints: string[]): R
       kept.set(key, text)
     } catch (error) {
       if (!(error instanceof MoldauError)) throw error
-      complaints.push(error.message)
+      refusals.push(error.message)
     }
   }
   return kept

@@ -19,8 +19,8 @@ export function directoriesOf(settings: Settings): Directories {
   const given = settings.get('metadata.log.dir') || first
   // Storage compares the paths as texts, so it must get one spelling for one directory.
   const metadata = logs.find(each => isSamePath(each, given)) ?? given
-  const fault = repetitionFault(logs) ?? cordonFault(settings)
-  if (fault !== null) throw new MoldauError('ERR_CONFIG', fault)
+  const refusal = repetitionRefusal(logs) ?? cordonRefusal(settings)
+  if (refusal !== null) throw new MoldauError('ERR_CONFIG', refusal)
   return { metadata, logs: settings.get('process.roles').includes('broker') ? logs : [metadata] }
 }
 
@@ -38,7 +38,7 @@ export function isCordonedDirectory(settings: Settings, directory: string): bool
 }
 
 /** Validates cordoned.log.dirs. Returns a one-line error message, or null if the value is valid. */
-export function cordonFault(settings: Settings): string | null {
+export function cordonRefusal(settings: Settings): string | null {
   const cordoned = settings.get('cordoned.log.dirs')
   if (cordoned.length === 1 && cordoned[0] === ALL) return null
   const logs = logDirectoriesOf(settings).map(each => path.resolve(each))
@@ -51,7 +51,7 @@ function logDirectoriesOf(settings: Settings): string[] {
   return (settings.get('log.dirs') ?? settings.get('log.dir')).filter(each => each !== '')
 }
 
-function repetitionFault(logs: readonly string[]): string | null {
+function repetitionRefusal(logs: readonly string[]): string | null {
   const absolute = logs.map(each => path.resolve(each))
   const repeated = absolute.find((each, index) => absolute.findIndex(other => isSamePath(other, each)) < index)
   return repeated === undefined ? null : `log.dirs=${logs.join(',')}: ${repeated} is named twice`

@@ -14,9 +14,9 @@ export function followDynamicConfig(
   const apply = () => {
     const ofBroker = metadata.image.configs(ResourceType.BROKER, String(config.nodeId))
     const ofCluster = metadata.image.configs(ResourceType.BROKER, '')
-    const complaints = config.applyDynamic(ofBroker, ofCluster)
-    for (const complaint of complaints) if (!told.includes(complaint)) logger.warn({ complaint }, 'setting-left-out')
-    told = complaints
+    const refusals = config.applyDynamic(ofBroker, ofCluster)
+    for (const refusal of refusals) if (!told.includes(refusal)) logger.warn({ complaint: refusal }, 'setting-left-out')
+    told = refusals
   }
   apply()
   metadata.onChange((_, delta) => {

@@ -2,7 +2,7 @@
 // consumer.session.timeout.ms against group.consumer.min.session.timeout.ms and group.consumer.max.session.timeout.ms.
 import type { BrokerTexts } from './log-settings.ts'
 import { readList } from './settings/setting.ts'
-import { complaintAbout, settingOf } from './settings/table.ts'
+import { settingOf, settingRefusal } from './settings/table.ts'
 
 /** For most settings, the name of the upper bound follows from the name of the setting. This table lists the
  *  exceptions. */
@@ -12,23 +12,23 @@ const ODD_BOUNDS: Readonly<Record<string, string>> = {
 }
 
 /** Validates the settings of a group. Returns a one-line error message, or null if they are valid. */
-export function groupComplaint(overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
+export function groupRefusal(overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   for (const [key, text] of overrides) {
-    const complaint =
-      complaintAbout('group', key, text) ??
+    const refusal =
+      settingRefusal('group', key, text) ??
       beyondBounds(key, Number(text), broker) ??
-      assignorComplaint(key, text, broker)
-    if (complaint !== null) return complaint
+      assignorRefusal(key, text, broker)
+    if (refusal !== null) return refusal
   }
   for (const kind of ['consumer', 'share', 'streams']) {
-    const complaint = sessionComplaint(kind, overrides, broker)
-    if (complaint !== null) return complaint
+    const refusal = sessionRefusal(kind, overrides, broker)
+    if (refusal !== null) return refusal
   }
   return null
 }
 
 /** A group can only choose an assignor that the broker has (KIP-1357). */
-function assignorComplaint(key: string, text: string, broker: BrokerTexts): string | null {
+function assignorRefusal(key: string, text: string, broker: BrokerTexts): string | null {
   const offered = readList(broker('group.streams.assignors') ?? '')
   if (key !== 'streams.assignor.name' || offered.includes(text.trim())) return null
   return `${key}=${text}: expected one of group.streams.assignors (${offered.join(', ')})`
@@ -36,7 +36,7 @@ function assignorComplaint(key: string, text: string, broker: BrokerTexts): stri
 
 /** The session timeout must be longer than the heartbeat interval. If the group has no value for one of these two
  *  settings, the broker's value is used. */
-function sessionComplaint(kind: string, overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
+function sessionRefusal(kind: string, overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   const keys = [`${kind}.session.timeout.ms`, `${kind}.heartbeat.interval.ms`] as const
   if (keys.every(key => !overrides.has(key))) return null
   const [session, heartbeat] = keys.map(key => Number(overrides.get(key) ?? broker(`group.${key}`))) as [number, number]

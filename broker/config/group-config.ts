@@ -6,7 +6,7 @@ import type { BrokerConfig } from './config.ts'
 import { withinBounds } from './group-bounds.ts'
 import { GROUP_SYNONYMS, groupSettings } from './settings/resources.ts'
 import type { Setting } from './settings/setting.ts'
-import { complaintAbout } from './settings/table.ts'
+import { settingRefusal } from './settings/table.ts'
 
 export type GroupKey = keyof typeof groupSettings
 type GroupValue<K extends GroupKey> = (typeof groupSettings)[K] extends Setting<infer V> ? V : never
@@ -47,7 +47,7 @@ export function groupConfigOf(config: BrokerConfig, own: ReadonlyMap<string, str
 
 function read(config: BrokerConfig, key: GroupKey, own: string | undefined): unknown {
   const setting: Setting = groupSettings[key]
-  if (own !== undefined && complaintAbout('group', key, own) === null) {
+  if (own !== undefined && settingRefusal('group', key, own) === null) {
     const value = setting.read(own)
     return typeof value === 'number' ? withinBounds(key, value, name => config.textOf(name)) : value
   }

@@ -2,7 +2,7 @@
 // Numbers beyond 2^53 become Infinity.
 import type { CompressionType, LogConfig } from '../../storage/log/segments/config.ts'
 import { parseSetting } from './settings/setting.ts'
-import { complaintAbout } from './settings/table.ts'
+import { settingRefusal } from './settings/table.ts'
 import { TOPIC_SYNONYMS, type TopicKey, topicSettings } from './settings/topics.ts'
 
 /**
@@ -75,10 +75,10 @@ export function logConfigOf(overrides: ReadonlyMap<string, string>, broker: Brok
 }
 
 /** Validates the settings of a new or changed topic (LogConfig#validate). Returns an error message, or null. */
-export function topicComplaint(overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
+export function topicRefusal(overrides: ReadonlyMap<string, string>, broker: BrokerTexts): string | null {
   for (const [key, text] of overrides) {
-    const complaint = complaintAbout('topic', key, text)
-    if (complaint !== null) return complaint
+    const refusal = settingRefusal('topic', key, text)
+    if (refusal !== null) return refusal
   }
   const config = logConfigOf(overrides, broker)
   if (config.minCompactionLagMs > config.maxCompactionLagMs) {

@@ -42,7 +42,7 @@ export interface BrokerSessionsOptions {
 
 const TICK_MS = 500
 /** How often to check whether a dead broker may be removed from its in-sync sets. */
-const UNHEARD_MS = 20
+const LEAVE_CHECK_MS = 20
 /** The delay before each attempt to connect to a broker. When a process dies, the kernel closes its sockets one by one,
  *  so a listener may still accept for a moment. */
 const LOOK_AGAIN_MS: readonly number[] = [0, 20, 100]
@@ -234,7 +234,7 @@ export class BrokerSessions {
 
   async #untilItMayLeave(brokerId: BrokerId, heard: number | undefined): Promise<void> {
     while (!this.#isCancelled(brokerId, heard) && !this.#mayEnd(brokerId, false)) {
-      await new Promise<void>(resolve => this.#o.clock.after(UNHEARD_MS, resolve))
+      await new Promise<void>(resolve => this.#o.clock.after(LEAVE_CHECK_MS, resolve))
     }
   }
 

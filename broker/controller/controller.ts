@@ -174,7 +174,7 @@ export class Controller implements MachineState<MetadataRecord> {
     }
     this.#submit(image => decideActivation(image, facts)).catch(error => this.#failed(error, 'activation-failed'))
     this.#elections.begin()
-    void this.#sessions.begin(this.#others()).then(() => this.#fenceEarlierLife(self.nodeId))
+    void this.#sessions.begin(this.#others()).then(() => this.#fenceEarlierIncarnation(self.nodeId))
     for (const listener of this.#onActivation) listener()
   }
 
@@ -203,7 +203,7 @@ export class Controller implements MachineState<MetadataRecord> {
    * the last in-sync replica and become the leader. The only broker of a cluster is not fenced, because no other broker
    * could lead.
    */
-  #fenceEarlierLife(brokerId: BrokerId): void {
+  #fenceEarlierIncarnation(brokerId: BrokerId): void {
     const { brokers, controllers } = this.#newest
     const broker = brokers.get(brokerId)
     if (brokers.size <= 1 || broker === undefined || broker.fenced || this.#sessions.isConnected(brokerId)) return
@@ -368,7 +368,7 @@ export class Controller implements MachineState<MetadataRecord> {
 
   async registerController(request: RequestOf<typeof controllerRegistration>) {
     const response = await this.decide(image => decideRegisterController(image, request))
-    this.#fenceEarlierLife(request.controllerId)
+    this.#fenceEarlierIncarnation(request.controllerId)
     return response
   }
 

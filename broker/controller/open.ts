@@ -101,10 +101,10 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
     onFatal,
     setup: quorumSetupOf(config, catalog.directoryId, parts.controllerEndPoints),
     isFormatted: catalog.clusterId !== null,
-    hasLived: async () => {
+    wasUsedBefore: async () => {
       // Ignore errors: a log directory may have failed, and the node then starts without that directory.
-      const others = config.logDirectories.map(each => hasLived(files, path.resolve(each)).catch(() => false))
-      return (await Promise.all([hasLived(files, catalog.directory), ...others])).includes(true)
+      const others = config.logDirectories.map(each => wasUsedBefore(files, path.resolve(each)).catch(() => false))
+      return (await Promise.all([wasUsedBefore(files, catalog.directory), ...others])).includes(true)
     },
     bootstrapFiles: [BOOTSTRAP_SNAPSHOT, BOOTSTRAP_CHECKPOINT].map(file => path.join(catalog.directory, file)),
     timeouts: {
@@ -125,7 +125,7 @@ async function openMetadataLog(parts: ControllerParts): Promise<MetadataLog> {
 
 /** Whether a node has used this directory before, even if the metadata has since been lost. A used directory contains a
  *  broker epoch or partitions. A directory that was only formatted contains neither. */
-export async function hasLived(files: Files, directory: string): Promise<boolean> {
+export async function wasUsedBefore(files: Files, directory: string): Promise<boolean> {
   const names = (await files.readdir(directory)).filter(name => name !== LOCK_DIRECTORY)
   return names.some(
     name => name === BROKER_EPOCH_FILE || (parseDirectoryName(name)?.topic ?? METADATA_TOPIC) !== METADATA_TOPIC

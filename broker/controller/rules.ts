@@ -4,8 +4,8 @@
 import { ResourceType } from '../../protocol/constants.ts'
 import type { Rules } from '../../replication/controller/decision.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { complaintAbout, type Scope, settingOf } from '../config/settings/table.ts'
-import { dynamicFault } from '../config/sources/sources.ts'
+import { type Scope, settingOf, settingRefusal } from '../config/settings/table.ts'
+import { dynamicRefusal } from '../config/sources/sources.ts'
 import type { Random } from '../runtime/clock.ts'
 
 const SCOPE_OF: Readonly<Record<number, Scope>> = {
@@ -35,7 +35,7 @@ export function rulesOf(
       const own = overrides.get('unclean.leader.election.enable')
       return own === undefined ? config.get('unclean.leader.election.enable') : own.toLowerCase() === 'true'
     },
-    configFault: (resourceType, _, configs) => configFault(config, resourceType, configs),
+    configFault: (resourceType, _, configs) => configRefusal(config, resourceType, configs),
     listDefault(resourceType, name) {
       const scope = scopeOf(resourceType, name)
       const setting = scope === null ? undefined : settingOf(scope, name)
@@ -44,20 +44,24 @@ export function rulesOf(
   }
 }
 
-function configFault(config: BrokerConfig, resourceType: number, configs: ReadonlyMap<string, string>): string | null {
-  if (resourceType === ResourceType.TOPIC) return config.topicComplaint(configs)
-  if (resourceType === ResourceType.GROUP) return config.groupComplaint(configs)
+function configRefusal(
+  config: BrokerConfig,
+  resourceType: number,
+  configs: ReadonlyMap<string, string>
+): string | null {
+  if (resourceType === ResourceType.TOPIC) return config.topicRefusal(configs)
+  if (resourceType === ResourceType.GROUP) return config.groupRefusal(configs)
   for (const [name, value] of configs) {
-    const fault =
-      resourceType === ResourceType.BROKER ? dynamicFault(name, value) : otherFault(resourceType, name, value)
-    if (fault !== null) return fault
+    const refusal =
+      resourceType === ResourceType.BROKER ? dynamicRefusal(name, value) : otherRefusal(resourceType, name, value)
+    if (refusal !== null) return refusal
   }
   return null
 }
 
-function otherFault(resourceType: number, name: string, value: string): string | null {
+function otherRefusal(resourceType: number, name: string, value: string): string | null {
   const scope = SCOPE_OF[resourceType]
-  return scope === undefined ? `resource type ${resourceType} has no settings` : complaintAbout(scope, name, value)
+  return scope === undefined ? `resource type ${resourceType} has no settings` : settingRefusal(scope, name, value)
 }
 
 /** Replication quotas are separate from the other broker settings, because only an admin request can set them. */

@@ -24,8 +24,8 @@ export function apiVersionsOf(apis: () => readonly Api[]) {
     handle: (request, { apiVersion, listener }, services) => {
       const isNamed = SOFTWARE.test(request.clientSoftwareName) && SOFTWARE.test(request.clientSoftwareVersion)
       if (apiVersion >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST }
-      const fault = listener === 'broker' ? addresseeFault(request, services) : null
-      if (fault !== null) return { errorCode: fault }
+      const refusal = listener === 'broker' ? addresseeRefusal(request, services) : null
+      if (refusal !== null) return { errorCode: refusal }
       const { metadata, controller } = services
       // A controller that has not loaded its metadata does not know the levels of the features.
       const isLoaded = listener === 'broker' || controller.metadataLog.isCaughtUp
@@ -53,7 +53,7 @@ export function apiVersionsOf(apis: () => readonly Api[]) {
 
 /** Returns an error if the client expects another broker or another cluster (KafkaApis.handleApiVersionsRequest).
  *  Controllers do not check this. */
-function addresseeFault(
+function addresseeRefusal(
   { clusterId, nodeId }: RequestOf<typeof apiVersions>,
   here: Pick<Services, 'clusterId' | 'nodeId'>
 ): number | null {

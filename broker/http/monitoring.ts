@@ -19,7 +19,7 @@ import type { AddRoutes, HttpServer } from './server.ts'
  *  start, or after this time if the start takes longer. */
 const UNDISTURBED_MS = 1000
 
-export interface LookoutOptions {
+export interface MonitoringOptions {
   readonly config: BrokerConfig
   readonly clock: Clock
   readonly turns: LoopTurns
@@ -28,15 +28,15 @@ export interface LookoutOptions {
   readonly parent?: ParentLink | undefined
 }
 
-export class Lookout {
-  readonly #o: LookoutOptions
+export class Monitoring {
+  readonly #o: MonitoringOptions
   readonly #tlsListener: Listener | null
   #http: Promise<HttpServer | null> = Promise.resolve(null)
-  #endTelling = (): void => {}
-  #goOn = (): void => {}
+  #endWaitLogging = (): void => {}
+  #openHttpNow = (): void => {}
   #isClosed = false
 
-  constructor(o: LookoutOptions) {
+  constructor(o: MonitoringOptions) {
     this.#o = o
     this.#tlsListener = tlsListenerOf(o.config)
   }
@@ -44,11 +44,11 @@ export class Lookout {
   /** Called when the broker's ports are open. */
   begin(outside: Outside): void {
     const { clock, logger } = this.#o
-    this.#endTelling = tellWhileWaiting({ clock, logger, waitingFor: () => outside.waitingFor })
+    this.#endWaitLogging = tellWhileWaiting({ clock, logger, waitingFor: () => outside.waitingFor })
     this.#o.parent?.on('readiness', () => outside.readiness)
     this.#giveMetricsToParent(this.#measured(outside, null))
     const undisturbed = new Promise<void>(resolve => {
-      this.#goOn = resolve
+      this.#openHttpNow = resolve
       clock.after(UNDISTURBED_MS, resolve)
     })
     this.#http = undisturbed.then(() => this.#open(outside))
@@ -56,15 +56,15 @@ export class Lookout {
 
   /** Called when the broker has started. Resolves with the HTTP server once the server is open, or with null if there
    *  is no HTTP server. */
-  entered(): Promise<HttpServer | null> {
-    this.#endTelling()
-    this.#goOn()
+  brokerStarted(): Promise<HttpServer | null> {
+    this.#endWaitLogging()
+    this.#openHttpNow()
     return this.#http
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    const server = await this.entered()
+    const server = await this.brokerStarted()
     await server?.close()
   }
 

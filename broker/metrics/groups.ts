@@ -54,9 +54,9 @@ export class GroupMetrics {
     await inSlices(systemClock, groups, group => reading.push(groupOf(group, sources)))
     const found = await Promise.all(reading)
     const all = found.flatMap(each => each.offsets)
-    const distant = all.filter(each => each.lag === null)
-    const ends = await distantEnds(distant, openLink)
-    for (const each of distant) {
+    const remote = all.filter(each => each.lag === null)
+    const ends = await distantEnds(remote, openLink)
+    for (const each of remote) {
       const end = ends.get(`${each.topic}-${each.index}`)
       if (end !== undefined) each.lag = Math.max(0, end - each.offset - each.finished)
     }

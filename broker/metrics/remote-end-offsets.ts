@@ -6,7 +6,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import type { ReplicaLink } from '../partitions/fetchers/leader-link.ts'
 
-export interface DistantPartition {
+export interface RemotePartition {
   readonly topic: string
   readonly index: number
   readonly leaderId: number
@@ -21,7 +21,7 @@ const LIMIT_MS = 1_000
 
 /** Returns the end offsets that were found. The keys have the form `topic-index`. */
 export async function distantEnds(
-  wanted: readonly DistantPartition[],
+  wanted: readonly RemotePartition[],
   openLink: OpenLink
 ): Promise<Map<string, number>> {
   const byLeader = new Map<number, Map<string, Set<number>>>()

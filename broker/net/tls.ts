@@ -69,10 +69,11 @@ export function acceptTls(
     socket.once('secure', () => {
       socket.off('end', close)
       // Here rejectUnauthorized only requires that a certificate is sent, so check the verification result explicitly.
-      const fault = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
+      const verifyError = (socket as unknown as { ssl: { verifyError(): Error | null } }).ssl.verifyError()
       const certificate = clientAuth === 'none' ? undefined : socket.getPeerX509Certificate()
       if (certificate === undefined && clientAuth === 'required') refuse('the client has sent no certificate')
-      else if (certificate !== undefined && fault) refuse(`the client's certificate is not trusted: ${fault.message}`)
+      else if (certificate !== undefined && verifyError)
+        refuse(`the client's certificate is not trusted: ${verifyError.message}`)
       else resolve({ stream, certificate })
     })
   })

@@ -31,7 +31,7 @@ export interface LoadOptions {
   /** True if the directory has a meta.properties file, written by an operator or by this node earlier. */
   readonly isFormatted: boolean
   /** Returns true if a node has used the directory before. */
-  readonly hasLived: () => Promise<boolean>
+  readonly wasUsedBefore: () => Promise<boolean>
   readonly logger: Logger
 }
 
@@ -86,7 +86,7 @@ export async function loadVoters(
 async function formattedVoters({
   bootstrapFiles: [file],
   files,
-  hasLived,
+  wasUsedBefore,
   log
 }: LoadOptions): Promise<VoterSet | null> {
   const bytes = file === undefined ? null : await files.readFile(file)
@@ -94,7 +94,7 @@ async function formattedVoters({
   checkSnapshot(bytes, file)
   const voters = snapshotVoters(bytes)
   // Ignore a --standalone voter set if the log was lost: other voters may have joined since.
-  const isLost = voters?.length === 1 && log.logEndOffset === 0 && (await hasLived())
+  const isLost = voters?.length === 1 && log.logEndOffset === 0 && (await wasUsedBefore())
   return voters === null || isLost ? null : dynamicVoters(voters, 0)
 }
 
@@ -137,12 +137,12 @@ export async function loadVote(
   stored: StoredVote | null,
   { voters, isAlone }: LoadedVoters
 ): Promise<LoadedVote> {
-  const { files, log, isFormatted, hasLived, logger } = o
+  const { files, log, isFormatted, wasUsedBefore, logger } = o
   const hasRecords = log.logEndOffset > 0
   if (isAlone || (stored !== null && hasRecords)) return { stored, isFormatted }
   // The directory is new. A node without a list of voters can vote only under the id of this directory, so it cannot
   // have cast an earlier vote, and counts as formatted.
-  if (!hasRecords && !(await hasLived()))
+  if (!hasRecords && !(await wasUsedBefore()))
     return { stored, isFormatted: isFormatted || voters.latest.voters.length === 0 }
   if (stored !== null) await forgetQuorumState(files, log.directory)
   const lost = hasRecords ? 'vote' : 'records'

@@ -115,8 +115,8 @@ export class QuorumServer {
     if (topic.name !== METADATA_TOPIC || asked.partition !== 0) {
       return answer({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
     }
-    const fault = this.#leaderFault(currentLeaderEpoch)
-    if (fault !== ErrorCode.NONE) return answer({ errorCode: fault })
+    const refusal = this.#leaderRefusal(currentLeaderEpoch)
+    if (refusal !== ErrorCode.NONE) return answer({ errorCode: refusal })
     const size = log.snapshots.sizeOf(snapshotId)
     if (size === null) return answer({ errorCode: ErrorCode.SNAPSHOT_NOT_FOUND })
     if (position < 0 || position >= size) return answer({ errorCode: ErrorCode.POSITION_OUT_OF_RANGE })
@@ -143,8 +143,8 @@ export class QuorumServer {
     return own !== null && clusterId !== null && clusterId !== own
   }
 
-  #leaderFault(epoch: LeaderEpoch): number {
-    return leaderFault(this.#o.view(), epoch)
+  #leaderRefusal(epoch: LeaderEpoch): number {
+    return leaderRefusal(this.#o.view(), epoch)
   }
 
   /**
@@ -168,7 +168,7 @@ export class QuorumServer {
   #note(by: BrokerId, asked: FetchPartition): void {
     const { currentLeaderEpoch, fetchOffset, lastFetchedEpoch, highWatermark, replicaDirectoryId: directoryId } = asked
     const { log, runner } = this.#o
-    if (by < 0 || this.#leaderFault(currentLeaderEpoch) !== ErrorCode.NONE) return
+    if (by < 0 || this.#leaderRefusal(currentLeaderEpoch) !== ErrorCode.NONE) return
     const isOurs = log.validate(fetchOffset, lastFetchedEpoch).kind === 'valid'
     // A replica that does not support KIP-1166 sends the largest possible number instead of its high watermark.
     const known = highWatermark <= log.log.logEndOffset ? highWatermark : -1
@@ -178,8 +178,8 @@ export class QuorumServer {
   async #look(asked: FetchPartition, maxBytes: number): Promise<Looked> {
     const { log } = this.#o
     const { currentLeaderEpoch: epoch, fetchOffset, lastFetchedEpoch } = asked
-    const fault = this.#leaderFault(epoch)
-    if (fault !== ErrorCode.NONE) return told(this.#refusal(fault))
+    const refusal = this.#leaderRefusal(epoch)
+    if (refusal !== ErrorCode.NONE) return told(this.#refusal(refusal))
     const verdict = log.validate(fetchOffset, lastFetchedEpoch)
     if (verdict.kind === 'diverging') return told({ ...this.#found(), divergingEpoch: verdict.end })
     if (verdict.kind === 'later') return told(this.#refusal(ErrorCode.UNKNOWN_SERVER_ERROR))
@@ -189,7 +189,7 @@ export class QuorumServer {
     try {
       const read = log.log.read(fetchOffset, { maxBytes, upto: end, minOneMessage: true })
       const { records } = read instanceof Promise ? await read : read
-      const lost = this.#leaderFault(epoch)
+      const lost = this.#leaderRefusal(epoch)
       return told(lost === ErrorCode.NONE ? { ...this.#found(), records } : this.#refusal(lost))
     } catch (error) {
       if (!isFailure(error)) throw error
@@ -244,7 +244,7 @@ export class QuorumServer {
       }
       const wake = (): void => {
         const hasRecords: boolean = log.log.logEndOffset !== fetchOffset
-        const isFenced = this.#leaderFault(asked.currentLeaderEpoch) !== ErrorCode.NONE
+        const isFenced = this.#leaderRefusal(asked.currentLeaderEpoch) !== ErrorCode.NONE
         if (hasRecords || isFenced || this.#hasNews({ fetchOffset, ...asked })) done()
       }
       const timer = clock.after(waitMs, done)
@@ -257,7 +257,7 @@ export class QuorumServer {
 }
 
 /** The checks of KafkaRaftClient.validateLeaderOnlyRequest. */
-export function leaderFault(known: QuorumView, epoch: LeaderEpoch): number {
+export function leaderRefusal(known: QuorumView, epoch: LeaderEpoch): number {
   if (epoch < known.epoch) return ErrorCode.FENCED_LEADER_EPOCH
   if (epoch > known.epoch) return ErrorCode.UNKNOWN_LEADER_EPOCH
   return known.isLeader ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER

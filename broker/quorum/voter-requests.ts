@@ -18,7 +18,7 @@ import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import type { QuorumPeers } from './peers.ts'
 import type { QuorumRunner } from './runner.ts'
-import { leaderFault, type QuorumView } from './serve-fetch.ts'
+import { leaderRefusal, type QuorumView } from './serve-fetch.ts'
 import type { QuorumSetup } from './setup.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
 
@@ -61,7 +61,7 @@ export class VoterRequests {
   async onAdd(request: RequestOf<typeof addRaftVoter>): Promise<Outcome> {
     const { peers, view } = this.#o
     const { voterId, voterDirectoryId, listeners, timeoutMs, ackWhenCommitted } = request
-    const invalid = this.#keyFault(request) ?? this.#listenersFault(listeners)
+    const invalid = this.#keyRefusal(request) ?? this.#listenersRefusal(listeners)
     if (invalid) return invalid
     const change = { kind: 'add', voter: voterOf(voterId, voterDirectoryId, listeners) } as const
     const period = this.#period(timeoutMs)
@@ -74,7 +74,7 @@ export class VoterRequests {
 
   async onRemove(request: RequestOf<typeof removeRaftVoter>): Promise<Outcome> {
     const voter = { nodeId: request.voterId, directoryId: request.voterDirectoryId }
-    return this.#keyFault(request) ?? (await this.change({ kind: 'remove', voter }))
+    return this.#keyRefusal(request) ?? (await this.change({ kind: 'remove', voter }))
   }
 
   /** Does not wait for the quorum, because the voter repeats its request until it reads the new entry in its log. */
@@ -86,10 +86,10 @@ export class VoterRequests {
     const { kraftVersion } = quorum.voterSet
     const isSupported =
       kraftVersions.minSupportedVersion <= kraftVersion && kraftVersion <= kraftVersions.maxSupportedVersion
-    const invalid = this.#keyFault(request) ?? this.#listenersFault(listeners)
-    const fault =
-      invalid?.errorCode ?? (isSupported ? leaderFault(view(), currentLeaderEpoch) : ErrorCode.INVALID_REQUEST)
-    if (fault !== ErrorCode.NONE) return { errorCode: fault, currentLeader }
+    const invalid = this.#keyRefusal(request) ?? this.#listenersRefusal(listeners)
+    const refusal =
+      invalid?.errorCode ?? (isSupported ? leaderRefusal(view(), currentLeaderEpoch) : ErrorCode.INVALID_REQUEST)
+    if (refusal !== ErrorCode.NONE) return { errorCode: refusal, currentLeader }
     const voter = { ...voterOf(voterId, voterDirectoryId, listeners), kraftVersions }
     const change = { kind: 'update', voter } as const
     const isNew = (await this.#decided(change, this.#period(0))).kind === 'append'
@@ -176,7 +176,7 @@ export class VoterRequests {
     return { sinceMs, untilMs: sinceMs + Math.min(timeoutMs, CHANGE_LIMIT_MS) }
   }
 
-  #keyFault({ clusterId, voterId, voterDirectoryId }: Named): Outcome | null {
+  #keyRefusal({ clusterId, voterId, voterDirectoryId }: Named): Outcome | null {
     const { own } = this.#o.cluster
     if (clusterId !== null && clusterId !== own)
       return refused(ErrorCode.INCONSISTENT_CLUSTER_ID, `this is cluster ${own}`)
@@ -184,7 +184,7 @@ export class VoterRequests {
     return refused(ErrorCode.INVALID_REQUEST, 'the request needs the node id and the directory id of the voter')
   }
 
-  #listenersFault(listeners: readonly VoterEndpoint[]): Outcome | null {
+  #listenersRefusal(listeners: readonly VoterEndpoint[]): Outcome | null {
     const { listenerName } = this.#o.setup
     const names = new Set(listeners.map(each => each.name))
     const isUsable = ({ name, host, port }: VoterEndpoint): boolean =>

@@ -3,7 +3,7 @@
 // never quote the text, because the text contains passwords.
 import { randomBytes } from 'node:crypto'
 import { credentialOf, isScram, MIN_ITERATIONS, SCRAM, SCRAM_MECHANISMS, saltPassword } from '../../protocol/scram.ts'
-import { credentialFault } from '../../replication/controller/security/scram-users.ts'
+import { credentialRefusal } from '../../replication/controller/security/scram-users.ts'
 import type { DraftOfType } from '../../replication/metadata/records.ts'
 import { failSetting } from '../config/security-properties.ts'
 
@@ -31,8 +31,8 @@ async function parseUser(entry: string, source: string): Promise<FirstUser> {
   const salt = fields.has('salt') ? Buffer.from(fields.get('salt') as string, 'base64') : randomBytes(32)
   const iterations = Number(fields.get('iterations') ?? MIN_ITERATIONS)
   const given = salted ? Buffer.from(salted, 'base64') : null
-  const fault = credentialFault(mechanism, { salt, iterations, saltedPassword: given })
-  if (fault !== null) failSetting(`${source}: ${fault}`)
+  const refusal = credentialRefusal(mechanism, { salt, iterations, saltedPassword: given })
+  if (refusal !== null) failSetting(`${source}: ${refusal}`)
   const saltedPassword = given ?? (await saltPassword(mechanism, password as string, salt, iterations))
   return { name, mechanism: SCRAM[mechanism].id, ...credentialOf(mechanism, saltedPassword, salt, iterations) }
 }

@@ -28,7 +28,7 @@ export class SecureListener {
   /** The dynamic SASL settings with which `sasl` was made. */
   #saslSettings = ''
   #credentials: Credentials | null = null
-  #lastFault: string | null = null
+  #lastRefusal: string | null = null
 
   constructor(listener: Listener, parts: SaslParts & TlsParts) {
     this.listener = listener
@@ -43,7 +43,7 @@ export class SecureListener {
       if (usesTls(protocol)) this.tls = await ListenerTls.open(this.listener, this.#o)
       await this.#refreshSasl()
     } catch (error) {
-      failSetting(this.#faultOf(error))
+      failSetting(this.#refusalOf(error))
     }
   }
 
@@ -65,18 +65,18 @@ export class SecureListener {
     const results = await Promise.allSettled([refreshTls(), this.#refreshSasl()])
     const failed = results.find(each => each.status === 'rejected')
     const reason = failed === undefined ? null : `listener ${this.listener.name}: ${failed.reason.message}`
-    if (reason !== null && reason !== this.#lastFault) logger.warn({ reason }, 'security-change-refused')
-    this.#lastFault = reason
+    if (reason !== null && reason !== this.#lastRefusal) logger.warn({ reason }, 'security-change-refused')
+    this.#lastRefusal = reason
   }
 
   /** Returns why the listener could not switch to these settings, or null. */
-  async faultWith(config: BrokerConfig): Promise<string | null> {
+  async refusalWith(config: BrokerConfig): Promise<string | null> {
     try {
       await this.tls?.check(config)
       ;(await this.#changedSasl(config))?.validator?.close()
       return null
     } catch (error) {
-      return this.#faultOf(error)
+      return this.#refusalOf(error)
     }
   }
 
@@ -185,7 +185,7 @@ export class SecureListener {
     return sasl
   }
 
-  #faultOf(error: unknown): string {
+  #refusalOf(error: unknown): string {
     if (!isFailure(error, 'ERR_CONFIG')) throw error
     return `listener ${this.listener.name}: ${error.message}`
   }

@@ -104,10 +104,10 @@ export class Security {
   }
 
   /** Returns why the listeners could not work with these dynamic settings of this broker, or null. */
-  async faultWith(brokerOverrides: ReadonlyMap<string, string>): Promise<string | null> {
+  async refusalWith(brokerOverrides: ReadonlyMap<string, string>): Promise<string | null> {
     const config = this.#o.config.withOverrides(brokerOverrides)
-    const faults = await Promise.all([...this.#listeners.values()].map(each => each.faultWith(config)))
-    return faults.find(each => each !== null) ?? null
+    const refusals = await Promise.all([...this.#listeners.values()].map(each => each.refusalWith(config)))
+    return refusals.find(each => each !== null) ?? null
   }
 
   endpointOf(listener: Listener, ready: Promise<unknown>): Endpoint {

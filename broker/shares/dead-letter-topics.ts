@@ -39,9 +39,9 @@ export class DeadLetterTopics {
     const { config, metadata } = this.#parts
     const prefix = config.get(PREFIX)
     if (!topic.startsWith(prefix)) return `the name must begin with "${prefix}" (${PREFIX})`
-    const fault = metadata.image.topicsByName.has(topic) ? null : await this.#create(topic)
+    const failure = metadata.image.topicsByName.has(topic) ? null : await this.#create(topic)
     const found = metadata.image.topicsByName.get(topic)
-    if (found === undefined) return fault ?? 'the topic is being created'
+    if (found === undefined) return failure ?? 'the topic is being created'
     const overrides = metadata.topicConfigs(topic)
     if (!topicSettings[ENABLE].read(overrides.get(ENABLE) ?? 'false')) return `the topic needs ${ENABLE}=true`
     const maxBatchBytes = config.logConfig(overrides).maxMessageBytes
@@ -61,7 +61,7 @@ export class DeadLetterTopics {
       timeoutMs: COMMIT_TIMEOUT_MS,
       topicData: [{ name: topic, partitionData: [{ index, records: batch }] }]
     })
-    return faultOf(responses[0]?.partitionResponses[0])
+    return failureOf(responses[0]?.partitionResponses[0])
   }
 
   close(): void {
@@ -75,22 +75,24 @@ export class DeadLetterTopics {
       timeoutMs: COMMIT_TIMEOUT_MS,
       topics: [{ name, numPartitions: -1, replicationFactor: -1, configs: [{ name: ENABLE, value: 'true' }] }]
     })
-    return faultOf(topics[0])
+    return failureOf(topics[0])
   }
 
   async #appendHere(partition: Partition, batch: Buffer): Promise<string | null> {
     const { dataClock, measures } = this.#parts
     if (partition.hasTooFewWritableReplicas) return errorMessage(ErrorCode.NOT_ENOUGH_REPLICAS)
     const result = await appendFromClient(partition, batch, dataClock)
-    if (result.kind === 'refused') return faultOf(result)
+    if (result.kind === 'refused') return failureOf(result)
     const counts = measures.topic(partition.topicPartition.topic)
     counts.bytesIn += batch.length
     counts.recordsIn += recordCount(batch, 0)
-    return faultOf({ errorCode: await whenCommitted(partition, result.lastOffset + 1, COMMIT_TIMEOUT_MS, this.#parts) })
+    return failureOf({
+      errorCode: await whenCommitted(partition, result.lastOffset + 1, COMMIT_TIMEOUT_MS, this.#parts)
+    })
   }
 }
 
-function faultOf(result: { errorCode: number; errorMessage?: string | null } | undefined): string | null {
+function failureOf(result: { errorCode: number; errorMessage?: string | null } | undefined): string | null {
   if (result === undefined) return 'the response is incomplete'
   return result.errorCode === ErrorCode.NONE ? null : (result.errorMessage ?? errorMessage(result.errorCode))
 }

@@ -103,8 +103,8 @@ export class DeadLetters {
         await new Promise<void>(resolve => parts.clock.endOfTurn(resolve))
         continue
       }
-      const fault = await deadLetterTopics.append(destination, batch)
-      if (fault !== null) return fault
+      const failure = await deadLetterTopics.append(destination, batch)
+      if (failure !== null) return failure
       for (const { offset } of letters.slice(0, count)) deadLettered(window, offset)
       this.#o.onChange()
     }

@@ -4,7 +4,7 @@
 import path from 'node:path'
 import { ResourceType } from '../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { FEATURES, featureFault } from '../../replication/controller/features.ts'
+import { FEATURES, featureRefusal } from '../../replication/controller/features.ts'
 import { LEVEL_WITH_DIRECTORIES } from '../../replication/controller/partition-change.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { CLEAN_SHUTDOWN } from '../../storage/catalog/directory/checkpoints.ts'
@@ -16,7 +16,7 @@ import {
 import { takeStock } from '../../storage/catalog/directory/partition-names.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
-import { type BrokerConfig, dynamicComplaints, loadConfig } from '../config/config.ts'
+import { type BrokerConfig, dynamicRefusals, loadConfig } from '../config/config.ts'
 import { settingOf } from '../config/settings/table.ts'
 import type { Sources } from '../config/sources/sources.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
@@ -40,16 +40,16 @@ interface Findings {
 export async function checkData(config: BrokerConfig, files: Files): Promise<DataCheck> {
   const { nodeId, dataDirectory: directory, logDirectories } = config
   const set = { files, nodeId, directory, logDirectories, clusterId: config.get('moldau.cluster.id') }
-  const { directories, faults, clusterId } = await surveyDirectories({ ...set, isOneOfSeveral: config.hasOtherNodes })
+  const { directories, refusals, clusterId } = await surveyDirectories({ ...set, isOneOfSeveral: config.hasOtherNodes })
   const holder = directories.find(each => each.names.includes(METADATA_LOG))?.directory ?? path.resolve(directory)
   const { image, unknown, damage } = await readStoredMetadata(files, holder)
-  const found: Findings = { obstacles: [...faults], notes: [] }
+  const found: Findings = { obstacles: [...refusals], notes: [] }
   for (const each of unknown) found.obstacles.push(`the metadata log contains ${each}: this data needs a later moldau`)
   if (damage !== null) found.notes.push(`the metadata was checked only in part: ${damage}`)
   checkLevels(image, config, found)
   checkTopics(image, config, found)
   for (const name of ['', String(nodeId)])
-    found.notes.push(...dynamicComplaints(image.configs(ResourceType.BROKER, name)))
+    found.notes.push(...dynamicRefusals(image.configs(ResourceType.BROKER, name)))
   for (const each of directories) await checkDirectory(files, each, found)
   for (const id of image.brokers.get(nodeId)?.logDirs ?? []) {
     if (directories.some(each => each.meta?.directoryId === id)) continue
@@ -71,8 +71,8 @@ export async function describeData(sources: Sources): Promise<string> {
 function checkLevels(image: MetadataImage, config: BrokerConfig, { obstacles }: Findings): void {
   for (const [name, level] of image.features) {
     const own = FEATURES.find(feature => feature.name === name)
-    const fault = featureFault(name, level, own && [own.minVersion, own.maxVersion])
-    if (fault !== null) obstacles.push(`${fault}: this data needs a later moldau`)
+    const refusal = featureRefusal(name, level, own && [own.minVersion, own.maxVersion])
+    if (refusal !== null) obstacles.push(`${refusal}: this data needs a later moldau`)
   }
   const { metadataVersion } = image
   if (config.logDirectories.length > 1 && metadataVersion > 0 && metadataVersion < LEVEL_WITH_DIRECTORIES) {
@@ -89,8 +89,8 @@ function checkTopics(image: MetadataImage, config: BrokerConfig, { obstacles, no
       if (settingOf('topic', key) === undefined) notes.push(`topic ${topic}: the unknown setting ${key} has no effect`)
       else known.set(key, value)
     }
-    const complaint = known.size === 0 ? null : config.topicComplaint(known)
-    if (complaint !== null) obstacles.push(`topic ${topic}: ${complaint}`)
+    const refusal = known.size === 0 ? null : config.topicRefusal(known)
+    if (refusal !== null) obstacles.push(`topic ${topic}: ${refusal}`)
   }
 }
 

@@ -36,8 +36,8 @@ export async function openCatalog({
   onOffline
 }: StorageParts): Promise<Catalogs> {
   // isFromKafka relies on the lock file, which only the on-disk key store creates.
-  const isMovingIn = openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))
-  if (isMovingIn) {
+  const isKafkaDirectory = openKeyStore === openLevelStore && (await isFromKafka(files, config.dataDirectory))
+  if (isKafkaDirectory) {
     const { checkData } = await import('./check-data.ts')
     for (const note of (await checkData(config, files)).notes) logger.warn({ note }, 'data-check')
   }
@@ -65,7 +65,7 @@ export async function openCatalog({
       // Suppress `unclean-start` on data from Kafka. The event can be a false alarm, because Kafka writes no
       // clean-shutdown file in a directory without partitions, and checkData has already reported real unclean
       // shutdowns.
-      if (!isMovingIn || event !== 'unclean-start') logger[level](data, event)
+      if (!isKafkaDirectory || event !== 'unclean-start') logger[level](data, event)
     },
     onOffline
   })

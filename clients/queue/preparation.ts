@@ -70,8 +70,8 @@ export async function prepareGroup(
 async function checkVersion(remote: Remote): Promise<void> {
   const { apiKeys } = await remote.any(apiVersions, {}, { upTo: 0 })
   if (apiKeys.some(each => each.apiKey === shareFetch.key && each.maxVersion >= SHARE_VERSION)) return
-  const problem = `the broker at ${addressText(remote.address)} does not offer ShareFetch version ${SHARE_VERSION}`
-  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${problem}; queue() needs moldau, or Apache Kafka 4.2 or later`)
+  const refusal = `the broker at ${addressText(remote.address)} does not offer ShareFetch version ${SHARE_VERSION}`
+  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${refusal}; queue() needs moldau, or Apache Kafka 4.2 or later`)
 }
 
 async function unreadTopics(

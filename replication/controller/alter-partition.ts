@@ -11,7 +11,7 @@ import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { changed, isDirectoryOnline, type Partition, RECOVERED, RECOVERING, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
-import { brokerEpochFault, type Decision, isActive, type Rules } from './decision.ts'
+import { brokerEpochRefusal, type Decision, isActive, type Rules } from './decision.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = RequestOf<typeof alterPartition>
@@ -24,7 +24,7 @@ export function decideAlterPartition(
   request: Request,
   rules: Rules
 ): Decision<ResponseDraft<typeof alterPartition>> {
-  const stale = brokerEpochFault(image, request.brokerId, request.brokerEpoch)
+  const stale = brokerEpochRefusal(image, request.brokerId, request.brokerEpoch)
   if (stale) return { records: [], response: { errorCode: stale.errorCode } }
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
@@ -56,7 +56,7 @@ function alterOne(
   const { partitionIndex, leaderRecoveryState } = asked
   const partition = topic.partitions[partitionIndex]
   if (!partition) return { partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
-  const errorCode = faultOf(image, topic, partition, brokerId, asked, rules)
+  const errorCode = refusalOf(image, topic, partition, brokerId, asked, rules)
   if (errorCode !== ErrorCode.NONE) return { partitionIndex, errorCode }
   const isr = newIsr(asked).map(member => member.brokerId)
   const record = partitionChange(image, topic, partitionIndex, { isr, leaderRecoveryState }, rules)
@@ -84,7 +84,7 @@ function newIsr(asked: Asked): readonly { readonly brokerId: BrokerId; readonly 
 }
 
 /** Checks the request in the order of validateAlterPartitionData, because leaders react differently to each error. */
-function faultOf(
+function refusalOf(
   image: MetadataImage,
   topic: Topic,
   partition: Partition,

@@ -13,7 +13,7 @@ import type { Broker, MetadataImage } from '../metadata/image.ts'
 import { directoryOf, isDirectoryOnline, NO_LEADER, type Partition, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import {
-  brokerEpochFault,
+  brokerEpochRefusal,
   type Decision,
   DONE,
   isActive,
@@ -23,7 +23,7 @@ import {
   recordFor,
   refused
 } from './decision.ts'
-import { featureFault } from './features.ts'
+import { featureRefusal } from './features.ts'
 import { partitionChange } from './partition-change.ts'
 import { decideSickReplicas } from './sick-replicas.ts'
 
@@ -45,18 +45,18 @@ export function decideRegisterBroker(
   o: { readonly clusterId: string; readonly endOffset: Offset; readonly hasSession: boolean },
   rules: Rules
 ): Decision<Registered> {
-  const fault = registrationFault(image, request, o)
-  if (fault) return { records: [], response: { ...fault, brokerEpoch: -1 } }
+  const refusal = registrationRefusal(image, request, o)
+  if (refusal) return { records: [], response: { ...refusal, brokerEpoch: -1 } }
   const { brokerId, incarnationId } = request
   const existing = image.brokers.get(brokerId)
-  const isSameLife = existing?.incarnationId === incarnationId
+  const isSameIncarnation = existing?.incarnationId === incarnationId
   // A broker knows its previous broker epoch only after a clean shutdown (KIP-966). So a matching epoch proves that the
   // broker has lost no acknowledged record.
   const isClean = request.previousBrokerEpoch === existing?.brokerEpoch || !isElrEnabled(image)
   // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
   // partitions may still list its id and its old directory.
-  const records = isSameLife ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
-  const brokerEpoch = isSameLife ? existing.brokerEpoch : o.endOffset + records.length
+  const records = isSameIncarnation ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
+  const brokerEpoch = isSameIncarnation ? existing.brokerEpoch : o.endOffset + records.length
   records.push(
     recordFor(image)('RegisterBrokerRecord', {
       brokerId,
@@ -67,8 +67,8 @@ export function decideRegisterBroker(
       rack: request.rack,
       machine: request.machine,
       nameRules: request.nameRules,
-      fenced: isSameLife ? existing.fenced : true,
-      inControlledShutdown: isSameLife && existing.inControlledShutdown,
+      fenced: isSameIncarnation ? existing.fenced : true,
+      inControlledShutdown: isSameIncarnation && existing.inControlledShutdown,
       logDirs: request.logDirs
     })
   )
@@ -112,7 +112,7 @@ function decideReturn(
   return records
 }
 
-function registrationFault(
+function registrationRefusal(
   image: MetadataImage,
   request: RequestOf<typeof brokerRegistration>,
   o: { readonly clusterId: string; readonly hasSession: boolean }
@@ -138,7 +138,7 @@ function registrationFault(
   }
   for (const [name, level] of image.features) {
     const range = request.features.find(feature => feature.name === name)
-    const misfit = featureFault(name, level, range && [range.minSupportedVersion, range.maxSupportedVersion])
+    const misfit = featureRefusal(name, level, range && [range.minSupportedVersion, range.maxSupportedVersion])
     if (misfit) return refused(ErrorCode.UNSUPPORTED_VERSION, misfit)
   }
   return null
@@ -163,7 +163,7 @@ export function decideHeartbeat(
 ): Decision<Heartbeat> {
   const { brokerId, wantFence, wantShutDown } = request
   const broker = image.brokers.get(brokerId)
-  const stale = brokerEpochFault(image, brokerId, request.brokerEpoch)
+  const stale = brokerEpochRefusal(image, brokerId, request.brokerEpoch)
   if (stale || !broker) {
     const fenced = { isCaughtUp: false, isFenced: true, isInControlledShutdown: false, shouldShutDown: false }
     return { records: [], response: { ...(stale ?? refused(ErrorCode.BROKER_ID_NOT_REGISTERED)), ...fenced } }

@@ -92,12 +92,12 @@ function changeOne(
     if (value === null) all.delete(name)
     else all.set(name, value)
   }
-  const fault =
+  const refusal =
     rules.configFault(resourceType, resourceName, all) ??
-    minIsrFault(image, resourceType, resourceName, changes) ??
-    clusterIdFault(resourceType, changes)
-  if (fault !== null) return refused(ErrorCode.INVALID_CONFIG, fault)
-  const missing = existenceFault(image, resourceType, resourceName)
+    minIsrRefusal(image, resourceType, resourceName, changes) ??
+    clusterIdRefusal(resourceType, changes)
+  if (refusal !== null) return refused(ErrorCode.INVALID_CONFIG, refusal)
+  const missing = existenceRefusal(image, resourceType, resourceName)
   if (missing) return missing
   for (const [name, value] of changes) {
     // Some settings name a file, such as a key store. A broker reloads the file whenever a record for that setting
@@ -115,7 +115,7 @@ function changeOne(
 }
 
 /** Eligible leader replicas require the same min.insync.replicas on all brokers, and the setting must always exist. */
-function minIsrFault(
+function minIsrRefusal(
   image: MetadataImage,
   resourceType: number,
   resourceName: string,
@@ -128,7 +128,7 @@ function minIsrFault(
 
 /** The cluster id is stored as a setting, but requests must not change that setting: without the right id, no broker
  *  could register any more. */
-function clusterIdFault(resourceType: number, changes: Changes): string | null {
+function clusterIdRefusal(resourceType: number, changes: Changes): string | null {
   return resourceType === ResourceType.BROKER && changes.has(CLUSTER_ID) ? `${CLUSTER_ID} cannot be altered.` : null
 }
 
@@ -179,7 +179,7 @@ function replacement(image: MetadataImage, resource: ConfigReplacement): Changes
 
 /** Settings can be stored for groups and client metrics that do not exist, but not for unknown topics and brokers
  *  (QuorumController.ConfigResourceExistenceChecker). */
-function existenceFault(image: MetadataImage, resourceType: number, resourceName: string): Outcome | null {
+function existenceRefusal(image: MetadataImage, resourceType: number, resourceName: string): Outcome | null {
   if (resourceType === ResourceType.TOPIC) {
     return image.topicsByName.has(resourceName) ? null : refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   }

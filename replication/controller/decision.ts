@@ -91,7 +91,7 @@ export function defaultDirectory(image: MetadataImage, brokerId: BrokerId): Uuid
 /** Returns null if `brokerEpoch` belongs to the broker's current registration, otherwise an error. For an unknown
  *  broker the error is BROKER_ID_NOT_REGISTERED, so that the broker registers again. Kafka returns STALE_BROKER_EPOCH
  *  in this case too (ClusterControlManager.checkBrokerEpoch). */
-export function brokerEpochFault(image: MetadataImage, brokerId: BrokerId, brokerEpoch: number): Outcome | null {
+export function brokerEpochRefusal(image: MetadataImage, brokerId: BrokerId, brokerEpoch: number): Outcome | null {
   const broker = image.brokers.get(brokerId)
   if (broker?.brokerEpoch === brokerEpoch) return null
   return refused(broker ? ErrorCode.STALE_BROKER_EPOCH : ErrorCode.BROKER_ID_NOT_REGISTERED)

@@ -41,7 +41,7 @@ export const FEATURES: readonly Feature[] = [
 
 /** Checks a feature level of the cluster. `range` contains the levels that a node supports. Returns the error, or null
  *  if the node supports the level. */
-export function featureFault(
+export function featureRefusal(
   name: string,
   level: number,
   range: readonly [minVersion: number, maxVersion: number] = [0, 0]
@@ -55,8 +55,8 @@ export function featureFault(
 export function checkFeatures(image: MetadataImage): void {
   for (const [name, level] of image.features) {
     const own = FEATURES.find(feature => feature.name === name)
-    const fault = featureFault(name, level, own && [own.minVersion, own.maxVersion])
-    if (fault !== null) throw new MoldauError('ERR_WRONG_DIRECTORY', `${fault}: this data needs a later moldau`)
+    const refusal = featureRefusal(name, level, own && [own.minVersion, own.maxVersion])
+    if (refusal !== null) throw new MoldauError('ERR_WRONG_DIRECTORY', `${refusal}: this data needs a later moldau`)
   }
 }
 
@@ -69,7 +69,7 @@ export function initialFeatureRecords(): MetadataRecord[] {
 
 /** Returns the reason why the cluster cannot have transactions, or null. A broker whose release does not support
  *  transactions accepts no markers, and would deliver aborted records to consumers. */
-export function transactionsFault(image: MetadataImage): string | null {
+export function transactionsRefusal(image: MetadataImage): string | null {
   for (const { brokerId, features } of image.brokers.values()) {
     if (features.some(each => each.name === TRANSACTION_VERSION && each.maxSupportedVersion > 0)) continue
     return `broker ${brokerId} runs a version without transactions: upgrade it, or unregister it if it does not return`

@@ -8,7 +8,7 @@ import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { NO_LEADER, type Topic } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
-import { brokerEpochFault, type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
+import { brokerEpochRefusal, type Decision, DONE, type Outcome, type Rules, recordFor, refused } from './decision.ts'
 import { partitionChange } from './partition-change.ts'
 
 /** ElectionType.java */
@@ -116,7 +116,7 @@ export function decideAllocateProducerIds(
   brokerEpoch: number
 ): Decision<ProducerIdBlock> {
   const none = { producerIdStart: -1, producerIdLen: 0 }
-  const stale = brokerEpochFault(image, brokerId, brokerEpoch)
+  const stale = brokerEpochRefusal(image, brokerId, brokerEpoch)
   if (stale) return { records: [], response: { ...stale, ...none } }
   const producerIdStart = image.nextProducerId
   const nextProducerId = producerIdStart + PRODUCER_ID_BLOCK_SIZE

@@ -181,7 +181,7 @@ export function machineCount(registered: ReadonlyMap<BrokerId, Broker>, brokerId
 
 /** Validates a list of replicas from a request; returns the error, or null. A cordoned broker is accepted only if it is
  *  in `present`, the partition's current replicas. */
-export function replicasFault(
+export function replicasRefusal(
   registered: ReadonlyMap<BrokerId, Broker>,
   replicas: readonly BrokerId[],
   present: readonly BrokerId[] = []

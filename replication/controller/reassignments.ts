@@ -15,7 +15,7 @@ import type { MetadataRecord } from '../metadata/records.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, RECORDS_MAX, type Rules, refused } from './decision.ts'
 import { type DesiredChange, isReassigning } from './election.ts'
 import { partitionChange } from './partition-change.ts'
-import { replicasFault } from './placement.ts'
+import { replicasRefusal } from './placement.ts'
 
 type AlterRequest = RequestOf<typeof alterPartitionReassignments>
 type ListRequest = RequestOf<typeof listPartitionReassignments>
@@ -77,8 +77,8 @@ function moved(
   target: readonly BrokerId[],
   allowReplicationFactorChange: boolean
 ): Outcome | DesiredChange {
-  const fault = replicasFault(image.brokers, target, partition.replicas)
-  if (fault !== null) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
+  const refusal = replicasRefusal(image.brokers, target, partition.replicas)
+  if (refusal !== null) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, refusal)
   if (!allowReplicationFactorChange) {
     // The current replication factor. Replicas that a running reassignment is removing do not count.
     const present = partition.replicas.filter(id => !partition.removingReplicas.includes(id)).length

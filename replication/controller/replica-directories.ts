@@ -9,7 +9,7 @@ import type { Broker, MetadataImage } from '../metadata/image.ts'
 import { directoryOf, NO_LEADER, type Partition } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isUnassigned } from '../metadata/replica-directory.ts'
-import { brokerEpochFault, type Decision, isActive, RECORDS_MAX, type Rules } from './decision.ts'
+import { brokerEpochRefusal, type Decision, isActive, RECORDS_MAX, type Rules } from './decision.ts'
 import type { DesiredChange } from './election.ts'
 import { LEVEL_WITH_DIRECTORIES, partitionChange } from './partition-change.ts'
 
@@ -17,7 +17,7 @@ type Request = RequestOf<typeof assignReplicasToDirs>
 type Response = Pick<ResponseOf<typeof assignReplicasToDirs>, 'errorCode' | 'directories'>
 
 export function decideAssignReplicasToDirs(image: MetadataImage, request: Request, rules: Rules): Decision<Response> {
-  const errorCode = requestFault(image, request)
+  const errorCode = requestRefusal(image, request)
   const broker = image.brokers.get(request.brokerId)
   if (errorCode !== ErrorCode.NONE || !broker) return { records: [], response: { errorCode, directories: [] } }
   const records: MetadataRecord[] = []
@@ -50,11 +50,11 @@ export function decideAssignReplicasToDirs(image: MetadataImage, request: Reques
   return { records, response: { errorCode, directories } }
 }
 
-function requestFault(image: MetadataImage, { brokerId, brokerEpoch, directories }: Request): number {
+function requestRefusal(image: MetadataImage, { brokerId, brokerEpoch, directories }: Request): number {
   if (image.metadataVersion < LEVEL_WITH_DIRECTORIES) return ErrorCode.UNSUPPORTED_VERSION
   const count = directories.flatMap(each => each.topics).reduce((sum, each) => sum + each.partitions.length, 0)
   if (count > RECORDS_MAX) return ErrorCode.INVALID_REQUEST
-  return brokerEpochFault(image, brokerId, brokerEpoch)?.errorCode ?? ErrorCode.NONE
+  return brokerEpochRefusal(image, brokerId, brokerEpoch)?.errorCode ?? ErrorCode.NONE
 }
 
 /** Returns null if the assignment is not allowed. */

@@ -9,7 +9,7 @@ const LONGEST_NAME = 249
 const LEGAL = /^[a-zA-Z0-9._-]+$/
 
 /** Null for a valid name, otherwise the error. */
-export function topicNameFault(name: string): string | null {
+export function topicNameRefusal(name: string): string | null {
   if (name === '') return 'the empty string is not a topic name'
   if (name === '.' || name === '..') return `Topic name is invalid: '${name}' means a directory`
   if (name.length > LONGEST_NAME)
@@ -50,7 +50,7 @@ export class DirectoryNames {
   }
 
   /** Null if all brokers can store a new topic with this name, otherwise the error. */
-  fault(name: string): string | null {
+  refusal(name: string): string | null {
     const other = this.#taken.get(name.toLowerCase()) ?? name
     if (this.#ignoresCase !== undefined && other !== name) {
       const why = `the file system of broker ${this.#ignoresCase} ignores case, so both would have the same directories`

@@ -26,8 +26,8 @@ import {
   refused
 } from './decision.ts'
 import { newPartition } from './election.ts'
-import { machineCount, Placement, replicasFault } from './placement.ts'
-import { collisionKey, DirectoryNames, mayCollide, topicNameFault } from './topic-names.ts'
+import { machineCount, Placement, replicasRefusal } from './placement.ts'
+import { collisionKey, DirectoryNames, mayCollide, topicNameRefusal } from './topic-names.ts'
 
 type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
 
@@ -93,16 +93,16 @@ function createOne(
   rules: Rules,
   place: Place
 ): Outcome | { records: MetadataRecord[]; created: CreatedTopic } {
-  const fault = nameFault(image, topic.name, taken)
-  if (fault) return fault
+  const refusal = nameRefusal(image, topic.name, taken)
+  if (refusal) return refusal
   const missing = topic.configs.filter(config => config.value === null)
   if (missing.length > 0) {
     const list = missing.map(config => config.name).join(',')
     return refused(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${list}`)
   }
   const configs = new Map(topic.configs.map(({ name, value }) => [name, value as string]))
-  const configFault = rules.configFault(ResourceType.TOPIC, topic.name, configs)
-  if (configFault !== null) return refused(ErrorCode.INVALID_CONFIG, configFault)
+  const configRefusal = rules.configFault(ResourceType.TOPIC, topic.name, configs)
+  if (configRefusal !== null) return refused(ErrorCode.INVALID_CONFIG, configRefusal)
   const partitions = partitionsOf(image, topic, recordsMax - 1 - configs.size, rules, place)
   if ('errorCode' in partitions) return partitions
 
@@ -120,13 +120,13 @@ function createOne(
   return { records, created }
 }
 
-function nameFault(image: MetadataImage, name: string, taken: TakenNames): Outcome | null {
+function nameRefusal(image: MetadataImage, name: string, taken: TakenNames): Outcome | null {
   // No topic may have the name of the metadata log (ControllerApis.createTopics).
   if (name === METADATA_TOPIC) return refused(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-  const fault = topicNameFault(name)
-  if (fault !== null) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
+  const refusal = topicNameRefusal(name)
+  if (refusal !== null) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, refusal)
   if (image.topicsByName.has(name)) return refused(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
-  const unstorable = taken.directories.fault(name)
+  const unstorable = taken.directories.refusal(name)
   if (unstorable !== null) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, unstorable)
   const other = mayCollide(name) ? taken.byCollisionKey.get(collisionKey(name)) : undefined
   if (other === undefined) return null
@@ -166,9 +166,10 @@ function placerOf(image: MetadataImage, rules: Rules): Place {
   return (count, factor, present) => {
     placement ??= placementOf(image, rules)
     const placed = placement.place(count, factor, present)
-    const fault = typeof placed === 'string' ? placed : missingMachines(image, factor, rules)
-    if (fault === null && typeof placed !== 'string') return placed.map(replicas => partitionOn(image, replicas, rules))
-    const message = `Unable to replicate the partition ${factor} time(s): ${fault}`
+    const refusal = typeof placed === 'string' ? placed : missingMachines(image, factor, rules)
+    if (refusal === null && typeof placed !== 'string')
+      return placed.map(replicas => partitionOn(image, replicas, rules))
+    const message = `Unable to replicate the partition ${factor} time(s): ${refusal}`
     return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
   }
 }
@@ -225,8 +226,8 @@ function assignedPartitions(image: MetadataImage, topic: CreatableTopic, rules: 
       return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
     }
     seen.add(partitionIndex)
-    const fault = assignmentFault(image, brokerIds, topic.assignments[0]?.brokerIds.length ?? 0, partitionIndex)
-    if (fault) return fault
+    const refusal = assignmentRefusal(image, brokerIds, topic.assignments[0]?.brokerIds.length ?? 0, partitionIndex)
+    if (refusal) return refusal
     if (partitionIndex >= 0 && partitionIndex < topic.assignments.length) {
       partitions[partitionIndex] = partitionOn(image, brokerIds, rules)
     }
@@ -240,22 +241,22 @@ function assignedPartitions(image: MetadataImage, topic: CreatableTopic, rules: 
   return partitions
 }
 
-function assignmentFault(
+function assignmentRefusal(
   image: MetadataImage,
   replicas: readonly BrokerId[],
   factor: number,
   id: number
 ): Outcome | null {
-  const fault = (message: string) => refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
-  const message = replicasFault(image.brokers, replicas)
-  if (message !== null) return fault(message)
+  const refusal = (message: string) => refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
+  const message = replicasRefusal(image.brokers, replicas)
+  if (message !== null) return refusal(message)
   if (replicas.length !== factor) {
-    return fault(
+    return refusal(
       `The manual partition assignment includes a partition with ${replicas.length} replica(s), but this is not consistent with previous partitions, which have ${factor} replica(s).`
     )
   }
   if (replicas.some(broker => isActive(image.brokers.get(broker)))) return null
-  return fault(
+  return refusal(
     `All brokers specified in the manual partition assignment for partition ${id} are fenced or in controlled shutdown.`
   )
 }
@@ -385,8 +386,8 @@ function grow(
   }
   const partitions: Partition[] = []
   for (const [index, { brokerIds }] of asked.assignments.entries()) {
-    const fault = assignmentFault(image, brokerIds, factor, present + index)
-    if (fault) return fault
+    const refusal = assignmentRefusal(image, brokerIds, factor, present + index)
+    if (refusal) return refusal
     partitions.push(partitionOn(image, brokerIds, rules))
   }
   return partitions

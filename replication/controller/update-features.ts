@@ -51,9 +51,9 @@ export function decideUpdateFeatures(
   const levels = new Map(image.features)
   for (const { feature, maxVersionLevel } of featureUpdates) levels.set(feature, maxVersionLevel)
   for (const update of featureUpdates) {
-    const fault = faultOf(image, update, levels, cluster)
-    if (fault === null) continue
-    const message = `Invalid update version ${update.maxVersionLevel} for feature ${update.feature}. ${fault}`
+    const refusal = refusalOf(image, update, levels, cluster)
+    if (refusal === null) continue
+    const message = `Invalid update version ${update.maxVersionLevel} for feature ${update.feature}. ${refusal}`
     const outcome: Outcome = refused(
       ErrorCode.INVALID_UPDATE_VERSION,
       `The update failed for all features since the following feature had an error: ${message}`
@@ -67,7 +67,7 @@ export function decideUpdateFeatures(
 
 /** Null if the update is possible, otherwise the error. `levels` contains the levels of all features after the
  *  update. */
-function faultOf(
+function refusalOf(
   image: MetadataImage,
   { feature, maxVersionLevel: level, upgradeType, allowDowngrade }: Update,
   levels: ReadonlyMap<string, number>,

@@ -16,20 +16,20 @@ export interface Fault {
 }
 
 export class DiskFaults {
-  #faults: Fault[] = []
+  #refusals: Fault[] = []
 
   inject(fault: Fault): void {
-    this.#faults.push(fault)
+    this.#refusals.push(fault)
   }
 
   /** Removes the given fault, or all faults. */
   heal(fault?: Fault): void {
-    this.#faults = this.#faults.filter(each => fault !== undefined && each !== fault)
+    this.#refusals = this.#refusals.filter(each => fault !== undefined && each !== fault)
   }
 
   /** Throws if an injected fault matches. */
   check(operation: FailingOperation, file: string): void {
-    for (const fault of this.#faults) {
+    for (const fault of this.#refusals) {
       if (fault.operation !== operation || !file.includes(fault.path)) continue
       if (fault.after !== undefined && fault.after > 0) {
         fault.after--

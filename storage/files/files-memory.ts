@@ -36,7 +36,7 @@ export class MemoryFiles implements Files {
   readonly #root: MemoryDirectory
   readonly #descriptors = new Map<number, Descriptor>()
   #nextFd = 3
-  #faults = new DiskFaults()
+  #refusals = new DiskFaults()
   #isDead = false
   /** Directories that are open for a sync, and files that another program has open. */
   readonly #held: Node[] = []
@@ -59,7 +59,7 @@ export class MemoryFiles implements Files {
     this.#isDead = true
     const next = new MemoryFiles(this.#o, this.#root.afterCrash(dice, kind))
     next.totalBytes = this.totalBytes
-    next.#faults = this.#faults
+    next.#refusals = this.#refusals
     next.system = this.system
     return next
   }
@@ -70,7 +70,7 @@ export class MemoryFiles implements Files {
     this.#isDead = true
     const next = new MemoryFiles(this.#o, this.#root)
     next.totalBytes = this.totalBytes
-    next.#faults = this.#faults
+    next.#refusals = this.#refusals
     next.system = this.system
     return next
   }
@@ -116,12 +116,12 @@ export class MemoryFiles implements Files {
   }
 
   inject(fault: Fault): void {
-    this.#faults.inject(fault)
+    this.#refusals.inject(fault)
   }
 
   /** Removes the given fault, or all faults. */
   heal(fault?: Fault): void {
-    this.#faults.heal(fault)
+    this.#refusals.heal(fault)
   }
 
   get openCount(): number {
@@ -130,7 +130,7 @@ export class MemoryFiles implements Files {
 
   #check(operation: FailingOperation, file: string): void {
     if (this.#isDead) throw storageFailure(operation, file, { code: 'crashed' })
-    this.#faults.check(operation, unixPath(file))
+    this.#refusals.check(operation, unixPath(file))
   }
 
   /** Simulates another program that opens a file. The returned function closes it. */

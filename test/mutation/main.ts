@@ -107,11 +107,11 @@ function baselineOf(copy: string, test: string, mutants: readonly Mutant[]): Bas
 /** V8's ranges are nested, and the innermost one has the count. An operator belongs to the range of its right operand,
  *  which may never run, so this looks at the character before the position. */
 function isExecuted({ functions }: Profiler.ScriptCoverage, position: number): boolean {
-  const around = functions
+  const enclosing = functions
     .flatMap(({ ranges }) => ranges)
     .filter(({ startOffset, endOffset }) => startOffset < position && position <= endOffset)
     .sort((left, right) => left.endOffset - left.startOffset - (right.endOffset - right.startOffset))
-  return (around[0]?.count ?? 0) > 0
+  return (enclosing[0]?.count ?? 0) > 0
 }
 
 /** A test file that ends without the bug, and takes three times as long with it, waits for something that never

@@ -92,7 +92,7 @@ export function nearestKey(key: string, scope: Scope = 'broker'): string | null 
 
 /** Returns what is wrong with a setting: an unknown key, with a suggestion, or an invalid value. Returns null if the
  *  setting is valid. */
-export function complaintAbout(scope: Scope, key: string, value: string): string | null {
+export function settingRefusal(scope: Scope, key: string, value: string): string | null {
   const setting = settingOf(scope, key)
   if (setting === undefined) {
     const nearest = nearestKey(key, scope)

@@ -3,7 +3,7 @@
 // may belong to a plug-in. An unknown key in a flag is an error.
 import { MoldauError } from '../../../protocol/failure.ts'
 import { differsByListener } from '../settings/of-listener.ts'
-import { complaintAbout, nearestKey, settingOf } from '../settings/table.ts'
+import { nearestKey, settingOf, settingRefusal } from '../settings/table.ts'
 import { clusterIdVariable, jaasFileVariable, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
 import { readProperties } from './properties.ts'
@@ -156,9 +156,9 @@ function fromEnvironment(
   const cluster = clusterIdVariable(env)
   if (cluster === null || values.has(cluster.key)) return
   // An invalid id is not an error, because the variable may belong to another program.
-  const complaint = complaintAbout('broker', cluster.key, cluster.text)
-  if (complaint === null) values.set(cluster.key, { text: cluster.text, origin: cluster.name })
-  else warnings.push(`${cluster.name}: ignored as the id of the cluster; ${complaint}`)
+  const refusal = settingRefusal('broker', cluster.key, cluster.text)
+  if (refusal === null) values.set(cluster.key, { text: cluster.text, origin: cluster.name })
+  else warnings.push(`${cluster.name}: ignored as the id of the cluster; ${refusal}`)
 }
 
 function fromFlag(assignment: string, origin: string, values: Map<string, Given>): void {
@@ -199,10 +199,10 @@ export function underlyingKey(key: string): string | null {
 
 /** Returns why a dynamic broker setting is invalid, or null if it is valid. An unknown name counts as valid, as in
  *  Kafka (DynamicBrokerConfig.validate), because it may belong to a plug-in or a newer version. */
-export function dynamicFault(key: string, value: string): string | null {
-  if (settingOf('broker quota', key) !== undefined) return complaintAbout('broker quota', key, value)
+export function dynamicRefusal(key: string, value: string): string | null {
+  if (settingOf('broker quota', key) !== undefined) return settingRefusal('broker quota', key, value)
   const known = keyOfListener(key)
-  return known === null ? null : complaintAbout('broker', known, value)
+  return known === null ? null : settingRefusal('broker', known, value)
 }
 
 /** Warns about settings that were configured but have no effect. Settings with the same reason share one warning. */

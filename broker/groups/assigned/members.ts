@@ -23,7 +23,7 @@ export interface Heartbeat {
 }
 
 /** Validates the heartbeat as far as is possible without looking at the group. */
-export function heartbeatFault({ groupId, memberId, memberEpoch, rackId, instanceId }: Heartbeat): Refusal | null {
+export function heartbeatRefusal({ groupId, memberId, memberEpoch, rackId, instanceId }: Heartbeat): Refusal | null {
   if (memberId.trim() === '') return invalid('the member id is empty')
   if (groupId.trim() === '') return invalid('the group id is empty')
   if (instanceId?.trim() === '') return invalid('the instance id is empty')

@@ -4,7 +4,7 @@ import type { consumerGroupHeartbeat } from '../../../protocol/messages/consumer
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Context, invalid, Refusal } from '../assigned/context.ts'
 import { JOIN_EPOCH } from '../assigned/group.ts'
-import { admit, heartbeatFault, leave } from '../assigned/members.ts'
+import { admit, heartbeatRefusal, leave } from '../assigned/members.ts'
 import { ownsOnly } from '../assigned/ownership.ts'
 import { heartbeatIntervalMs, renewSession } from '../assigned/sessions.ts'
 import { sortedNames } from '../assigned/subscriptions.ts'
@@ -18,9 +18,9 @@ export type ConsumerRequest = RequestOf<typeof consumerGroupHeartbeat>
 export type ConsumerResponse = ResponseDraft<typeof consumerGroupHeartbeat>
 
 /** Validates the heartbeat as far as is possible without looking at the group. */
-export function consumerFault(request: ConsumerRequest, assignors: readonly string[]): Refusal | null {
-  const fault = heartbeatFault(request)
-  if (fault) return fault
+export function consumerRefusal(request: ConsumerRequest, assignors: readonly string[]): Refusal | null {
+  const refusal = heartbeatRefusal(request)
+  if (refusal) return refusal
   const { memberEpoch, serverAssignor } = request
   if (memberEpoch === JOIN_EPOCH && (!isComplete(request) || request.topicPartitions?.length !== 0)) {
     return invalid('to join, a member must send a rebalance timeout, a subscription and an empty list of partitions')

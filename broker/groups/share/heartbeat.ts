@@ -4,7 +4,7 @@ import type { shareGroupHeartbeat } from '../../../protocol/messages/share-group
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Context, invalid, type Refusal } from '../assigned/context.ts'
 import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
-import { admit, heartbeatFault, leave, nameOf } from '../assigned/members.ts'
+import { admit, heartbeatRefusal, leave, nameOf } from '../assigned/members.ts'
 import { heartbeatIntervalMs, renewSession } from '../assigned/sessions.ts'
 import { sortedNames } from '../assigned/subscriptions.ts'
 import { isSame } from '../assigned/table.ts'
@@ -20,12 +20,12 @@ type Request = RequestOf<typeof shareGroupHeartbeat>
 export const MEMBER_ID_MAX = 36
 
 /** Validates the heartbeat as far as is possible without looking at the group. */
-export function shareFault(request: Request): Refusal | null {
+export function shareRefusal(request: Request): Refusal | null {
   const { memberId, memberEpoch, subscribedTopicNames } = request
   if (memberId.length > MEMBER_ID_MAX) return invalid(`the member id is longer than ${MEMBER_ID_MAX} characters`)
   if (memberEpoch === JOIN_EPOCH && !subscribedTopicNames?.length)
     return invalid('to join, a member must subscribe to a topic')
-  return heartbeatFault(request)
+  return heartbeatRefusal(request)
 }
 
 export function shareHeartbeat(

@@ -33,10 +33,10 @@ export function alterOffsets(
   const checked = request.topics.map(({ topicName, partitions }) => {
     const topic = context.topics.byName.get(topicName)
     const results = partitions.map(asked => {
-      const fault = startFault(topic, asked)
-      if (topic && !fault)
+      const refusal = startRefusal(topic, asked)
+      if (topic && !refusal)
         starts.set(topic, (starts.get(topic) ?? new Map()).set(asked.partitionIndex, asked.startOffset))
-      return { partitionIndex: asked.partitionIndex, ...fault }
+      return { partitionIndex: asked.partitionIndex, ...refusal }
     })
     return { topicName, topicId: topic?.topicId, partitions: results }
   })
@@ -56,7 +56,7 @@ export function alterOffsets(
   })
 }
 
-function startFault(topic: Topic | undefined, { partitionIndex, startOffset }: AskedStart): StateResult | null {
+function startRefusal(topic: Topic | undefined, { partitionIndex, startOffset }: AskedStart): StateResult | null {
   if (!topic || partitionIndex < 0 || partitionIndex >= topic.partitions.length) return UNKNOWN
   return startOffset >= BY_RESET_POLICY && Number.isSafeInteger(startOffset)
     ? null

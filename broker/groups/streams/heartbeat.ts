@@ -3,7 +3,7 @@ import type { streamsGroupHeartbeat } from '../../../protocol/messages/streams-g
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Context, invalid, type Refusal } from '../assigned/context.ts'
 import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
-import { admit, heartbeatFault, leave, nameOf } from '../assigned/members.ts'
+import { admit, heartbeatRefusal, leave, nameOf } from '../assigned/members.ts'
 import { type Entry, ownsOnly } from '../assigned/ownership.ts'
 import { heartbeatIntervalMs, renewSession } from '../assigned/sessions.ts'
 import { isSame, type ValueOf } from '../assigned/table.ts'
@@ -14,15 +14,15 @@ import { type Member, NO_TASKS, ROLES, STATE_BASE, type StreamsGroup } from './g
 import { reconcile } from './reconcile.ts'
 import { createMissingTopics, statusesOf, type TopicCreator } from './statuses.ts'
 import { assignTasks } from './sticky-assignor.ts'
-import { type Topology, topologyFault } from './topology.ts'
+import { type Topology, topologyRefusal } from './topology.ts'
 
 export type StreamsRequest = RequestOf<typeof streamsGroupHeartbeat>
 export type StreamsResponse = ResponseDraft<typeof streamsGroupHeartbeat>
 
 /** Validates the heartbeat as far as is possible without looking at the group. */
-export function streamsFault(request: StreamsRequest): Refusal | null {
-  const fault = heartbeatFault(request)
-  if (fault) return fault
+export function streamsRefusal(request: StreamsRequest): Refusal | null {
+  const refusal = heartbeatRefusal(request)
+  if (refusal) return refusal
   const { memberEpoch, topology, rebalanceTimeoutMs } = request
   if (memberEpoch !== JOIN_EPOCH) {
     if (topology !== null) return invalid('only a member that joins may send a topology')
@@ -32,7 +32,7 @@ export function streamsFault(request: StreamsRequest): Refusal | null {
   if (topology === null || rebalanceTimeoutMs === -1 || ROLES.some(role => request[role]?.length !== 0)) {
     return invalid('to join, a member must send a topology, a rebalance timeout and three empty lists of tasks')
   }
-  return topologyFault(topology)
+  return topologyRefusal(topology)
 }
 
 export function streamsHeartbeat(
@@ -75,7 +75,7 @@ export function streamsHeartbeat(
     request.endpointInformationEpoch === group.endpointEpoch && (reported !== undefined || group.endpointEpoch === 0)
   // Kafka Streams gives up if source topics are missing for two heartbeat intervals. So the interval is not shortened
   // while a problem with the topics blocks the assignment.
-  const isBlocked = group.layout(topics).problem !== null && !isCreating
+  const isBlocked = group.layout(topics).blockingStatus !== null && !isCreating
   return {
     memberId,
     memberEpoch: current.memberEpoch,
@@ -98,8 +98,8 @@ export function streamsHeartbeat(
  * holds that task, which happens after a topic is recreated with fewer partitions.
  */
 function checkTasks(group: StreamsGroup, { topics }: Context, request: StreamsRequest): void {
-  const { problem, subtopologies } = group.layout(topics)
-  if (problem !== null) return
+  const { blockingStatus, subtopologies } = group.layout(topics)
+  if (blockingStatus !== null) return
   for (const { subtopologyId: id, partitions } of ROLES.flatMap(role => request[role] ?? [])) {
     const taskCount = subtopologies?.get(id)?.taskCount ?? 0
     const unknown = partitions.find(each => (each < 0 || each >= taskCount) && group.holders.of(id, each).length === 0)
@@ -180,11 +180,11 @@ function updateMember(group: StreamsGroup, request: StreamsRequest, { clientId, 
 
 function updateTarget(group: StreamsGroup, context: Context): void {
   followTopics(group, context)
-  const { problem, subtopologies } = group.layout(context.topics)
+  const { blockingStatus, subtopologies } = group.layout(context.topics)
   const { epoch } = group.topology
   const standbys = context.config.get('streams.num.standby.replicas')
   const basis = {
-    validatedTopologyEpoch: problem === null ? epoch : -1,
+    validatedTopologyEpoch: blockingStatus === null ? epoch : -1,
     lastAssignmentConfigs: [{ key: 'num.standby.replicas', value: String(standbys) }]
   }
   if (!isSame(group.head.get(''), basis)) {
@@ -192,7 +192,7 @@ function updateTarget(group: StreamsGroup, context: Context): void {
     group.head.set('', { ...(group.head.get('') as ValueOf<'StreamsGroupMetadata'>), ...basis })
   }
   assignIfDue(group, context, () => {
-    const usable = problem === null && subtopologies ? [...subtopologies.values()] : []
+    const usable = blockingStatus === null && subtopologies ? [...subtopologies.values()] : []
     const members = []
     for (const [memberId, { processId, topologyEpoch }] of group.members.all) {
       const previous = group.targets.get(memberId) ?? NO_TASKS

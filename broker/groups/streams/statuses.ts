@@ -42,9 +42,13 @@ export function statusesOf(
       'The first assignment waits for more members (streams.initial.rebalance.delay.ms).'
     )
   }
-  const { problem, missing } = group.layout(topics)
+  const { blockingStatus, missing } = group.layout(topics)
   const failure = missing.length > 0 ? group.creation.failure : null
-  if (problem) add(problem.statusCode, failure === null ? problem.statusDetail : `${problem.statusDetail}; ${failure}`)
+  if (blockingStatus)
+    add(
+      blockingStatus.statusCode,
+      failure === null ? blockingStatus.statusDetail : `${blockingStatus.statusDetail}; ${failure}`
+    )
   if (group.shutdownBy !== null) {
     add(StatusCode.SHUTDOWN_APPLICATION, `Member ${group.shutdownBy} has failed and asks the application to shut down.`)
   }

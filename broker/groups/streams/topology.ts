@@ -29,8 +29,8 @@ export type Sized = Subtopology & { readonly taskCount: number }
 
 export interface Layout {
   /** Why no tasks can be assigned, or null. */
-  readonly problem: Status | null
-  /** Null if `problem` makes it impossible to derive the partition counts. */
+  readonly blockingStatus: Status | null
+  /** Null if `blockingStatus` makes it impossible to derive the partition counts. */
   readonly subtopologies: ReadonlyMap<string, Sized> | null
   readonly missing: readonly InternalTopic[]
 }
@@ -54,7 +54,7 @@ export function invalidTopology(why: string): Refusal {
 }
 
 /** Validates a topology without looking at the cluster's topics. `layoutOf` assumes that these checks have passed. */
-export function topologyFault({ subtopologies }: Topology): Refusal | null {
+export function topologyRefusal({ subtopologies }: Topology): Refusal | null {
   if (new Set(subtopologies.map(each => each.subtopologyId)).size < subtopologies.length) {
     return invalidTopology('two subtopologies have the same id')
   }
@@ -81,7 +81,7 @@ export function topologyFault({ subtopologies }: Topology): Refusal | null {
 
 export function layoutOf({ subtopologies }: Topology, { byName }: Pick<Topics, 'byName'>): Layout {
   const unusable = (statusCode: number, statusDetail: string): Layout => ({
-    problem: { statusCode, statusDetail },
+    blockingStatus: { statusCode, statusDetail },
     subtopologies: null,
     missing: []
   })
@@ -103,7 +103,7 @@ export function layoutOf({ subtopologies }: Topology, { byName }: Pick<Topics, '
   }
   const statusDetail = `Internal topics are missing: ${listed(missing.keys())}`
   return {
-    problem: missing.size === 0 ? null : { statusCode: StatusCode.MISSING_INTERNAL_TOPICS, statusDetail },
+    blockingStatus: missing.size === 0 ? null : { statusCode: StatusCode.MISSING_INTERNAL_TOPICS, statusDetail },
     subtopologies: new Map(sized.map(each => [each.subtopologyId, each])),
     missing: [...missing.values()]
   }

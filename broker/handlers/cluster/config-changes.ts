@@ -4,9 +4,9 @@
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ConfigOperation } from '../../../replication/controller/configs.ts'
-import { cordonFault } from '../../config/directories.ts'
-import { complaintAbout, settingOf } from '../../config/settings/table.ts'
-import { dynamicFault, keyOfListener } from '../../config/sources/sources.ts'
+import { cordonRefusal } from '../../config/directories.ts'
+import { settingOf, settingRefusal } from '../../config/settings/table.ts'
+import { dynamicRefusal, keyOfListener } from '../../config/sources/sources.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { type LogLevel, setLogLevel } from '../../runtime/logger.ts'
 import type { Services } from '../base/services.ts'
@@ -58,12 +58,12 @@ export function settledHere(
         : changeLevels(resource, validateOnly, services)
     case ResourceType.BROKER:
       return (
-        brokerFault(resource, listener === 'broker' ? services.nodeId : null) ??
-        directoriesFault(resource, services) ??
-        securityFault(resource, { validateOnly, isLegacy }, services)
+        brokerRefusal(resource, listener === 'broker' ? services.nodeId : null) ??
+        directoriesRefusal(resource, services) ??
+        securityRefusal(resource, { validateOnly, isLegacy }, services)
       )
     case ResourceType.CLIENT_METRICS:
-      return clientMetricsFault(resource)
+      return clientMetricsRefusal(resource)
     case ResourceType.TOPIC:
     case ResourceType.GROUP:
       return resourceName === '' ? invalid('a default for all resources of this type cannot be set') : null
@@ -73,18 +73,18 @@ export function settledHere(
 }
 
 /** Kafka returns INVALID_REQUEST for invalid settings of a subscription (ClientMetricsConfigs.java). */
-function clientMetricsFault({ resourceName, configs }: ChangedResource): Outcome | null {
+function clientMetricsRefusal({ resourceName, configs }: ChangedResource): Outcome | null {
   if (resourceName === '') return invalid('a client metrics subscription needs a name')
   for (const { name, configOperation, value } of configs) {
-    const fault = configOperation === ConfigOperation.SET ? complaintAbout('client metrics', name, value ?? '') : null
-    if (fault !== null) return invalid(fault)
+    const refusal = configOperation === ConfigOperation.SET ? settingRefusal('client metrics', name, value ?? '') : null
+    if (refusal !== null) return invalid(refusal)
   }
   return null
 }
 
 /** `resourceName` is this broker's id, or empty for the defaults of all brokers. On the controller, `nodeId` is null,
  *  and any id is accepted. */
-function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number | null): Outcome | null {
+function brokerRefusal({ resourceName, configs }: ChangedResource, nodeId: number | null): Outcome | null {
   if (nodeId === null && !/^\d*$/.test(resourceName)) return invalid(`'${resourceName}' is not a broker id`)
   if (nodeId !== null && resourceName !== '' && resourceName !== String(nodeId)) {
     return invalid(`this is broker ${nodeId}; only broker '${resourceName}' can change its own settings`)
@@ -95,10 +95,10 @@ function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number 
     if (name === 'min.insync.replicas' && resourceName !== '') {
       return outcome(ErrorCode.INVALID_CONFIG, `${name} must be set for all brokers, not for a single broker`)
     }
-    const fault =
+    const refusal =
       unchangeable(name, resourceName !== '') ??
-      (configOperation === ConfigOperation.SET ? dynamicFault(name, value ?? '') : null)
-    if (fault !== null) return invalid(fault)
+      (configOperation === ConfigOperation.SET ? dynamicRefusal(name, value ?? '') : null)
+    if (refusal !== null) return invalid(refusal)
   }
   return null
 }
@@ -107,19 +107,19 @@ function brokerFault({ resourceName, configs }: ChangedResource, nodeId: number 
  * Validates a change of cordoned.log.dirs. This is done here and not on the controller, because only this broker knows
  * its log.dirs.
  */
-function directoriesFault({ resourceName, configs }: ChangedResource, { nodeId, config }: Needs): Outcome | null {
+function directoriesRefusal({ resourceName, configs }: ChangedResource, { nodeId, config }: Needs): Outcome | null {
   const change = configs.find(each => each.name === 'cordoned.log.dirs')
   const adds = change?.configOperation === ConfigOperation.SET || change?.configOperation === ConfigOperation.APPEND
   if (!adds || resourceName !== String(nodeId)) return null
-  const fault = cordonFault(config.withOverrides(new Map([[change.name, change.value ?? '']])))
-  return fault === null ? null : invalid(fault)
+  const refusal = cordonRefusal(config.withOverrides(new Map([[change.name, change.value ?? '']])))
+  return refusal === null ? null : invalid(refusal)
 }
 
 /**
  * Validates a change by loading the certificates and SASL settings that this broker would have after the change. The
  * controller cannot do this, because only this broker has the files.
  */
-function securityFault(
+function securityRefusal(
   { resourceName, configs }: ChangedResource,
   { validateOnly, isLegacy }: Mode,
   { nodeId, config, security }: Needs
@@ -131,8 +131,8 @@ function securityFault(
     if (configOperation === ConfigOperation.DELETE) overrides.delete(name)
     else if (configOperation === ConfigOperation.SET) overrides.set(name, value ?? '')
   }
-  return security.faultWith(overrides).then(async fault => {
-    if (fault !== null) return invalid(fault)
+  return security.refusalWith(overrides).then(async refusal => {
+    if (refusal !== null) return invalid(refusal)
     // As in Kafka, setting the location of a key store or trust store to its current value reloads the file.
     if (!validateOnly) await security.refresh()
     return null

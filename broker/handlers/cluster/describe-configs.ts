@@ -5,7 +5,7 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { describeConfigs } from '../../../protocol/messages/describe-configs.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
 import {
   ConfigSource,
   type DescribedConfig,
@@ -85,8 +85,8 @@ function configsOf(
   const own = metadata.image.configs(resourceType, resourceName)
   switch (resourceType) {
     case ResourceType.TOPIC: {
-      const fault = topicNameFault(resourceName)
-      if (fault !== null) return refusal(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
+      const reason = topicNameRefusal(resourceName)
+      if (reason !== null) return refusal(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
       return metadata.image.topicsByName.has(resourceName)
         ? describeTopic(own)
         : refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

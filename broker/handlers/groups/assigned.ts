@@ -19,7 +19,7 @@ const MEMBER_ENTRIES = 8
 const FEATURES = { consumer: 'group.version', share: 'share.version', streams: 'streams.version' } as const
 
 /** Returns a refusal if groups of this type are switched off. */
-export function disabledFault(
+export function disabledRefusal(
   type: GroupType,
   { metadata, config }: Pick<Services, 'metadata' | 'config'>
 ): Refusal | null {
@@ -45,7 +45,7 @@ export async function describeEach<G extends AssignedGroup, T extends object>(
   context: RequestContext,
   services: Pick<Services, 'metadata' | 'config' | 'groups' | 'authorizer' | 'limits'>
 ) {
-  const disabled = disabledFault(kind.type, services)
+  const disabled = disabledRefusal(kind.type, services)
   const describe: Operation<G, T> = (group, ofGroup) => ({
     groupState: group.state,
     groupEpoch: group.epoch,

@@ -6,7 +6,7 @@ import { Refusal } from '../../groups/assigned/context.ts'
 import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
 import { describeConsumers } from '../../groups/consumer/describe.ts'
 import { ConsumerGroup } from '../../groups/consumer/group.ts'
-import { consumerFault, consumerHeartbeat } from '../../groups/consumer/heartbeat.ts'
+import { consumerHeartbeat, consumerRefusal } from '../../groups/consumer/heartbeat.ts'
 import type { Resolver } from '../../groups/consumer/regexes.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { inSlices } from '../../runtime/slices.ts'
@@ -14,7 +14,7 @@ import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import { matcherOf } from '../base/patterns.ts'
 import type { Services } from '../base/services.ts'
-import { describeEach, describeGuard, disabledFault, heartbeatGuard } from './assigned.ts'
+import { describeEach, describeGuard, disabledRefusal, heartbeatGuard } from './assigned.ts'
 import { clientOf } from './classic.ts'
 
 /** The parts of the broker that this file uses. */
@@ -36,9 +36,9 @@ export const onConsumerGroupHeartbeat = handler({
     const joins = sent.memberEpoch === JOIN_EPOCH
     const needsId = joins && sent.memberId === '' && context.apiVersion === 0
     const request = needsId ? { ...sent, memberId: services.random.uuid() } : sent
-    const fault =
-      disabledFault('consumer', services) ?? consumerFault(request, services.config.get('group.consumer.assignors'))
-    if (fault) return fault
+    const refusal =
+      disabledRefusal('consumer', services) ?? consumerRefusal(request, services.config.get('group.consumer.assignors'))
+    if (refusal) return refusal
     return services.groups.ask(ConsumerGroup, request.groupId, joins, (group, ofGroup) => {
       const regex = request.subscribedTopicRegex
       if (regex && request.memberEpoch >= 0 && !group.regexes.get(regex)) checkRegex(regex)

@@ -5,7 +5,7 @@
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
-import { transactionsFault } from '../../../replication/controller/features.ts'
+import { transactionsRefusal } from '../../../replication/controller/features.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isCoordinatorKey } from '../../shares/state/operations.ts'
 import { divide, on } from '../base/check.ts'
@@ -76,7 +76,11 @@ export const onFindCoordinator = handler({
     const { key, keyType, coordinatorKeys } = request
     // The topic is created before the keys are looked up, because every lookup needs the topic.
     const name = topicOf(keyType, context)
-    if (name !== undefined && !services.metadata.image.topicsByName.has(name) && faultOf(keyType, services) === null) {
+    if (
+      name !== undefined &&
+      !services.metadata.image.topicsByName.has(name) &&
+      refusalOf(keyType, services) === null
+    ) {
       await services.channel.autoCreate([name])
     }
     if (context.apiVersion < SEVERAL_KEYS_SINCE) return find(key, keyType, context, services)
@@ -94,10 +98,10 @@ async function find(key: string, keyType: number, context: RequestContext, servi
     return noCoordinator(ErrorCode.INVALID_REQUEST, `coordinators of key type ${keyType} are not supported`)
   if (keyType === SHARE && !isCoordinatorKey(key))
     return noCoordinator(ErrorCode.INVALID_REQUEST, 'the key of a share partition has the form group:topicId:partition')
-  const fault = faultOf(keyType, services)
-  if (fault !== null) {
-    services.transactionRefusals.tell(key, fault)
-    return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE, fault)
+  const refusal = refusalOf(keyType, services)
+  if (refusal !== null) {
+    services.transactionRefusals.tell(key, refusal)
+    return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE, refusal)
   }
   const coordinator = coordinatorOf(keyType, services)
   const leader = services.metadata.image.topicsByName.get(name)?.partitions[coordinator.partitionOf(key)]?.leader
@@ -122,8 +126,8 @@ function coordinatorOf(keyType: number, { groups, transactions, shareState }: Ne
   return keyType === TRANSACTION ? transactions : groups
 }
 
-function faultOf(keyType: number, { metadata }: Needs): string | null {
-  return keyType === TRANSACTION ? transactionsFault(metadata.image) : null
+function refusalOf(keyType: number, { metadata }: Needs): string | null {
+  return keyType === TRANSACTION ? transactionsRefusal(metadata.image) : null
 }
 
 function noCoordinator(errorCode: number, why: string = errorMessage(errorCode)): Found {

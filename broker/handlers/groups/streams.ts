@@ -6,19 +6,19 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { streamsGroupDescribe } from '../../../protocol/messages/streams-group-describe.ts'
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
 import { streamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
-import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
 import type { Refusal } from '../../groups/assigned/context.ts'
 import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
 import { describeStreams } from '../../groups/streams/describe.ts'
 import { StreamsGroup } from '../../groups/streams/group.ts'
-import { streamsFault, streamsHeartbeat } from '../../groups/streams/heartbeat.ts'
+import { streamsHeartbeat, streamsRefusal } from '../../groups/streams/heartbeat.ts'
 import { type InternalTopic, invalidTopology, listed, type Topology, topicsIn } from '../../groups/streams/topology.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
 import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
-import { describeEach, describeGuard, disabledFault, heartbeatGuard } from './assigned.ts'
+import { describeEach, describeGuard, disabledRefusal, heartbeatGuard } from './assigned.ts'
 import { clientOf } from './classic.ts'
 
 /** The parts of the broker that this file uses. */
@@ -36,18 +36,18 @@ export const onStreamsGroupHeartbeat = handler({
   },
   guard: heartbeatGuard<typeof streamsGroupHeartbeat>(({ topology }) => (topology ? topicsIn(topology) : [])),
   handle: (request, context, services: Needs) => {
-    const fault = disabledFault('streams', services) ?? namesFault(request.topology) ?? streamsFault(request)
-    if (fault) return fault
+    const refusal = disabledRefusal('streams', services) ?? namesRefusal(request.topology) ?? streamsRefusal(request)
+    if (refusal) return refusal
     return services.groups.ask(StreamsGroup, request.groupId, request.memberEpoch === JOIN_EPOCH, (group, ofGroup) =>
       streamsHeartbeat(group, ofGroup, request, clientOf(context), topics => create(topics, context, services))
     )
   }
 })
 
-function namesFault(topology: Topology | null): Refusal | null {
+function namesRefusal(topology: Topology | null): Refusal | null {
   for (const name of topology ? topicsIn(topology) : []) {
-    const fault = isInternalTopic(name) ? 'it is an internal topic of the broker' : topicNameFault(name)
-    if (fault !== null) return invalidTopology(`the topology cannot use the topic ${name}: ${fault}`)
+    const refusal = isInternalTopic(name) ? 'it is an internal topic of the broker' : topicNameRefusal(name)
+    if (refusal !== null) return invalidTopology(`the topology cannot use the topic ${name}: ${refusal}`)
   }
   return null
 }

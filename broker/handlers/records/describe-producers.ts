@@ -2,7 +2,7 @@
 // not the leader (KIP-664; ReplicaManager.scala, activeProducerState).
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { describeProducers } from '../../../protocol/messages/describe-producers.ts'
-import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { localReplica } from '../../partitions/local-replica.ts'
 import { divide, on, partitionErrors } from '../base/check.ts'
@@ -39,8 +39,8 @@ export const onDescribeProducers = handler({
 })
 
 function describe(topic: string, index: number, entries: ResponseEntries, services: Needs) {
-  if (topicNameFault(topic) !== null) {
-    return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage: topicNameFault(topic) }
+  if (topicNameRefusal(topic) !== null) {
+    return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage: topicNameRefusal(topic) }
   }
   const located = localReplica(services.partitions.locate(topic, null, index), index, services)
   if (located.partition === null) {

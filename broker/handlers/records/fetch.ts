@@ -259,8 +259,8 @@ function count(
 /** Older clients do not know the error code for a storage error. They get NOT_LEADER_OR_FOLLOWER instead, and look for
  *  the leader again (KafkaApis.scala, maybeDownConvertStorageError). */
 function knownCode(errorCode: number, apiVersion: number): number {
-  const isUnheardOf = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && apiVersion < STORAGE_ERROR_SINCE
-  return isUnheardOf ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode
+  const isUnknownToClient = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && apiVersion < STORAGE_ERROR_SINCE
+  return isUnknownToClient ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode
 }
 
 /** Whether the error means that the partition does not exist, or that the client may not read it. In these cases, Kafka

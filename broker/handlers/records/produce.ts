@@ -154,7 +154,7 @@ class Pending implements Releasable {
     const done = (take: () => void): void => {
       if (!this.#unappended?.delete(response)) return // The response was already sent at the time limit.
       take()
-      this.came()
+      this.partitionDone()
     }
     result.then(
       appended => done(() => answered(response, appended, partition, this)),
@@ -178,7 +178,7 @@ class Pending implements Releasable {
   }
 
   /** Called when one partition has succeeded or failed. */
-  came(): void {
+  partitionDone(): void {
     if (--this.#remaining > 0 || this.#later === null) return
     if (this.#deadline !== null) this.services.partitions.deadlines.cancel(this.#deadline)
     this.#end()
@@ -229,7 +229,7 @@ class Acks implements Waiter {
     if (errorCode !== ErrorCode.NONE) fail(this.#response, errorCode, undefined, this.#partition)
     else if (isAll && this.#partition.hasTooFewReplicas)
       fail(this.#response, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
-    this.#pending.came()
+    this.#pending.partitionDone()
   }
 
   giveUp(): void {

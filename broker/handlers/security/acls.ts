@@ -1,7 +1,7 @@
 // DescribeAcls, CreateAcls and DeleteAcls, versions 1-3. The response to a change is sent when all live brokers have
 // applied the change. A node without an authorizer returns SECURITY_DISABLED and forwards nothing (AclApis.scala).
 
-import { type Acl, filterFault, matchesFilter } from '../../../protocol/acls.ts'
+import { type Acl, filterRefusal, matchesFilter } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createAcls } from '../../../protocol/messages/create-acls.ts'
 import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
@@ -27,8 +27,8 @@ export const onDescribeAcls = handler({
   guard: guardCluster,
   handle: (filter, _context, services: Needs) => {
     if (!services.authorizer.isEnabled) return DISABLED
-    const fault = filterFault(filter)
-    if (fault !== null) return refused(ErrorCode.INVALID_REQUEST, fault)
+    const refusal = filterRefusal(filter)
+    if (refusal !== null) return refused(ErrorCode.INVALID_REQUEST, refusal)
     const resources = new Map<string, ResponseOf<typeof describeAcls>['resources'][number]>()
     for (const acl of services.metadata.image.acls.values()) {
       if (!matchesFilter(acl, filter)) continue

@@ -36,8 +36,8 @@ export const onDescribeClientQuotas = handler({
   rights: { cluster: on('CLUSTER', 'DESCRIBE_CONFIGS') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseQuotaList),
   handle: ({ components, strict }, _context, services: Needs) => {
-    const fault = faultOf(components)
-    if (fault !== null) return { ...fault, entries: null }
+    const refusal = refusalOf(components)
+    if (refusal !== null) return { ...refusal, entries: null }
     const { clientQuotas } = services.metadata.image
     const found = [...clientQuotas.values()].filter(({ entity }) => isMatch(entity, components, strict))
     const entries = found.map(({ entity, values }) => ({
@@ -49,7 +49,7 @@ export const onDescribeClientQuotas = handler({
 })
 
 /** Returns the error for an invalid filter, or null (ClientQuotasImage.describe). */
-function faultOf(components: readonly Component[]): { errorCode: number; errorMessage: string } | null {
+function refusalOf(components: readonly Component[]): { errorCode: number; errorMessage: string } | null {
   const invalid = (errorMessage: string) => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
   const types = components.map(each => each.entityType)
   for (const [index, { entityType, matchType, match }] of components.entries()) {

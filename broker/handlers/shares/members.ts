@@ -4,10 +4,10 @@ import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-hear
 import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
 import { describeShareGroup } from '../../groups/share/describe.ts'
 import { ShareGroup } from '../../groups/share/group.ts'
-import { shareFault, shareHeartbeat } from '../../groups/share/heartbeat.ts'
+import { shareHeartbeat, shareRefusal } from '../../groups/share/heartbeat.ts'
 import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
-import { describeEach, describeGuard, disabledFault, heartbeatGuard } from '../groups/assigned.ts'
+import { describeEach, describeGuard, disabledRefusal, heartbeatGuard } from '../groups/assigned.ts'
 import { clientOf } from '../groups/classic.ts'
 
 export const onShareGroupHeartbeat = handler({
@@ -15,8 +15,8 @@ export const onShareGroupHeartbeat = handler({
   rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'DESCRIBE') },
   guard: heartbeatGuard<typeof shareGroupHeartbeat>(request => request.subscribedTopicNames ?? []),
   handle: (request, context, services) => {
-    const fault = disabledFault('share', services) ?? shareFault(request)
-    if (fault) return fault
+    const refusal = disabledRefusal('share', services) ?? shareRefusal(request)
+    if (refusal) return refusal
     return services.groups.ask(ShareGroup, request.groupId, request.memberEpoch === JOIN_EPOCH, (group, ofGroup) =>
       shareHeartbeat(group, ofGroup, request, clientOf(context))
     )

@@ -15,7 +15,7 @@ import { alterOffsets, type Begun, deleteOffsets } from '../../groups/share/offs
 import { type Check, divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
-import { disabledFault } from '../groups/assigned.ts'
+import { disabledRefusal } from '../groups/assigned.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'shareState'>
@@ -67,7 +67,8 @@ async function change<T>(
   services: Needs,
   operation: Operation<ShareGroup, Begun<T>>
 ): Promise<T | Refusal> {
-  const begun = disabledFault('share', services) ?? (await services.groups.ask(ShareGroup, groupId, creates, operation))
+  const begun =
+    disabledRefusal('share', services) ?? (await services.groups.ask(ShareGroup, groupId, creates, operation))
   return begun instanceof Refusal ? begun : begun.response
 }
 
@@ -93,7 +94,7 @@ function distinctGroups(groups: readonly AskedGroup[]): AskedGroup[] {
 /** As in Kafka, an unknown group or topic is not an error; it just has no offsets. */
 async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
   const found =
-    disabledFault('share', services) ??
+    disabledRefusal('share', services) ??
     (await services.groups.ask(ShareGroup, groupId, false, group => group.usedTopics))
   if (found instanceof Refusal && found.errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, ...found }
   const used = found instanceof Refusal ? [] : found

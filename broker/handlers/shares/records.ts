@@ -19,7 +19,7 @@ import {
 import { shareVersion } from '../../shares/settings.ts'
 import { SharePartition } from '../../shares/share-partition.ts'
 import { AcquireMode, type Fetched, SharePoll } from '../../shares/share-poll.ts'
-import { type AcknowledgementBatch, formFault } from '../../shares/window/acknowledge.ts'
+import { type AcknowledgementBatch, formRefusal } from '../../shares/window/acknowledge.ts'
 import type { AcquiredRange } from '../../shares/window/acquire.ts'
 import type { Response } from '../base/answer.ts'
 import { type Guard, on } from '../base/check.ts'
@@ -58,8 +58,8 @@ async function answer(
   const arrivedMs = services.clock.monotonicMs()
   const member = memberOf(request, services)
   if ('errorCode' in member) return member
-  const fault = requestFault(request)
-  if (fault !== null) return refused(ErrorCode.INVALID_REQUEST, fault)
+  const refusal = requestRefusal(request)
+  if (refusal !== null) return refused(ErrorCode.INVALID_REQUEST, refusal)
   const epoch = request.shareSessionEpoch
   const session = epoch === OPENING_EPOCH ? sessions.open(member, context.signal) : sessions.resume(member, epoch)
   if ('errorCode' in session) {
@@ -83,7 +83,7 @@ async function answer(
   return responseOf(listPartitions(acknowledged, fetched), member, context, services)
 }
 
-function requestFault(request: Request): string | null {
+function requestRefusal(request: Request): string | null {
   const { shareAcquireMode: mode, isRenewAck, maxWaitMs, minBytes, maxBytes, maxRecords } = request
   if (mode !== AcquireMode.BATCH_OPTIMIZED && mode !== AcquireMode.RECORD_LIMIT) return `${mode} is not an acquire mode`
   if (isRenewAck && [maxWaitMs, minBytes, maxBytes, maxRecords].some(limit => limit !== 0)) {
@@ -253,8 +253,8 @@ function acknowledgeAll(
     }
   }
   const results = [...byPartition.values()].map(async ({ topicId, partitionIndex, batches }) => {
-    const fault = formFault(batches, request.isRenewAck)
-    const found = fault === null ? locate({ topicId, partitionIndex }) : refused(ErrorCode.INVALID_REQUEST, fault)
+    const refusal = formRefusal(batches, request.isRenewAck)
+    const found = refusal === null ? locate({ topicId, partitionIndex }) : refused(ErrorCode.INVALID_REQUEST, refusal)
     const { errorCode, errorMessage } =
       found instanceof SharePartition ? await found.acknowledge({ memberId: session.memberId, batches }) : found
     return { topicId, partitionIndex, errorCode, errorMessage }

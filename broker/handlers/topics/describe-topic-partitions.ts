@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeTopicPartitions } from '../../../protocol/messages/describe-topic-partitions.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import type { Partition, Topic } from '../../../replication/metadata/partition.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
@@ -68,7 +68,7 @@ function page({ topics, cursor }: Request, { topicsByName }: MetadataImage, limi
   for (const name of names.filter(each => each >= first).sort(byCodeUnits)) {
     const topic = topicsByName.get(name)
     if (!topic) {
-      const isIllegal = topicNameFault(name) !== null
+      const isIllegal = topicNameRefusal(name) !== null
       response.push(missing(name, isIllegal ? ErrorCode.INVALID_TOPIC_EXCEPTION : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
       continue
     }

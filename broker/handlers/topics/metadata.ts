@@ -8,7 +8,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
@@ -156,7 +156,7 @@ function isById({ name, topicId }: Asked): boolean {
 
 function missingCode(asked: Asked, created: ReadonlyMap<string, number>): number {
   if (asked.name === null || isById(asked)) return ErrorCode.UNKNOWN_TOPIC_ID
-  if (topicNameFault(asked.name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
+  if (topicNameRefusal(asked.name) !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
   const errorCode = created.get(asked.name) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   // The topic has been created, but this broker cannot use it yet. All clients retry after LEADER_NOT_AVAILABLE.
   return errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS

@@ -8,7 +8,7 @@ import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.t
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
-import { transactionsFault } from '../../../replication/controller/features.ts'
+import { transactionsRefusal } from '../../../replication/controller/features.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
 import { nextProducerOf } from '../../transactions/decide.ts'
 import { addPartitions } from '../../transactions/writes/add-partitions.ts'
@@ -51,9 +51,9 @@ export const onInitProducerId = handler({
       const fresh = await services.producerIds.next()
       return fresh.errorCode === ErrorCode.NONE ? { ...fresh, producerEpoch: 0 } : refused(fresh.errorCode)
     }
-    const fault = transactionsFault(services.metadata.image)
-    if (fault !== null) {
-      services.transactionRefusals.tell(transactionalId, fault)
+    const refusal = transactionsRefusal(services.metadata.image)
+    if (refusal !== null) {
+      services.transactionRefusals.tell(transactionalId, refusal)
       return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     }
     const expected = producerId === NO_PRODUCER ? null : { producerId, producerEpoch }

@@ -31,19 +31,19 @@ export interface ReplicaFetcherOptions extends ReplicaThrottlingOptions {
 interface Entry extends SessionMember {
   readonly partition: Partition
   following: Following
-  /** The value of `following.backOff` from which `retryAtMs` was computed. */
-  backOff: number
+  /** The value of `following.backoffFailures` from which `retryAtMs` was computed. */
+  backoffFailures: number
   retryAtMs: number
   isLocating: boolean
 }
 
-const SHORTEST_BACK_OFF_MS = 20
+const SHORTEST_BACKOFF_MS = 20
 /** The shortest backoff after a fetch fails for one partition. It is short because the usual cause passes quickly: the
  *  new leader has not applied the latest metadata yet. */
-const SHORTEST_PARTITION_BACK_OFF_MS = 2
+const SHORTEST_PARTITION_BACKOFF_MS = 2
 /** While the disk is short of space, no records are fetched. The leader is asked only for its log start offset, at this
  *  interval. */
-const ROOM_BACK_OFF_MS = 500
+const ROOM_BACKOFF_MS = 500
 /** After a response, the next fetch waits at most this long until the fetched records are synced. */
 const SYNC_ROUND_MS = 50
 
@@ -97,7 +97,7 @@ export class ReplicaFetcher {
       sent: null,
       maxBytes: 0,
       highWatermark: INT64_MAX,
-      backOff: 0,
+      backoffFailures: 0,
       retryAtMs: 0,
       isLocating: false
     }
@@ -150,7 +150,7 @@ export class ReplicaFetcher {
       else if (await this.#exchange(request)) await this.#pause(SYNC_ROUND_MS, () => this.#round.size === 0)
       else
         await this.#pause(
-          backoffMs(this.#failures, SHORTEST_BACK_OFF_MS, this.#longestBackOffMs()),
+          backoffMs(this.#failures, SHORTEST_BACKOFF_MS, this.#longestBackoffMs()),
           () => this.#retriesNow
         )
       this.#retriesNow = false
@@ -176,10 +176,10 @@ export class ReplicaFetcher {
   /** Updates what to fetch for a partition. */
   #refresh(entry: Entry): void {
     const { following } = entry
-    if (following.backOff !== entry.backOff) {
-      entry.backOff = following.backOff
-      const waitMs = backoffMs(entry.backOff, SHORTEST_PARTITION_BACK_OFF_MS, this.#longestBackOffMs())
-      entry.retryAtMs = entry.backOff === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
+    if (following.backoffFailures !== entry.backoffFailures) {
+      entry.backoffFailures = following.backoffFailures
+      const waitMs = backoffMs(entry.backoffFailures, SHORTEST_PARTITION_BACKOFF_MS, this.#longestBackoffMs())
+      entry.retryAtMs = entry.backoffFailures === 0 ? 0 : this.#o.clock.monotonicMs() + waitMs
     }
     const isBusy = following.status !== 'offline' && following.ask() === null
     if (isBusy) this.#busy.add(entry)
@@ -253,7 +253,7 @@ export class ReplicaFetcher {
   /** Stops fetching records until there is space again. Meanwhile the replica falls behind and leaves the in-sync
    *  set. */
   #waitForRoom(entry: Entry): void {
-    entry.retryAtMs = Math.max(entry.retryAtMs, this.#o.clock.monotonicMs() + ROOM_BACK_OFF_MS)
+    entry.retryAtMs = Math.max(entry.retryAtMs, this.#o.clock.monotonicMs() + ROOM_BACKOFF_MS)
     this.#backingOff.add(entry)
     this.#changed.add(entry)
   }
@@ -270,7 +270,7 @@ export class ReplicaFetcher {
     return Math.max(1, Math.min(earliest - this.#o.clock.monotonicMs(), this.#throttling.waitMs))
   }
 
-  #longestBackOffMs(): number {
+  #longestBackoffMs(): number {
     return this.#o.config.get('replica.fetch.backoff.ms')
   }
 

@@ -44,8 +44,8 @@ export class Following {
   readonly #o: FollowingOptions
   readonly #follower: Follower
   /** Number of consecutive responses without progress. If it is 0, the next fetch is sent at once. */
-  backOff = 0
-  /** Called when the result of `ask` may have changed. Set by the replica fetcher. */
+  backoffFailures = 0
+  /** Called when the result of `position` may have changed. Set by the replica fetcher. */
   onChange: () => void = () => {}
   #hasEnded = false
   #cutting: Promise<void> | null = null
@@ -92,7 +92,7 @@ export class Following {
     return this.#hasEnded || this.#startsUnderWay > 0 ? null : askOf(this.#follower)
   }
 
-  /** Called with the leader's response to `ask`. The response is ignored if the log has changed since the request. */
+  /** Called with the leader's response to `position`. The response is ignored if the log has changed since the request. */
   answered(ask: FetchAsk, answer: FetchedPartition): void {
     if (this.#hasEnded || this.#cutting !== null) return
     const { log } = this.#o
@@ -139,7 +139,7 @@ export class Following {
 
   #step(input: Input): void {
     for (const effect of step(this.#follower, input)) this.#perform(effect)
-    if (this.#follower.failures === 0) this.backOff = 0
+    if (this.#follower.failures === 0) this.backoffFailures = 0
   }
 
   #perform(effect: Effect): void {
@@ -163,7 +163,7 @@ export class Following {
         void this.#recordLogStart()
         return
       case 'back-off':
-        this.backOff = effect.failures
+        this.backoffFailures = effect.failures
         return
       case 'locate':
         // Nothing to do here: the replica fetcher reads the new status, and asks the leader where its log begins and

@@ -34,8 +34,8 @@ interface Pending {
 }
 
 /** The pause after a failure. It doubles with each consecutive failure, up to the maximum. */
-const SHORTEST_BACK_OFF_MS = 20
-const LONGEST_BACK_OFF_MS = 1_000
+const SHORTEST_BACKOFF_MS = 20
+const LONGEST_BACKOFF_MS = 1_000
 /** Errors after which a proposal is not retried. Each of these errors means that this broker or the controller has
  *  stale state for the partition, which only newer metadata can fix (Partition.scala, handleAlterPartitionError). All
  *  other errors are retried. */
@@ -132,7 +132,7 @@ export class IsrUpdates {
     for (const [key, pending] of asked) if (!this.#waiting.has(key)) this.#waiting.set(key, pending)
     this.#inFlight = new Map()
     this.#failures = errorCode === ErrorCode.NONE ? 0 : this.#failures + 1
-    if (this.#waiting.size > 0) this.#schedule(backoffMs(this.#failures, SHORTEST_BACK_OFF_MS, LONGEST_BACK_OFF_MS))
+    if (this.#waiting.size > 0) this.#schedule(backoffMs(this.#failures, SHORTEST_BACKOFF_MS, LONGEST_BACKOFF_MS))
   }
 
   #request(asked: Iterable<Pending>): RequestDraft<typeof alterPartition> {

@@ -105,8 +105,8 @@ export class ListenerTls {
     if (!isServing || (isOutgoing && sources.keyStore === null)) return next
     const { name, controller } = this.#listener
     const isBetweenNodes = this.#o.isInCluster() && (controller || name === config.interBrokerListener)
-    const fault = replacementFault(this.#current, next, { properties, isBetweenNodes, nowMs: this.#o.clock.nowMs() })
-    return fault === null ? next : failSetting(fault)
+    const refusal = replacementFault(this.#current, next, { properties, isBetweenNodes, nowMs: this.#o.clock.nowMs() })
+    return refusal === null ? next : failSetting(refusal)
   }
 }
 

@@ -21,7 +21,7 @@ export interface Acknowledgements {
 }
 
 /** Returns an error message if the batches are malformed, otherwise null. */
-export function formFault(batches: readonly AcknowledgementBatch[], isRenewAck: boolean): string | null {
+export function formRefusal(batches: readonly AcknowledgementBatch[], isRenewAck: boolean): string | null {
   let previous = -1
   for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
     if (firstOffset <= previous || lastOffset < firstOffset) {
@@ -39,7 +39,7 @@ export function formFault(batches: readonly AcknowledgementBatch[], isRenewAck: 
   return null
 }
 
-/** The batches must have passed `formFault`. Returns the error, or whether there are changes to store. */
+/** The batches must have passed `formRefusal`. Returns the error, or whether there are changes to store. */
 export function acknowledge(
   window: Window,
   { memberId, batches }: Acknowledgements,

@@ -113,8 +113,8 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
   if (cells.length > 0) printTable(headings, cells)
   if (isProgressGroup({ group, type })) printLine("This group only stores the progress of 'moldau group redrive'.")
   else if (queue.deadLetters !== null) printLine(`dead letters: ${deadLettersText(group, queue.deadLetters)}`)
-  for (const fault of new Set(queue.partitions.map(each => each.deadLetterFault))) {
-    if (fault !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${fault}`)
+  for (const refusal of new Set(queue.partitions.map(each => each.deadLetterFault))) {
+    if (refusal !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${refusal}`)
   }
   if (queue.ranges.length > 0) printRanges(queue.ranges, members)
 }

@@ -225,7 +225,7 @@ export class SimNetwork {
   /** Tries to connect, and retries until the host responds. */
   #ask(stream: SimStream, host: Host, target: Host, attempt: number): void {
     const link = this.link(host.name, target.name)
-    const unheard = (): void => {
+    const onSilence = (): void => {
       const waitedMs = ASKED_AGAIN_MS[attempt - 1] ?? 0
       const nextMs = ASKED_AGAIN_MS[attempt]
       this.#agenda.after(((nextMs ?? GIVEN_UP_MS) - waitedMs) * 1000, () => {
@@ -236,18 +236,18 @@ export class SimNetwork {
     }
     this.#agenda.after(link.drawUs(), () => {
       if (stream.isGone || stream.destroyed) return
-      if (link.isSilent) unheard()
-      else this.#answer(stream, host, target, unheard)
+      if (link.isSilent) onSilence()
+      else this.#answer(stream, host, target, onSilence)
     })
   }
 
-  #answer(stream: SimStream, host: Host, target: Host, unheard: () => void): void {
+  #answer(stream: SimStream, host: Host, target: Host, onSilence: () => void): void {
     const back = this.link(target.name, host.name)
     const port = target.ports.get(stream.remotePort)
     if (port === undefined) {
       const message = `connect ECONNREFUSED ${target.address}:${stream.remotePort}`
       this.#agenda.after(back.drawUs(), () => {
-        if (back.isSilent) unheard()
+        if (back.isSilent) onSilence()
         else stream.process.run('io', () => stream.fail('ECONNREFUSED', message))
       })
       return

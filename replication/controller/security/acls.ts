@@ -8,7 +8,7 @@ import {
   AclPermission,
   AclResource,
   CLUSTER_NAME,
-  filterFault,
+  filterRefusal,
   matchesFilter
 } from '../../../protocol/acls.ts'
 import { rangeOf } from '../../../protocol/address-ranges.ts'
@@ -60,7 +60,7 @@ export function decideCreateAcls(
 ): Decision<Outcome[]> {
   const length = acls.reduce((sum, acl) => sum + acl.resourceName.length + acl.principal.length + acl.host.length, 0)
   if (length > STEP_CHARACTERS_MAX) return { records: [], response: acls.map(() => TOO_LONG) }
-  const response = acls.map(acl => faultOf(acl, image.metadataVersion) ?? DONE)
+  const response = acls.map(acl => refusalOf(acl, image.metadataVersion) ?? DONE)
   const missing = new Map(acls.filter((_, index) => response[index] === DONE).map(acl => [keyOf(acl), acl]))
   const names = new Set(acls.map(each => each.resourceName))
   const principals = new Set(acls.map(each => each.principal))
@@ -77,9 +77,9 @@ function keyOf({ resourceType, resourceName, patternType, principal, host, opera
   return JSON.stringify([resourceType, resourceName, patternType, principal, host, operation, permissionType])
 }
 
-function faultOf(acl: Acl, metadataVersion: number): Outcome | null {
-  const fault = codesFault(acl) ?? namesFault(acl)
-  if (fault !== null) return refused(ErrorCode.INVALID_REQUEST, fault)
+function refusalOf(acl: Acl, metadataVersion: number): Outcome | null {
+  const reason = codesRefusal(acl) ?? namesRefusal(acl)
+  if (reason !== null) return refused(ErrorCode.INVALID_REQUEST, reason)
   if (!acl.host.includes('/')) return null
   if (metadataVersion < LEVEL_WITH_RANGES) {
     return refused(ErrorCode.UNSUPPORTED_VERSION, 'a range of addresses needs metadata.version 4.4-IV1 or later')
@@ -88,7 +88,7 @@ function faultOf(acl: Acl, metadataVersion: number): Outcome | null {
   return refused(ErrorCode.INVALID_REQUEST, 'the host is not a range of addresses such as 10.0.0.0/8 or 2001:db8::/32')
 }
 
-function codesFault({ resourceType, patternType, operation, permissionType }: Acl): string | null {
+function codesRefusal({ resourceType, patternType, operation, permissionType }: Acl): string | null {
   const isOneOf = (codes: { readonly ANY: number }, code: number): boolean =>
     code !== codes.ANY && Object.values(codes).includes(code)
   if (!isOneOf(AclResource, resourceType)) return `an ACL cannot have the resource type ${resourceType}`
@@ -98,7 +98,7 @@ function codesFault({ resourceType, patternType, operation, permissionType }: Ac
   return isOneOf(AclPermission, permissionType) ? null : 'the permission type must be ALLOW or DENY'
 }
 
-function namesFault({ resourceType, resourceName, principal, host }: Acl): string | null {
+function namesRefusal({ resourceType, resourceName, principal, host }: Acl): string | null {
   if (resourceType === AclResource.CLUSTER && resourceName !== CLUSTER_NAME)
     return `the name of the cluster resource must be ${CLUSTER_NAME}`
   if (resourceName === '') return 'the resource name is empty'
@@ -119,12 +119,12 @@ export function decideDeleteAcls(image: MetadataImage, filters: readonly AclFilt
   const response: DeletedAcls[] = []
   let matches = 0
   for (const filter of filters) {
-    const fault = filterFault(filter)
-    const matchingAcls = fault === null ? candidatesOf(filter).filter(acl => matchesFilter(acl, filter)) : []
+    const reason = filterRefusal(filter)
+    const matchingAcls = reason === null ? candidatesOf(filter).filter(acl => matchesFilter(acl, filter)) : []
     for (const { id } of matchingAcls) ids.add(id)
     matches += matchingAcls.length
     if (ids.size > RECORDS_MAX || matches > MATCHES_MAX) return refusal
-    response.push(fault === null ? { ...DONE, matchingAcls } : refused(ErrorCode.INVALID_REQUEST, fault))
+    response.push(reason === null ? { ...DONE, matchingAcls } : refused(ErrorCode.INVALID_REQUEST, reason))
   }
   const make = recordFor(image)
   return { records: Array.from(ids, id => make('RemoveAccessControlEntryRecord', { id })), response }

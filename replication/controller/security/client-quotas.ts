@@ -61,8 +61,8 @@ export function decideAlterClientQuotas(image: MetadataImage, request: Request):
   const entries = [...grouped(request.entries, ({ entity }) => quotaKeyOf(entity)).values()]
   const response = entries.map(([entry, twice]): AlteredEntity => {
     const entity = inAnswerOrder(entry.entity)
-    const fault = twice ? 'the request names this entity more than once' : faultOf(entry)
-    if (fault !== null) return { entity, ...refused(ErrorCode.INVALID_REQUEST, fault) }
+    const refusal = twice ? 'the request names this entity more than once' : refusalOf(entry)
+    if (refusal !== null) return { entity, ...refused(ErrorCode.INVALID_REQUEST, refusal) }
     records.push(...changesOf(image, entry))
     return { entity, ...DONE }
   })
@@ -79,8 +79,8 @@ function changesOf(image: MetadataImage, { entity, ops }: Entry): MetadataRecord
     .map(({ key, value, remove }) => make('ClientQuotaRecord', { entity, key, value: remove ? 0 : value, remove }))
 }
 
-function faultOf({ entity, ops }: Entry): string | null {
-  const ofEntity = entityFault(entity)
+function refusalOf({ entity, ops }: Entry): string | null {
+  const ofEntity = entityRefusal(entity)
   if (ofEntity !== null) return ofEntity
   if (new Set(ops.map(({ key }) => key)).size < ops.length) return 'the request names a quota of this entity twice'
   const ip = entity.find(({ entityType }) => entityType === 'ip')
@@ -90,13 +90,13 @@ function faultOf({ entity, ops }: Entry): string | null {
     if (ip?.entityName && addressOf(ip.entityName) === null) {
       return 'the name of an ip entity must be an IPv4 or IPv6 address'
     }
-    const ofValue = valueFault(key, value, ip ? [ADDRESS_QUOTA] : CLIENT_QUOTAS)
+    const ofValue = valueRefusal(key, value, ip ? [ADDRESS_QUOTA] : CLIENT_QUOTAS)
     if (ofValue !== null) return ofValue
   }
   return null
 }
 
-function entityFault(entity: QuotaEntity): string | null {
+function entityRefusal(entity: QuotaEntity): string | null {
   if (entity.length === 0) return 'the entity is empty'
   const types = entity.map(({ entityType }) => entityType)
   for (const [index, { entityType, entityName }] of entity.entries()) {
@@ -107,7 +107,7 @@ function entityFault(entity: QuotaEntity): string | null {
   return types.includes('ip') && types.length > 1 ? 'ip cannot be combined with user or client-id' : null
 }
 
-function valueFault(key: string, value: number, keys: readonly string[]): string | null {
+function valueRefusal(key: string, value: number, keys: readonly string[]): string | null {
   if (!keys.includes(key)) return `this entity can only have these quotas: ${keys.join(', ')}`
   if (!Number.isFinite(value) || value <= 0) return `${key} must be a finite number above 0`
   const max = WHOLE_MAX.get(key)

@@ -48,15 +48,15 @@ function recordOf(image: MetadataImage, change: Change | null): MetadataRecord |
     if (image.scramCredentials.has(`${id} ${name}`)) return recordFor(image)('RemoveUserScramCredentialRecord', change)
     return refused(ErrorCode.RESOURCE_NOT_FOUND, `The user has no credential for ${mechanism}.`)
   }
-  const fault = credentialFault(mechanism, change)
-  if (fault !== null) return refused(ErrorCode.UNACCEPTABLE_CREDENTIAL, fault)
+  const refusal = credentialRefusal(mechanism, change)
+  if (refusal !== null) return refused(ErrorCode.UNACCEPTABLE_CREDENTIAL, refusal)
   const credential = credentialOf(mechanism, change.saltedPassword, change.salt, change.iterations)
   return recordFor(image)('UserScramCredentialRecord', { name, mechanism: id, ...credential })
 }
 
 /** Validates a credential; returns the error, or null. `saltedPassword` is null if the caller has not computed it
  *  yet. */
-export function credentialFault(
+export function credentialRefusal(
   mechanism: ScramMechanism,
   { salt, iterations, saltedPassword }: { salt: Buffer; iterations: number; saltedPassword: Buffer | null }
 ): string | null {

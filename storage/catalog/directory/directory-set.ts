@@ -31,7 +31,7 @@ export interface Survey {
   readonly directories: readonly SurveyedDirectory[]
   readonly clusterId: string | null
   /** One line for each reason why the node cannot start. */
-  readonly faults: readonly string[]
+  readonly refusals: readonly string[]
 }
 
 export const METADATA_LOG: string = `${METADATA_TOPIC}-0`
@@ -45,7 +45,7 @@ export function otherDirectories({ directory, logDirectories = [] }: DirectorySe
  *  the node can start without it. */
 export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
   const directories: SurveyedDirectory[] = []
-  const faults: string[] = []
+  const refusals: string[] = []
   let { clusterId } = o
   for (const directory of [path.resolve(o.directory), ...otherDirectories(o)]) {
     const names = await o.files.readdir(directory).catch((): string[] => [])
@@ -55,20 +55,20 @@ export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
       if (meta !== null) refuseForeignOwner({ nodeId: o.nodeId, clusterId }, directory, meta)
     } catch (error) {
       if (!isFailure(error)) throw error
-      if (error.code === 'ERR_WRONG_DIRECTORY') faults.push(error.message)
+      if (error.code === 'ERR_WRONG_DIRECTORY') refusals.push(error.message)
     }
     clusterId ??= meta?.clusterId ?? null
     const original = directories.find(each => meta?.directoryId && each.meta?.directoryId === meta.directoryId)
-    if (original) faults.push(`log directory ${directory}: it has the same directory.id as ${original.directory}`)
+    if (original) refusals.push(`log directory ${directory}: it has the same directory.id as ${original.directory}`)
     if (directories.length > 0 && names.includes(METADATA_LOG)) {
-      faults.push(
+      refusals.push(
         `log directory ${directory}: it holds ${METADATA_LOG}, so it must be metadata.log.dir or the first of log.dirs`
       )
     }
     directories.push({ directory, meta, names })
   }
-  const lost = faults.length > 0 || o.isOneOfSeveral ? null : await lostMetadata(o.files, directories)
-  return { directories, clusterId, faults: lost === null ? faults : [lost] }
+  const lost = refusals.length > 0 || o.isOneOfSeveral ? null : await lostMetadata(o.files, directories)
+  return { directories, clusterId, refusals: lost === null ? refusals : [lost] }
 }
 
 /** Says why the directories cannot be a new cluster, if there is no metadata in them. A start would then begin without
@@ -100,8 +100,8 @@ function wasUsed({ meta, names }: SurveyedDirectory): boolean {
 
 /** Throws ERR_WRONG_DIRECTORY if the directories do not belong together. Returns their cluster id, if it is known. */
 export async function checkDirectories(o: DirectorySet): Promise<string | null> {
-  const { clusterId, faults } = await surveyDirectories(o)
-  if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
+  const { clusterId, refusals } = await surveyDirectories(o)
+  if (refusals.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', refusals.join('; '))
   return clusterId
 }
 
@@ -110,8 +110,8 @@ export async function formatDirectories(
   o: Parameters<typeof formatAhead>[0] & DirectorySet & { readonly ignoreFormatted: boolean }
 ): Promise<string[]> {
   // An operator who formats may replace the lost disk of a node in a cluster.
-  const { directories, faults } = await surveyDirectories({ ...o, isOneOfSeveral: true })
-  if (faults.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', faults.join('; '))
+  const { directories, refusals } = await surveyDirectories({ ...o, isOneOfSeveral: true })
+  if (refusals.length > 0) throw new MoldauError('ERR_WRONG_DIRECTORY', refusals.join('; '))
   const asGiven = (directory: string) =>
     [o.directory, ...(o.logDirectories ?? [])].find(each => path.resolve(each) === directory)
   const formatted = directories.find(each => each.meta?.directoryId)

@@ -13,13 +13,13 @@ export interface SpellingsOptions {
 export class Spellings {
   readonly #o: SpellingsOptions
   /** The partition that has taken a name most recently, by the key of the name. */
-  readonly #takers = new Map<string, string>()
+  readonly #owners = new Map<string, string>()
   readonly #blocked = new Set<string>()
 
   /** `found` are the partition directories as the file system spells them. */
   constructor(o: SpellingsOptions, found: Iterable<string>) {
     this.#o = o
-    if (o.ignoresCase) for (const name of found) this.#takers.set(this.keyOf(name), name)
+    if (o.ignoresCase) for (const name of found) this.#owners.set(this.keyOf(name), name)
   }
 
   /** Equal for all names that mean the same directory. Topic names are ASCII. */
@@ -34,11 +34,11 @@ export class Spellings {
 
   /** The reason why the partition cannot use its name, or null if it can. */
   conflictOf(name: string): MoldauError | null {
-    const taker = this.#takers.get(this.keyOf(name))
-    if (taker === undefined || taker === name || !this.#o.isInUse(taker)) return null
+    const owner = this.#owners.get(this.keyOf(name))
+    if (owner === undefined || owner === name || !this.#o.isInUse(owner)) return null
     return new MoldauError(
       'ERR_LOG_OFFLINE',
-      `${name}: the file system ignores case, and the directory belongs to ${taker}; delete one of the two topics`
+      `${name}: the file system ignores case, and the directory belongs to ${owner}; delete one of the two topics`
     )
   }
 
@@ -47,7 +47,7 @@ export class Spellings {
     if (!this.#o.ignoresCase) return null
     const conflict = this.conflictOf(name)
     if (conflict === null) {
-      this.#takers.set(this.keyOf(name), name)
+      this.#owners.set(this.keyOf(name), name)
       this.#blocked.delete(name)
     } else if (!this.#blocked.has(name)) {
       this.#blocked.add(name)
@@ -59,7 +59,7 @@ export class Spellings {
   /** Called when the partition was removed. */
   forget(name: string): void {
     this.#blocked.delete(name)
-    if (this.#takers.get(this.keyOf(name)) === name && !this.#o.isInUse(name)) this.#takers.delete(this.keyOf(name))
+    if (this.#owners.get(this.keyOf(name)) === name && !this.#o.isInUse(name)) this.#owners.delete(this.keyOf(name))
   }
 
   /** Returns the blocked partitions whose name has become free. They count as blocked no more. */

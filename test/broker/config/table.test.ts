@@ -6,7 +6,7 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { synonymsOf } from '../../../broker/config/log-settings.ts'
 import { GROUP_SYNONYMS } from '../../../broker/config/settings/resources.ts'
 import type { Setting } from '../../../broker/config/settings/setting.ts'
-import { complaintAbout, SCOPES, type Scope, settingOf } from '../../../broker/config/settings/table.ts'
+import { SCOPES, type Scope, settingOf, settingRefusal } from '../../../broker/config/settings/table.ts'
 import { readProperties } from '../../../broker/config/sources/properties.ts'
 import { shows } from '../../harness/shows.ts'
 
@@ -186,7 +186,7 @@ test("an unset topic setting inherits the broker's value in the topic's unit, or
 
 test('invalid topic settings are reported together in one line', async t => {
   const { config } = loadConfig()
-  const complaint = (key: string, text: string) => config.topicComplaint(new Map([[key, text]]))
+  const complaint = (key: string, text: string) => config.topicRefusal(new Map([[key, text]]))
   t.equal(complaint('retention.ms', '1'), null)
   t.match(complaint('retention.ms', '-2'), /retention\.ms=-2: too small; expected a long of at least -1/)
   t.match(complaint('retension.ms', '1'), /unknown topic setting retension\.ms; did you mean retention\.ms\?/)
@@ -198,9 +198,9 @@ test('invalid topic settings are reported together in one line', async t => {
     ['min.compaction.lag.ms', '10'],
     ['max.compaction.lag.ms', '5']
   ])
-  t.match(config.topicComplaint(lags), /must not be above max\.compaction\.lag\.ms/)
-  t.match(complaintAbout('group', 'share.auto.offset.reset', 'by_duration:1h'), /expected latest, earliest/)
-  t.equal(complaintAbout('group', 'share.auto.offset.reset', 'by_duration:P1DT2H3.5S'), null)
+  t.match(config.topicRefusal(lags), /must not be above max\.compaction\.lag\.ms/)
+  t.match(settingRefusal('group', 'share.auto.offset.reset', 'by_duration:1h'), /expected latest, earliest/)
+  t.equal(settingRefusal('group', 'share.auto.offset.reset', 'by_duration:P1DT2H3.5S'), null)
 })
 
 test('properties files are parsed as in Java', async t => {

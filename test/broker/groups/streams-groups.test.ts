@@ -7,7 +7,12 @@ import {
   streamsHeartbeat
 } from '../../../broker/groups/streams/heartbeat.ts'
 import type { TopicCreator } from '../../../broker/groups/streams/statuses.ts'
-import { layoutOf, StatusCode as S, type Subtopology, topologyFault } from '../../../broker/groups/streams/topology.ts'
+import {
+  layoutOf,
+  StatusCode as S,
+  type Subtopology,
+  topologyRefusal
+} from '../../../broker/groups/streams/topology.ts'
 import { ErrorCode as E } from '../../../protocol/errors.ts'
 import { shows } from '../../harness/shows.ts'
 import { CLIENT, ClassicConsumer, Scene } from './consumer/consumer-fixture.ts'
@@ -97,7 +102,7 @@ async function open(settings = {}) {
 }
 
 test('partition counts of internal topics are derived from the source topics and from co-partitioning', async t => {
-  const around = new TestSurroundings()
+  const surroundings = new TestSurroundings()
   const join = (sourceTopics: number[], repartitionSourceTopics: number[]) => [
     { sourceTopics, sourceTopicRegex: [], repartitionSourceTopics }
   ]
@@ -106,20 +111,20 @@ test('partition counts of internal topics are derived from the source topics and
     { sourceTopics: ['u'], repartitionSourceTopics: [internal('joined')], copartitionGroups: join([0], [0]) },
     { sourceTopics: ['t'], repartitionSinkTopics: ['free', 'fixed', 'joined'] }
   )
-  t.equal(topologyFault(topology), null)
-  shows(t, layoutOf(topology, around.topics).problem, {
+  t.equal(topologyRefusal(topology), null)
+  shows(t, layoutOf(topology, surroundings.topics).blockingStatus, {
     statusCode: S.MISSING_SOURCE_TOPICS,
     statusDetail: 'Source topics t, u are missing.'
   })
-  around.setTopic('t', 4)
-  around.setTopic('u', 2)
+  surroundings.setTopic('t', 4)
+  surroundings.setTopic('u', 2)
   t.strictSame(
-    layoutOf(topology, around.topics).missing.map(each => `${each.name} ${each.partitions}`),
+    layoutOf(topology, surroundings.topics).missing.map(each => `${each.name} ${each.partitions}`),
     ['free 4', 'fixed 9', 'store 9', 'joined 2']
   )
-  around.setTopic('store', 3)
+  surroundings.setTopic('store', 3)
   for (const each of [topology, topologyOf({ sourceTopics: ['t', 'u'], copartitionGroups: join([0, 1], []) })]) {
-    t.equal(layoutOf(each, around.topics).problem?.statusCode, S.INCORRECTLY_PARTITIONED_TOPICS)
+    t.equal(layoutOf(each, surroundings.topics).blockingStatus?.statusCode, S.INCORRECTLY_PARTITIONED_TOPICS)
   }
   for (const part of [
     {},
@@ -128,7 +133,7 @@ test('partition counts of internal topics are derived from the source topics and
     { sourceTopics: ['t'], copartitionGroups: join([1], []) },
     { sourceTopics: ['t'], stateChangelogTopics: [internal('store', 1)] }
   ])
-    t.equal(topologyFault(topologyOf(part))?.errorCode, E.STREAMS_INVALID_TOPOLOGY)
+    t.equal(topologyRefusal(topologyOf(part))?.errorCode, E.STREAMS_INVALID_TOPOLOGY)
 })
 
 test('tasks are assigned after the initial delay and the creation of the internal topics', async t => {

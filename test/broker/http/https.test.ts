@@ -6,7 +6,7 @@ import { type Test, test } from 'tap'
 import type { Outside } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { passwordWarning, tlsListenerOf } from '../../../broker/http/https.ts'
-import { Lookout } from '../../../broker/http/monitoring.ts'
+import { Monitoring } from '../../../broker/http/monitoring.ts'
 import type { HttpServer } from '../../../broker/http/server.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
@@ -32,21 +32,35 @@ async function serve(t: Test, ...more: string[]) {
     security,
     assembled: services
   }
-  const lookout = new Lookout({ config, logger, clock: systemClock, turns: new LoopTurns(), addRoutes: () => false })
-  lookout.begin(outside)
-  const { scheme, port } = (await lookout.entered()) as HttpServer
-  t.teardown(() => lookout.close())
+  const monitoring = new Monitoring({
+    config,
+    logger,
+    clock: systemClock,
+    turns: new LoopTurns(),
+    addRoutes: () => false
+  })
+  monitoring.begin(outside)
+  const { scheme, port } = (await monitoring.brokerStarted()) as HttpServer
+  t.teardown(() => monitoring.close())
   const get = (caller: object, path = '/metrics') =>
     send(`${scheme}://127.0.0.1:${port}`, { ca: authority.certificate, ...caller }, `GET ${path}`)
   const certified = async (subject: string, issuer = authority) => {
     const { key, certificate } = await issue(issuer, { subject, hosts: [] })
     return { key, cert: certificate }
   }
-  return { get, certified, renew, outside, lookout, port, ca: authority.certificate }
+  return { get, certified, renew, outside, lookout: monitoring, port, ca: authority.certificate }
 }
 
 test('with an SSL listener, HTTPS accepts a trusted client certificate, and health probes need no login', async t => {
-  const { get, certified, renew, outside, lookout, port, ca } = await serve(t, 'moldau.http.tls.listener=broker')
+  const {
+    get,
+    certified,
+    renew,
+    outside,
+    lookout: monitoring,
+    port,
+    ca
+  } = await serve(t, 'moldau.http.tls.listener=broker')
   shows(t, await get(await certified('CN=broker')), { status: 200, text: /store="key",subject="CN=broker"\}/ })
   shows(t, await get(await certified('CN=other')), { status: 403, text: /User:CN=other needs Describe/ })
   shows(t, await get(await certified('CN=broker', await createAuthority('unknown'))), { status: 401 })
@@ -66,7 +80,7 @@ test('with an SSL listener, HTTPS accepts a trusted client certificate, and heal
   await outside.security.refresh()
   t.not(await servedSerial(), before, 'the renewed certificate is served')
   shows(t, await get(await certified('CN=broker')), { status: 200 })
-  await Promise.all([lookout.close(), once(silent, 'close')])
+  await Promise.all([monitoring.close(), once(silent, 'close')])
 })
 
 test('with a SASL_SSL listener, HTTP accepts passwords and tokens, but not while the broker is starting', async t => {

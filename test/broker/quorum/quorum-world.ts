@@ -4,7 +4,7 @@
 
 import { advertisedControllers } from '../../../broker/config/broker-settings.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
-import { bootstrapCheckpoint, hasLived, metadataLogConfig } from '../../../broker/controller/open.ts'
+import { bootstrapCheckpoint, metadataLogConfig, wasUsedBefore } from '../../../broker/controller/open.ts'
 import type { Handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import { Dispatch } from '../../../broker/handlers/dispatch.ts'
@@ -245,7 +245,7 @@ export class QuorumNode {
       setup: quorumSetupOf(config, catalog.directoryId, advertisedControllers(config, [])),
       stalls: startedStalls(clock),
       isFormatted: catalog.clusterId !== null,
-      hasLived: () => hasLived(files, DIRECTORY),
+      wasUsedBefore: () => wasUsedBefore(files, DIRECTORY),
       bootstrapFiles: [`${DIRECTORY}/bootstrap.checkpoint`],
       timeouts: { electionMs: 1000, fetchMs: 2000, backoffMaxMs: 1000 },
       requestTimeoutMs: () => 2000,

@@ -1,7 +1,7 @@
 // The delivery rules of a share partition, each with an example. The window is the range of offsets that contains its
 // unfinished records.
 import { test } from 'tap'
-import { AcknowledgeType, formFault } from '../../../broker/shares/window/acknowledge.ts'
+import { AcknowledgeType, formRefusal } from '../../../broker/shares/window/acknowledge.ts'
 import { DELIVERED_MAX } from '../../../broker/shares/window/acquire.ts'
 import { RANGES_MAX } from '../../../broker/shares/window/delays.ts'
 import { releaseMember } from '../../../broker/shares/window/expiry.ts'
@@ -63,10 +63,10 @@ test('malformed acknowledgements are recognised', async t => {
     batch(0, 0, 5),
     batch(0, 0, RENEW)
   ]) {
-    t.type(formFault([each], false), 'string', JSON.stringify(each))
+    t.type(formRefusal([each], false), 'string', JSON.stringify(each))
   }
-  t.type(formFault([batch(0, 1, 1), batch(1, 2, 1)], false), 'string')
-  t.equal(formFault([batch(0, 1, 1, 2), batch(2, 9, RENEW)], true), null)
+  t.type(formRefusal([batch(0, 1, 1), batch(1, 2, 1)], false), 'string')
+  t.equal(formRefusal([batch(0, 1, 1, 2), batch(2, 9, RENEW)], true), null)
 })
 
 test('a failed state write reverts acknowledgements, but not lock expiry or the closing of a session', async t => {

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { autoTopics } from '../../../replication/controller/auto-create.ts'
-import { topicNameFault } from '../../../replication/controller/topic-names.ts'
+import { topicNameRefusal } from '../../../replication/controller/topic-names.ts'
 import {
   decideCreatePartitions,
   decideCreateTopics,
@@ -131,9 +131,9 @@ test('while a broker is shutting down, new topics still get the usual number of 
 })
 
 test('invalid topic names and names that collide with an existing topic are refused', async t => {
-  for (const good of ['a', 'A.b_c-9', '_', 'x'.repeat(249), '...']) t.equal(topicNameFault(good), null, good)
+  for (const good of ['a', 'A.b_c-9', '_', 'x'.repeat(249), '...']) t.equal(topicNameRefusal(good), null, good)
   for (const bad of ['', '.', '..', 'a b', 'ü', 'a/b', 'x'.repeat(250), 'a\n'])
-    t.type(topicNameFault(bad), 'string', bad)
+    t.type(topicNameRefusal(bad), 'string', bad)
   const on = cluster([1])
   t.strictSame(
     create(on, [topic('a.b'), topic('a_b')]),

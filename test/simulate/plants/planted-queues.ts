@@ -67,7 +67,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'queues: a dead letter is dropped if its write fails',
     expected: ['dead-letters'],
-    changes: one('broker/shares/dead-letters.js', 'if (fault !== null)', 'if (false)')
+    changes: one('broker/shares/dead-letters.js', 'if (failure !== null)', 'if (false)')
   },
   {
     name: 'queues: a leader does not notice that the offsets were reset',

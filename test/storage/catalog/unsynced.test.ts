@@ -8,14 +8,14 @@ import { Log } from '../../../storage/log/log.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { shows } from '../../harness/shows.ts'
-import { batchOf, surroundings } from '../log/fixture.ts'
+import { batchOf, logFixture } from '../log/fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
 
 /** Creates a log and reopens it with `syncsLater` after its process was killed. Its last batch is only in the page
  *  cache. */
 async function recoveredLater(changes: Partial<LogOptions> = {}) {
-  const { files, clock, failures, options } = await surroundings()
+  const { files, clock, failures, options } = await logFixture()
   const log = await Log.open(options)
   log.appendAsLeader(batchOf({ count: 40 }), client)
   clock.endTurn()

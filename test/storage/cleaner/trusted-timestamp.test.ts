@@ -8,7 +8,7 @@ import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { Log } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
-import { config, surroundings } from '../log/fixture.ts'
+import { config, logFixture } from '../log/fixture.ts'
 
 await prepareCompression()
 
@@ -20,7 +20,7 @@ const WEEK = { ...config, retentionMs: 7 * DAY_MS }
 /** Creates a log with one closed segment for each batch, and reopens it. So the timestamps are not verified yet. */
 async function reopened(batches: Partial<BatchDraft>[]): Promise<{ log: Log; files: MemoryFiles }> {
   const files = new MemoryFiles({ nowMs: () => NOW })
-  const { options } = await surroundings({ files, config: WEEK })
+  const { options } = await logFixture({ files, config: WEEK })
   const first = await Log.open(options)
   for (const draft of batches) {
     // These batches come from the broker itself and are stored unchanged. So a wrong timestamp remains in the header.
@@ -84,7 +84,7 @@ test('retention skips a segment that cannot be read, or that is deleted while it
 })
 
 test('if records have no timestamp, the time of the last write counts for retention', async t => {
-  const { options } = await surroundings({ config: { ...WEEK, segmentMs: 30 * DAY_MS } })
+  const { options } = await logFixture({ config: { ...WEEK, segmentMs: 30 * DAY_MS } })
   const log = await Log.open(options)
   for (const nowMs of [NOW, NOW + 6 * DAY_MS]) {
     log.appendAsLeader(buildBatch({ records: recordsAt(-1) }), { leaderEpoch: 0, origin: 'client', nowMs })

@@ -10,7 +10,7 @@ import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { Log } from '../../../storage/log/log.ts'
 import { shows } from '../../harness/shows.ts'
 import { needsLinux } from '../../systems.ts'
-import { batchOf, config, surroundings } from '../log/fixture.ts'
+import { batchOf, config, logFixture } from '../log/fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const all = { maxBytes: 1e6, upto: Number.MAX_SAFE_INTEGER, minOneMessage: true }
@@ -29,7 +29,7 @@ test('the file descriptor limit, whatever its value, is divided among logs, conn
 })
 
 test('if no file descriptor is free for a segment, an append is delayed, and acknowledged once written', async t => {
-  const { options, files, clock, failures } = await surroundings()
+  const { options, files, clock, failures } = await logFixture()
   const log = await Log.open(options)
   log.appendAsLeader(batchOf(), client)
   await log.flush()
@@ -61,7 +61,7 @@ test('if no file descriptor is free for a segment, an append is delayed, and ack
 })
 
 test('the log stays online if a segment roll or a checkpoint finds no free file descriptor', async t => {
-  const { options, files, clock, failures } = await surroundings({ config: { ...config, segmentBytes: 500 } })
+  const { options, files, clock, failures } = await logFixture({ config: { ...config, segmentBytes: 500 } })
   const log = await Log.open(options)
   const append = () => log.appendAsLeader(batchOf({ valueBytes: 300 }), client)
   append()

@@ -8,17 +8,17 @@ import { deleteOldSegments } from '../../../storage/log/retention.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { shows } from '../../harness/shows.ts'
-import { batchOf, config, surroundings } from './fixture.ts'
+import { batchOf, config, logFixture } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const all = { maxBytes: 1e6, upto: Number.MAX_SAFE_INTEGER, minOneMessage: true }
 
 async function openLog(changes: Partial<LogOptions> = {}) {
-  const around = await surroundings(changes)
-  const log = await Log.open(around.options)
+  const fixture = await logFixture(changes)
+  const log = await Log.open(fixture.options)
   log.appendAsLeader(batchOf(), client)
   await log.flush()
-  return { ...around, log }
+  return { ...fixture, log }
 }
 
 test('a failed write takes the log offline permanently, and is reported once', async t => {

@@ -40,7 +40,7 @@ export interface LogFixture {
 }
 
 /** Options for a log on an in-memory disk. */
-export async function surroundings(changes: Partial<LogOptions> = {}): Promise<LogFixture> {
+export async function logFixture(changes: Partial<LogOptions> = {}): Promise<LogFixture> {
   const files = (changes.files as MemoryFiles | undefined) ?? new MemoryFiles()
   await files.mkdir('/data')
   await files.syncDirectory('/')

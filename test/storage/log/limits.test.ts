@@ -8,7 +8,7 @@ import { roll } from '../../../storage/log/segment-life.ts'
 import { OffsetIndex } from '../../../storage/log/segments/offset-index.ts'
 import { Segment } from '../../../storage/log/segments/segment.ts'
 import { sampleConfig } from '../sample-config.ts'
-import { batchOf, surroundings } from './fixture.ts'
+import { batchOf, logFixture } from './fixture.ts'
 
 const AS_LEADER = { leaderEpoch: 0, origin: 'coordinator', nowMs: 1_700_000_000_000 } as const
 
@@ -39,7 +39,7 @@ test('a corrected timestamp of a segment is indexed with its own offset', async 
 })
 
 test('with preallocate, a new segment file has the size of a full segment', async t => {
-  const { files, options } = await surroundings({ config: sampleConfig({ preallocate: true, segmentBytes: 4096 }) })
+  const { files, options } = await logFixture({ config: sampleConfig({ preallocate: true, segmentBytes: 4096 }) })
   const log = await Log.open(options)
   log.appendAsLeader(batchOf(), AS_LEADER)
   roll(log.state, AS_LEADER.nowMs)
@@ -48,7 +48,7 @@ test('with preallocate, a new segment file has the size of a full segment', asyn
 
 test('a log without records needs no snapshot of its producers only if it never had a record', async t => {
   const isUpToDate = async (baseOffset: number): Promise<boolean> => {
-    const { files, options } = await surroundings({ cleanShutdown: true, recoveryPoint: baseOffset })
+    const { files, options } = await logFixture({ cleanShutdown: true, recoveryPoint: baseOffset })
     await files.mkdir(options.directory)
     await files.writeFileAtomically(`${options.directory}/${String(baseOffset).padStart(20, '0')}.log`, Buffer.alloc(0))
     const log = await Log.open(options)

@@ -14,13 +14,13 @@ import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/r
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { shows } from '../../harness/shows.ts'
-import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
+import { batchOf, config, type LogFixture, logFixture } from './fixture.ts'
 
 const client = { leaderEpoch: 3, origin: 'client', nowMs: 1_700_000_000_000 } as const
 
 async function openLog(changes: Partial<LogOptions> = {}): Promise<LogFixture & { log: Log }> {
-  const around = await surroundings(changes)
-  return { ...around, log: await Log.open(around.options) }
+  const fixture = await logFixture(changes)
+  return { ...fixture, log: await Log.open(fixture.options) }
 }
 
 /** [base, last] offsets of the batches in a read. */
@@ -374,23 +374,23 @@ test('changed settings take effect while the log is open', async t => {
 
 test('if too many files are open, some of them are closed, and all logs continue to work', async t => {
   const shared = new MemoryFiles()
-  const around = await surroundings({ files: shared, openFiles: new OpenFiles(shared, 512) })
-  const { openFiles } = around.options
+  const fixture = await logFixture({ files: shared, openFiles: new OpenFiles(shared, 512) })
+  const { openFiles } = fixture.options
   const logs: Log[] = []
   for (let partition = 0; partition < 600; partition++) {
-    logs.push(await Log.open({ ...around.options, directory: `/data/t-${partition}` }))
+    logs.push(await Log.open({ ...fixture.options, directory: `/data/t-${partition}` }))
   }
   t.equal(openFiles.count, 0, 'an idle log has no open file')
   for (const log of logs) log.appendAsLeader(batchOf(), client)
-  around.clock.endTurn()
+  fixture.clock.endTurn()
   await Promise.all(logs.map(log => log.flush()))
   for (const log of logs) log.appendAsLeader(batchOf(), client)
   await Promise.all(logs.map(log => log.flush()))
   await Promise.all(logs.map(log => checkpoint(log.state)))
-  t.equal(around.clock.timerCount, 0, 'and no timer')
+  t.equal(fixture.clock.timerCount, 0, 'and no timer')
   logs[0]?.appendAsLeader(batchOf(), client)
   await logs[0]?.flush()
   t.ok(openFiles.count <= 512, String(openFiles.count))
   for (const log of logs) await log.close()
-  t.equal(around.files.openCount, 0)
+  t.equal(fixture.files.openCount, 0)
 })

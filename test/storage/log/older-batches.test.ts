@@ -12,7 +12,7 @@ import { Log } from '../../../storage/log/log.ts'
 import { advanceLogStartOffset, deleteOldSegments } from '../../../storage/log/retention.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
-import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
+import { batchOf, config, type LogFixture, logFixture } from './fixture.ts'
 
 const NOW_MS = 1_700_000_000_000
 const client = { leaderEpoch: 1, origin: 'client', nowMs: NOW_MS } as const
@@ -43,17 +43,17 @@ const LAST_FIVE = [6, 8, 10, 12, 14]
 
 /** Creates a log with eight batches of one producer, and batches of another producer between them. */
 async function written(changes: Partial<LogOptions> = {}): Promise<Written> {
-  const around = await surroundings({ config: small, ...changes })
-  const log = await Log.open(around.options)
+  const fixture = await logFixture({ config: small, ...changes })
+  const log = await Log.open(fixture.options)
   const answers: string[] = []
   for (let index = 0; index < 8; index++) {
     send(log, { id: 8, sequence: 2 * index })
     answers.push(send(log, { sequence: 2 * index }).replace('new ', ''))
-    around.clock.endTurn()
+    fixture.clock.endTurn()
   }
   send(log, { id: 8, sequence: 16 })
   await log.flush()
-  return { ...around, log, answers: answers.slice(-5) }
+  return { ...fixture, log, answers: answers.slice(-5) }
 }
 
 function reopen(from: LogFixture, files: MemoryFiles, changes: Partial<LogOptions> = {}): Promise<Log> {
@@ -88,20 +88,20 @@ async function deleteOlder(files: MemoryFiles): Promise<void> {
 
 test("a reopened log recognises a producer's last five batches, even if the file that lists them is lost", async t => {
   for (const isLost of [false, true]) {
-    const around = await written()
-    const recoveryPoint = await around.log.close()
-    if (isLost) await deleteOlder(around.files)
-    const log = await reopen(around, around.files, { recoveryPoint, cleanShutdown: true })
+    const fixture = await written()
+    const recoveryPoint = await fixture.log.close()
+    if (isLost) await deleteOlder(fixture.files)
+    const log = await reopen(fixture, fixture.files, { recoveryPoint, cleanShutdown: true })
     t.notOk(log.state.wasWalked)
-    knowsFive(t, log, around.answers, isLost ? 'from the log' : 'from the file')
+    knowsFive(t, log, fixture.answers, isLost ? 'from the log' : 'from the file')
   }
 })
 
 test("a producer's last five batches are deduplicated after a kill or power loss, at any recovery point", async t => {
   for (const upto of [0, 1, 5, 9, 12]) {
     for (const kind of ['process', 'power'] as const) {
-      const around = await surroundings({ config: small })
-      const log = await Log.open(around.options)
+      const fixture = await logFixture({ config: small })
+      const log = await Log.open(fixture.options)
       const answers: string[] = []
       for (let index = 0; index < 8; index++) {
         answers.push(send(log, { sequence: 2 * index }).replace('new ', ''))
@@ -109,35 +109,35 @@ test("a producer's last five batches are deduplicated after a kill or power loss
         if (index === upto) await checkpoint(log.state)
       }
       const { recoveryPoint } = log.state
-      const files = kind === 'power' ? around.files.crash({ below: () => 0 }, 'drop') : around.files.abandon()
-      const again = await reopen(around, files, { recoveryPoint })
+      const files = kind === 'power' ? fixture.files.crash({ below: () => 0 }, 'drop') : fixture.files.abandon()
+      const again = await reopen(fixture, files, { recoveryPoint })
       knowsFive(t, again, answers.slice(-5), `${kind}, checkpoint behind batch ${upto}`)
     }
   }
 })
 
 test("after a truncation, a new leader still deduplicates a producer's last five batches", async t => {
-  const around = await written()
-  const [, , last] = around.answers
-  for (const sequence of [16, 18, 20]) send(around.log, { sequence })
-  await checkpoint(around.log.state)
+  const fixture = await written()
+  const [, , last] = fixture.answers
+  for (const sequence of [16, 18, 20]) send(fixture.log, { sequence })
+  await checkpoint(fixture.log.state)
   const end = Number(last?.split('-')[1]) + 1
-  t.equal(await around.log.truncateTo(end), end)
+  t.equal(await fixture.log.truncateTo(end), end)
   t.strictSame(
-    [2, 4, 6, 8, 10].map(sequence => send(around.log, { sequence })),
-    ['6-7', '10-11', ...around.answers.slice(0, 3)]
+    [2, 4, 6, 8, 10].map(sequence => send(fixture.log, { sequence })),
+    ['6-7', '10-11', ...fixture.answers.slice(0, 3)]
   )
-  t.equal(send(around.log, { sequence: 12 }), `new ${end}-${end + 1}`)
+  t.equal(send(fixture.log, { sequence: 12 }), `new ${end}-${end + 1}`)
 })
 
 test("a producer's last five batches are deduplicated even if retention has deleted their segments", async t => {
   for (const isAll of [false, true]) {
     for (const isClean of [true, false]) {
-      const around = await written()
-      const { log, clock, files } = around
+      const fixture = await written()
+      const { log, clock, files } = fixture
       for (let sequence = 18; isAll && sequence < 60; sequence += 2) send(log, { id: 8, sequence })
       await checkpoint(log.state)
-      const [oldest, , , , newest] = around.answers.map(answer => Number(answer.split('-')[0]))
+      const [oldest, , , , newest] = fixture.answers.map(answer => Number(answer.split('-')[0]))
       const start = isAll ? log.logEndOffset : (newest as number)
       advanceLogStartOffset(log.state, start)
       t.ok(deleteOldSegments(log.state, log.logEndOffset, NOW_MS) > 0)
@@ -147,43 +147,48 @@ test("a producer's last five batches are deduplicated even if retention has dele
       // After an unclean shutdown, the recovery point in the checkpoint file can be older than the last checkpoint.
       const recoveryPoint = isClean ? await log.close() : 0
       const disk = isClean ? files : files.abandon()
-      const again = await reopen(around, disk, { recoveryPoint, logStartOffset: start, cleanShutdown: isClean })
-      knowsFive(t, again, around.answers, `${isAll ? 'all' : 'the older ones'}, ${isClean ? 'a clean stop' : 'killed'}`)
+      const again = await reopen(fixture, disk, { recoveryPoint, logStartOffset: start, cleanShutdown: isClean })
+      knowsFive(
+        t,
+        again,
+        fixture.answers,
+        `${isAll ? 'all' : 'the older ones'}, ${isClean ? 'a clean stop' : 'killed'}`
+      )
     }
   }
 })
 
 test("the file that lists producers' last batches is ignored if it is damaged or from another snapshot", async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  const [name] = (await around.files.readdir('/data/t-0')).filter(each => OLDER.test(each)).slice(-1)
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  const [name] = (await fixture.files.readdir('/data/t-0')).filter(each => OLDER.test(each)).slice(-1)
   const path = `/data/t-0/${name}`
-  const bytes = around.files.readFileSync(path) as Buffer
+  const bytes = fixture.files.readFileSync(path) as Buffer
   const entry = { producerId: 7, epoch: 0, lastSequence: 13, lastOffset: 3, offsetDelta: 1, timestamp: NOW_MS }
   const entries = [{ ...entry, coordinatorEpoch: -1, currentTxnFirstOffset: -1 }]
   const other = Buffer.concat([Buffer.from([0, 0, 0, 1]), encodeProducerSnapshot(entries)])
   for (const content of [Buffer.alloc(0), bytes.subarray(0, 40), Buffer.alloc(bytes.length), other]) {
-    const fd = around.files.open(path, 'create')
-    around.files.ftruncate(fd, 0)
-    around.files.writev(fd, [content], 0)
-    around.files.close(fd)
-    const log = await reopen(around, around.files, { recoveryPoint, cleanShutdown: true })
+    const fd = fixture.files.open(path, 'create')
+    fixture.files.ftruncate(fd, 0)
+    fixture.files.writev(fd, [content], 0)
+    fixture.files.close(fd)
+    const log = await reopen(fixture, fixture.files, { recoveryPoint, cleanShutdown: true })
     t.strictSame(
       LAST_FIVE.map(sequence => send(log, { sequence })),
-      around.answers
+      fixture.answers
     )
     await discard(log.state)
   }
 })
 
 test("the log is scanned for a producer's last batches only once, when an unexpected sequence arrives", async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  await deleteOlder(around.files)
-  const log = await reopen(around, around.files, { recoveryPoint, cleanShutdown: true })
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  await deleteOlder(fixture.files)
+  const log = await reopen(fixture, fixture.files, { recoveryPoint, cleanShutdown: true })
   let reads = 0
-  const readSync = around.files.readSync.bind(around.files)
-  around.files.readSync = (fd, buffer, position) => {
+  const readSync = fixture.files.readSync.bind(fixture.files)
+  fixture.files.readSync = (fd, buffer, position) => {
     // Reads of a single batch header do not count: they determine the age of a segment, and do not search for batches.
     if (buffer.length > BATCH_HEADER_BYTES) reads++
     return readSync(fd, buffer, position)

@@ -9,7 +9,7 @@ import { Log } from '../../../storage/log/log.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { shows } from '../../harness/shows.ts'
-import { batchOf, config, type LogFixture, surroundings } from './fixture.ts'
+import { batchOf, config, type LogFixture, logFixture } from './fixture.ts'
 
 const client = { leaderEpoch: 1, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const all = { maxBytes: 1e6, upto: Number.MAX_SAFE_INTEGER, minOneMessage: true }
@@ -21,16 +21,16 @@ interface Written extends LogFixture {
 
 /** Creates a log with forty batches of one record, in about five segments. Its recovery point is the log end offset. */
 async function written(changes: Partial<LogOptions> = {}): Promise<Written> {
-  const around = await surroundings({ config: small, ...changes })
-  const log = await Log.open(around.options)
+  const fixture = await logFixture({ config: small, ...changes })
+  const log = await Log.open(fixture.options)
   for (let index = 0; index < 40; index++) {
     const batch = batchOf({ producerId: index % 3, producerEpoch: 0, baseSequence: Math.floor(index / 3) })
     log.appendAsLeader(batch, client)
-    around.clock.endTurn()
+    fixture.clock.endTurn()
   }
   await log.flush()
   await checkpoint(log.state)
-  return { ...around, log }
+  return { ...fixture, log }
 }
 
 function reopen(from: LogFixture, files: MemoryFiles, changes: Partial<LogOptions>): Promise<Log> {
@@ -68,15 +68,15 @@ function readings(files: MemoryFiles): Map<string, number> {
 }
 
 test('a log that was shut down cleanly opens without reading a segment or an index', async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  const read = readings(around.files)
-  const log = await reopen(around, around.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  const read = readings(fixture.files)
+  const log = await reopen(fixture, fixture.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
   t.equal(log.state.wasWalked, false)
   t.equal(log.logEndOffset, 40)
   const snapshot = '00000000000000000040.snapshot'
   t.strictSame([...read.keys()].sort(), [snapshot, `${snapshot}.older`, 'leader-epoch-checkpoint'])
-  t.equal(around.files.openCount, 0)
+  t.equal(fixture.files.openCount, 0)
   t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
   t.equal(log.state.producers.get(2)?.batches.at(-1)?.lastOffset, 38)
   shows(t, log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: 40 })
@@ -84,15 +84,15 @@ test('a log that was shut down cleanly opens without reading a segment or an ind
 })
 
 test('a log that is opened after a crash reads only the data beyond the recovery point', async t => {
-  const around = await written()
-  const { log } = around
+  const fixture = await written()
+  const { log } = fixture
   const recoveryPoint = log.state.recoveryPoint
   t.equal(recoveryPoint, 40)
   for (let index = 0; index < 3; index++) log.appendAsLeader(batchOf(), client)
   await log.flush()
-  const files = around.files.crash({ below: () => 0 }, 'keep')
+  const files = fixture.files.crash({ below: () => 0 }, 'keep')
   const read = readings(files)
-  const found = await reopen(around, files, { recoveryPoint, syncedEnd: 0 })
+  const found = await reopen(fixture, files, { recoveryPoint, syncedEnd: 0 })
   t.equal(found.state.wasWalked, true)
   t.equal(found.logEndOffset, 43)
   const logs = [...read].filter(([name]) => name.endsWith('.log'))
@@ -102,12 +102,12 @@ test('a log that is opened after a crash reads only the data beyond the recovery
 })
 
 test('a checkpoint after a long recovery makes the next start fast', async t => {
-  const around = await written({ config: { ...small, segmentBytes: 10_000_000 } })
-  const { log } = around
+  const fixture = await written({ config: { ...small, segmentBytes: 10_000_000 } })
+  const { log } = fixture
   for (let index = 0; index < 3; index++) log.appendAsLeader(batchOf({ valueBytes: 100_000 }), client)
   await log.flush()
-  const files = around.files.crash({ below: () => 0 }, 'keep')
-  const found = await reopen(around, files, { recoveryPoint: 40, syncedEnd: 0 })
+  const files = fixture.files.crash({ below: () => 0 }, 'keep')
+  const found = await reopen(fixture, files, { recoveryPoint: 40, syncedEnd: 0 })
   t.equal(found.state.recoveryPoint, 43)
 })
 
@@ -129,46 +129,46 @@ test('recovery truncates an incomplete batch at the end of the log', async t => 
     ['zeros', 40],
     ['garbage', 40]
   ] as const) {
-    const around = await written()
-    spoil(around.files, around.log, how)
-    const log = await reopen(around, around.files, { recoveryPoint: 0, syncedEnd: 0 })
+    const fixture = await written()
+    spoil(fixture.files, fixture.log, how)
+    const log = await reopen(fixture, fixture.files, { recoveryPoint: 0, syncedEnd: 0 })
     t.equal(log.logEndOffset, end, how)
     t.ok(log.state.truncatedBytes > 0)
-    t.equal(around.files.sizeOf(log.state.segments.active.file.path), log.state.segments.active.sizeInBytes)
+    t.equal(fixture.files.sizeOf(log.state.segments.active.file.path), log.state.segments.active.sizeInBytes)
     shows(t, log.appendAsLeader(batchOf(), { ...client, leaderEpoch: 2 }), { baseOffset: end })
   }
 })
 
 test('a log that ends below its synced offset is corrupt: it is not opened, and no file is changed', async t => {
   for (const how of ['cut', 'flip'] as const) {
-    const around = await written()
-    spoil(around.files, around.log, how)
-    await discard(around.log.state)
+    const fixture = await written()
+    spoil(fixture.files, fixture.log, how)
+    await discard(fixture.log.state)
     const changes: string[] = []
-    const before = await around.files.readdir('/data/t-0')
-    around.files.onOperation = (operation, path) => changes.push(`${operation} ${path}`)
-    await t.rejects(reopen(around, around.files, { recoveryPoint: 0, syncedEnd: 40 }), {
+    const before = await fixture.files.readdir('/data/t-0')
+    fixture.files.onOperation = (operation, path) => changes.push(`${operation} ${path}`)
+    await t.rejects(reopen(fixture, fixture.files, { recoveryPoint: 0, syncedEnd: 40 }), {
       code: 'ERR_LOG_CORRUPT',
       message: 't-0: valid batches end at offset 39, but everything below 40 was synced'
     })
-    t.strictSame(await around.files.readdir('/data/t-0'), before)
+    t.strictSame(await fixture.files.readdir('/data/t-0'), before)
     t.strictSame(changes, [])
-    t.equal(around.files.openCount, 0, 'no file stays open')
+    t.equal(fixture.files.openCount, 0, 'no file stays open')
   }
 })
 
 test('recovery truncates the log at an invalid batch, and sets the later segments aside', async t => {
-  const around = await written()
-  const [, second] = [...around.log.state.segments]
-  const fd = around.files.open(second?.file.path ?? '', 'write')
-  around.files.writev(fd, [Buffer.from([1, 2, 3])], 150)
-  around.files.close(fd)
-  const log = await reopen(around, around.files, { recoveryPoint: 0, syncedEnd: 0 })
+  const fixture = await written()
+  const [, second] = [...fixture.log.state.segments]
+  const fd = fixture.files.open(second?.file.path ?? '', 'write')
+  fixture.files.writev(fd, [Buffer.from([1, 2, 3])], 150)
+  fixture.files.close(fd)
+  const log = await reopen(fixture, fixture.files, { recoveryPoint: 0, syncedEnd: 0 })
   t.equal(log.logEndOffset, (second?.baseOffset ?? 0) + 1)
   t.equal(log.state.segments.count, 2)
-  const left = (await around.files.readdir('/data/t-0')).filter(name => name.endsWith('.log'))
+  const left = (await fixture.files.readdir('/data/t-0')).filter(name => name.endsWith('.log'))
   t.equal(left.length, 2)
-  const beyond = (await around.files.readdir('/data/t-0')).filter(name => Number.parseInt(name, 10) > log.logEndOffset)
+  const beyond = (await fixture.files.readdir('/data/t-0')).filter(name => Number.parseInt(name, 10) > log.logEndOffset)
   t.strictSame(
     beyond.sort(),
     [22, 33].map(base => `${String(base).padStart(20, '0')}.log.1.set-aside`),
@@ -181,12 +181,12 @@ test('valid batches after damage are kept, and a tail without any is not', async
     [230, 1],
     [10, 0]
   ] as const) {
-    const around = await written()
-    const { files } = around
-    const { path } = around.log.state.segments.active.file
+    const fixture = await written()
+    const { files } = fixture
+    const { path } = fixture.log.state.segments.active.file
     files.flipBit(path, 8 * ((files.sizeOf(path) as number) - fromEnd))
     const before = files.readFileSync(path) as Buffer
-    const { state } = await reopen(around, files, { recoveryPoint: 0, syncedEnd: 0 })
+    const { state } = await reopen(fixture, files, { recoveryPoint: 0, syncedEnd: 0 })
     t.equal(state.setAside.length, kept)
     const parts = [path, ...state.setAside.map(name => `/data/t-0/${name}`)].map(
       file => files.readFileSync(file) as Buffer
@@ -196,29 +196,32 @@ test('valid batches after damage are kept, and a tail without any is not', async
 })
 
 test('segments below a log start offset beyond the log end are set aside', async t => {
-  const around = await written()
-  const { state } = await reopen(around, around.files, { logStartOffset: 100 })
-  t.strictSame([state.logEndOffset, state.setAside.length], [100, around.log.state.segments.count])
+  const fixture = await written()
+  const { state } = await reopen(fixture, fixture.files, { logStartOffset: 100 })
+  t.strictSame([state.logEndOffset, state.setAside.length], [100, fixture.log.state.segments.count])
 })
 
 test('a damaged .swap file replaces nothing', async t => {
-  const around = await written()
-  const { files } = around
-  const { path } = around.log.state.segments.first.file
+  const fixture = await written()
+  const { files } = fixture
+  const { path } = fixture.log.state.segments.first.file
   await files.writeFileAtomically(`${path}.swap`, files.readFileSync(path) as Buffer)
   files.flipBit(`${path}.swap`, 8 * 200)
   files.rename(path, `${path}.deleted`)
   const before = files.filesUnder('/data')
-  await t.rejects(reopen(around, files, { recoveryPoint: 40 }), { code: 'ERR_LOG_CORRUPT', message: /swap is damaged/ })
+  await t.rejects(reopen(fixture, files, { recoveryPoint: 40 }), {
+    code: 'ERR_LOG_CORRUPT',
+    message: /swap is damaged/
+  })
   t.strictSame(files.filesUnder('/data'), before)
 })
 
 test('recovery truncates the log at a missing segment', async t => {
-  const around = await written()
-  const { files } = around
-  const [first, second] = [...around.log.state.segments]
+  const fixture = await written()
+  const { files } = fixture
+  const [first, second] = [...fixture.log.state.segments]
   await files.unlink(second?.file.path ?? '')
-  const log = await reopen(around, files, { recoveryPoint: 0, syncedEnd: 0 })
+  const log = await reopen(fixture, files, { recoveryPoint: 0, syncedEnd: 0 })
   t.equal(log.logEndOffset, second?.baseOffset)
   t.equal(log.state.segments.count, 1)
   t.equal(log.state.segments.active.baseOffset, first?.baseOffset)
@@ -231,13 +234,13 @@ test('recovery accepts a gap between segments if compaction may have left it', a
     [true, 5, 0],
     [false, 40, -1]
   ] as const) {
-    const around = await written()
-    const [, second] = [...around.log.state.segments]
-    await around.files.unlink(second?.file.path ?? '')
-    const { syncedEnd: _, ...options } = around.options
+    const fixture = await written()
+    const [, second] = [...fixture.log.state.segments]
+    await fixture.files.unlink(second?.file.path ?? '')
+    const { syncedEnd: _, ...options } = fixture.options
     const opening = Log.open({
       ...options,
-      openFiles: new OpenFiles(around.files),
+      openFiles: new OpenFiles(fixture.files),
       recoveryPoint: 0,
       config: { ...small, compacts },
       ...(syncedEnd === undefined ? {} : { syncedEnd })
@@ -248,30 +251,30 @@ test('recovery accepts a gap between segments if compaction may have left it', a
 })
 
 test('recovery rebuilds missing or damaged indexes with the same content', async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  const [, second] = [...around.log.state.segments]
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  const [, second] = [...fixture.log.state.segments]
   const { offsetIndex, timeIndex } = second as NonNullable<typeof second>
-  const expected = [around.files.readFileSync(offsetIndex.path), around.files.readFileSync(timeIndex.path)]
+  const expected = [fixture.files.readFileSync(offsetIndex.path), fixture.files.readFileSync(timeIndex.path)]
   for (const broken of [offsetIndex, timeIndex]) {
-    await around.files.unlink(broken.path)
-    const log = await reopen(around, around.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
+    await fixture.files.unlink(broken.path)
+    const log = await reopen(fixture, fixture.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
     t.equal(log.state.wasWalked, true)
     t.equal(log.logEndOffset, 40)
     await log.close()
-    t.strictSame([around.files.readFileSync(offsetIndex.path), around.files.readFileSync(timeIndex.path)], expected)
+    t.strictSame([fixture.files.readFileSync(offsetIndex.path), fixture.files.readFileSync(timeIndex.path)], expected)
   }
 })
 
 test('recovery rebuilds the leader epochs from the batches if leader-epoch-checkpoint is invalid', async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
   for (const text of ['', '0\n7\nnonsense\n']) {
-    const fd = around.files.open('/data/t-0/leader-epoch-checkpoint', 'create')
-    around.files.ftruncate(fd, 0)
-    around.files.writev(fd, [Buffer.from(text)], 0)
-    around.files.close(fd)
-    const log = await reopen(around, around.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
+    const fd = fixture.files.open('/data/t-0/leader-epoch-checkpoint', 'create')
+    fixture.files.ftruncate(fd, 0)
+    fixture.files.writev(fd, [Buffer.from(text)], 0)
+    fixture.files.close(fd)
+    const log = await reopen(fixture, fixture.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
     t.strictSame(log.epochs.entries, [{ epoch: 1, startOffset: 0 }])
     t.equal(log.logEndOffset, 40)
     await log.close()
@@ -279,26 +282,26 @@ test('recovery rebuilds the leader epochs from the batches if leader-epoch-check
 })
 
 test('if a producer snapshot cannot be read, recovery takes longer, but its result is the same', async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  for (const name of await around.files.readdir('/data/t-0')) {
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  for (const name of await fixture.files.readdir('/data/t-0')) {
     if (!name.endsWith('.snapshot')) continue
-    const fd = around.files.open(`/data/t-0/${name}`, 'write')
-    around.files.writev(fd, [Buffer.from([0xff, 0xff, 0xff])], 2)
-    around.files.close(fd)
+    const fd = fixture.files.open(`/data/t-0/${name}`, 'write')
+    fixture.files.writev(fd, [Buffer.from([0xff, 0xff, 0xff])], 2)
+    fixture.files.close(fd)
   }
-  const log = await reopen(around, around.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
+  const log = await reopen(fixture, fixture.files, { cleanShutdown: true, recoveryPoint, syncedEnd: recoveryPoint })
   t.equal(log.state.wasWalked, true)
   t.equal(log.state.producers.get(0)?.batches.at(-1)?.lastOffset, 39)
   t.equal(log.state.producers.get(0)?.batches.length, 5, 'all batches were read')
 })
 
 test('recovery completes or deletes the files that a crash left unfinished', async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  const { files } = around
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  const { files } = fixture
   const put = async (name: string, bytes: Buffer) => files.writeFileAtomically(`/data/t-0/${name}`, bytes)
-  const [first, second, third] = [...around.log.state.segments].map(segment => segment.baseOffset)
+  const [first, second, third] = [...fixture.log.state.segments].map(segment => segment.baseOffset)
   const name = (offset: number | undefined, kind: string) => `${String(offset).padStart(20, '0')}.${kind}`
   const bytesOf = (offset: number | undefined) => files.readFileSync(`/data/t-0/${name(offset, 'log')}`) as Buffer
   const merged = Buffer.concat([bytesOf(first), bytesOf(second)])
@@ -307,7 +310,7 @@ test('recovery completes or deletes the files that a crash left unfinished', asy
   await put(name(third, 'log.cleaned'), Buffer.from('half'))
   await put(name(7777, 'log.deleted'), Buffer.from('gone'))
   await put('leader-epoch-checkpoint.tmp', Buffer.from('half'))
-  const log = await reopen(around, files, { recoveryPoint, syncedEnd: recoveryPoint, cleanShutdown: true })
+  const log = await reopen(fixture, files, { recoveryPoint, syncedEnd: recoveryPoint, cleanShutdown: true })
   t.equal(log.logEndOffset, 40)
   t.strictSame([...log.state.segments].map(segment => segment.baseOffset).slice(0, 2), [first, third])
   t.strictSame(bytesOf(first), merged)
@@ -320,15 +323,15 @@ test('recovery completes or deletes the files that a crash left unfinished', asy
 })
 
 test('recovery reverts an unfinished split of a segment', async t => {
-  const around = await written()
-  const recoveryPoint = await around.log.close()
-  const { files } = around
-  const base = (around.log.state.segments.at(1) as { baseOffset: number }).baseOffset
+  const fixture = await written()
+  const recoveryPoint = await fixture.log.close()
+  const { files } = fixture
+  const base = (fixture.log.state.segments.at(1) as { baseOffset: number }).baseOffset
   const name = (offset: number, kind: string) => `/data/t-0/${String(offset).padStart(20, '0')}.${kind}`
   const before = files.readFileSync(name(base, 'log')) as Buffer
   await files.writeFileAtomically(name(base, 'log.swap'), before.subarray(0, 100))
   await files.writeFileAtomically(name(base, 'log.cleaned'), before.subarray(100))
-  const log = await reopen(around, files, { recoveryPoint, syncedEnd: recoveryPoint, cleanShutdown: true })
+  const log = await reopen(fixture, files, { recoveryPoint, syncedEnd: recoveryPoint, cleanShutdown: true })
   t.equal(log.logEndOffset, 40)
   t.strictSame(files.readFileSync(name(base, 'log')), before)
 })
@@ -342,73 +345,73 @@ function appendUnsynced({ files, log, clock }: Awaited<ReturnType<typeof written
 }
 
 test('data that a killed process left in the page cache is synced before it counts as durable', async t => {
-  const around = await written()
-  const { files } = around
-  appendUnsynced(around)
-  const found = await reopen(around, files, { recoveryPoint: 40, syncedEnd: 40 })
+  const fixture = await written()
+  const { files } = fixture
+  appendUnsynced(fixture)
+  const found = await reopen(fixture, files, { recoveryPoint: 40, syncedEnd: 40 })
   t.equal(found.logEndOffset, 41)
   t.equal(found.syncedEndOffset, 41)
   const after = files.crash({ below: () => 0 }, 'drop')
-  t.equal((await reopen(around, after, { recoveryPoint: 40, syncedEnd: 41 })).logEndOffset, 41)
+  t.equal((await reopen(fixture, after, { recoveryPoint: 40, syncedEnd: 41 })).logEndOffset, 41)
 })
 
 test('recovery copies the data that a failed sync may have lost into new files', async t => {
-  const around = await written()
-  const { files, log } = around
+  const fixture = await written()
+  const { files, log } = fixture
   log.appendAsLeader(batchOf(), client)
   files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
   await t.rejects(log.flush(), { code: 'ERR_LOG_OFFLINE' })
-  shows(t, around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
+  shows(t, fixture.failures, [{ operation: 'sync', durableEndOffset: 40 }])
   await discard(log.state)
-  const found = await reopen(around, files, { recoveryPoint: 40, syncedEnd: 40, isSuspect: true })
+  const found = await reopen(fixture, files, { recoveryPoint: 40, syncedEnd: 40, isSuspect: true })
   t.equal(found.logEndOffset, 41)
   const after = files.crash({ below: () => 0 }, 'drop')
-  t.equal((await reopen(around, after, { recoveryPoint: 41, syncedEnd: 41 })).logEndOffset, 41)
+  t.equal((await reopen(fixture, after, { recoveryPoint: 41, syncedEnd: 41 })).logEndOffset, 41)
 })
 
 test('if a sync fails during recovery, the failure is reported and the log is not opened', async t => {
-  const around = await written()
-  const { files } = around
-  appendUnsynced(around)
+  const fixture = await written()
+  const { files } = fixture
+  appendUnsynced(fixture)
   files.inject({ operation: 'sync', path: '.log', code: 'EIO', times: 1 })
-  await t.rejects(reopen(around, files, { recoveryPoint: 40, syncedEnd: 40 }), { code: 'ERR_STORAGE' })
-  shows(t, around.failures, [{ operation: 'sync', durableEndOffset: 40 }])
+  await t.rejects(reopen(fixture, files, { recoveryPoint: 40, syncedEnd: 40 }), { code: 'ERR_STORAGE' })
+  shows(t, fixture.failures, [{ operation: 'sync', durableEndOffset: 40 }])
 })
 
 test('if the checkpointed log start offset is beyond the log end, the log restarts empty at that offset', async t => {
-  const around = await written()
-  const log = await reopen(around, around.files, { logStartOffset: 100, syncedEnd: 0 })
+  const fixture = await written()
+  const log = await reopen(fixture, fixture.files, { logStartOffset: 100, syncedEnd: 0 })
   t.equal(log.logStartOffset, 100)
   t.equal(log.logEndOffset, 100)
   t.equal(log.state.producers.size, 0)
 })
 
 test('opening a log creates a missing partition directory, but fails if the log had synced records', async t => {
-  const around = await surroundings()
-  const log = await Log.open(around.options)
+  const fixture = await logFixture()
+  const log = await Log.open(fixture.options)
   log.appendAsLeader(batchOf(), client)
   await log.flush()
-  const files = around.files.crash({ below: () => 0 }, 'drop')
+  const files = fixture.files.crash({ below: () => 0 }, 'drop')
   t.ok((files.sizeOf('/data/t-0/00000000000000000000.log') ?? 0) > 0)
-  const other = await surroundings()
+  const other = await logFixture()
   await t.rejects(Log.open({ ...other.options, syncedEnd: 5 }), { code: 'ERR_LOG_CORRUPT' })
 })
 
 test('an unreadable disk causes one error when the log is opened', async t => {
   for (const operation of ['open', 'read', 'list', 'stat'] as const) {
-    const around = await written()
-    around.files.inject({ operation, path: '', code: 'EIO' })
-    await t.rejects(reopen(around, around.files, {}), { code: 'ERR_STORAGE' })
+    const fixture = await written()
+    fixture.files.inject({ operation, path: '', code: 'EIO' })
+    await t.rejects(reopen(fixture, fixture.files, {}), { code: 'ERR_STORAGE' })
   }
 })
 
 test('a log writes a checkpoint once enough data is appended, even without a segment roll or a timer', async t => {
-  const around = await surroundings({ checkpointBytes: 2_000 })
+  const fixture = await logFixture({ checkpointBytes: 2_000 })
   const moved: number[] = []
-  const log = await Log.open({ ...around.options, onRecoveryPoint: offset => moved.push(offset) })
+  const log = await Log.open({ ...fixture.options, onRecoveryPoint: offset => moved.push(offset) })
   for (let count = 0; count < 10; count++) {
     log.appendAsLeader(batchOf({ valueBytes: 500 }), client)
-    around.clock.endTurn()
+    fixture.clock.endTurn()
     await log.flush()
     // Lets the checkpoints that are running complete.
     await new Promise(setImmediate)
@@ -418,8 +421,8 @@ test('a log writes a checkpoint once enough data is appended, even without a seg
   t.ok(moved[0]! >= 3 && moved[0]! <= 5)
   log.appendAsLeader(batchOf({ valueBytes: 500 }), client)
   await log.flush()
-  const files = around.files.crash({ below: () => 0 }, 'drop')
-  const found = await reopen(around, files, { recoveryPoint: moved[1]!, syncedEnd: 11 })
+  const files = fixture.files.crash({ below: () => 0 }, 'drop')
+  const found = await reopen(fixture, files, { recoveryPoint: moved[1]!, syncedEnd: 11 })
   t.equal(found.logEndOffset, 11)
   t.ok(found.state.snapshots.offsets.includes(moved[1]!), 'the producer state was written')
 })

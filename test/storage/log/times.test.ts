@@ -7,13 +7,13 @@ import { Log } from '../../../storage/log/log.ts'
 import { maxTimestampOffset, offsetForTimestamp } from '../../../storage/log/read/reader.ts'
 import { advanceLogStartOffset } from '../../../storage/log/retention.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
-import { batchOf, config, surroundings } from './fixture.ts'
+import { batchOf, config, logFixture } from './fixture.ts'
 
 const FIRST = 1_700_000_000_000
 
 /** Creates a log. Each list of timestamps becomes a segment with one batch per timestamp. */
 async function logOf(segments: number[][], claimed?: number): Promise<Log> {
-  const { options } = await surroundings({ config })
+  const { options } = await logFixture({ config })
   const log = await Log.open(options)
   for (const timestamps of segments) {
     for (const timestamp of timestamps) {
@@ -52,7 +52,7 @@ test('a lookup of the newest record works if a batch header has a larger timesta
 
 test('a flipped bit in a time index does not change the result of a lookup by timestamp', async t => {
   const dense = { ...config, indexIntervalBytes: 1 }
-  const { options, files } = await surroundings({ config: dense })
+  const { options, files } = await logFixture({ config: dense })
   const first = await Log.open(options)
   const timestamps = Array.from({ length: 12 }, (_, index) => FIRST + index * 1000)
   for (const timestamp of timestamps) {

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { Holds, memoryPool } from '../../../../protocol/memory-pool.ts'
 import { Log } from '../../../../storage/log/log.ts'
 import { TailCache } from '../../../../storage/log/state/tail-cache.ts'
-import { batchOf, config, surroundings } from '../fixture.ts'
+import { batchOf, config, logFixture } from '../fixture.ts'
 
 const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const SEGMENT_BYTES = 3_000_000
@@ -12,8 +12,8 @@ const INDEXED = { ...config, segmentBytes: SEGMENT_BYTES, indexIntervalBytes: 10
 
 /** Creates a log whose batches are not in the tail cache. `reads` lists all reads of its files. */
 async function coldLog(values: readonly number[]) {
-  const around = await surroundings({ config: INDEXED, tailCache: new TailCache(1) })
-  const log = await Log.open(around.options)
+  const fixture = await logFixture({ config: INDEXED, tailCache: new TailCache(1) })
+  const log = await Log.open(fixture.options)
   const batches: Buffer[] = []
   const fill = async (valueBytes: number): Promise<void> => {
     const batch = batchOf({ valueBytes, value: String(batches.length).padEnd(valueBytes, 'v') })
@@ -23,8 +23,8 @@ async function coldLog(values: readonly number[]) {
   }
   for (const each of values) await fill(each)
   const reads: { position: number; size: number }[] = []
-  const read = around.files.read.bind(around.files)
-  around.files.read = async (fd, buffer, position) => {
+  const read = fixture.files.read.bind(fixture.files)
+  fixture.files.read = async (fd, buffer, position) => {
     const size = await read(fd, buffer, position)
     reads.push({ position, size })
     return size

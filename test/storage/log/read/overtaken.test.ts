@@ -9,7 +9,7 @@ import { deleteOldSegments } from '../../../../storage/log/retention.ts'
 import { shows } from '../../../harness/shows.ts'
 import { append, Life, orders, topicId, until } from '../../catalog/fixture.ts'
 import { sampleConfig } from '../../sample-config.ts'
-import { batchOf, config, type LogFixture, surroundings } from '../fixture.ts'
+import { batchOf, config, type LogFixture, logFixture } from '../fixture.ts'
 
 const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as const
 const FAR = 1_700_000_060_000
@@ -17,15 +17,15 @@ const FAR = 1_700_000_060_000
 /** Creates ten segments of one record each. The first two segments get a largest timestamp that is later than the
  *  timestamps of their records. So a lookup by time reads these segments, although they do not contain the result. */
 async function manySegments(): Promise<LogFixture & { log: Log }> {
-  const around = await surroundings({ config: { ...config, segmentBytes: 200 } })
-  const log = await Log.open(around.options)
+  const fixture = await logFixture({ config: { ...config, segmentBytes: 200 } })
+  const log = await Log.open(fixture.options)
   for (let index = 0; index < 10; index++) {
     log.appendAsLeader(batchOf({ timestamp: index === 9 ? FAR : 1_700_000_000_000, valueBytes: 100 }), client)
     await log.flush()
   }
   await checkpoint(log.state)
   for (const each of [0, 1]) log.state.segments.at(each)?.noteTimestamp(each, FAR)
-  return { ...around, log }
+  return { ...fixture, log }
 }
 
 /** Delays the next read until `release` is called. */

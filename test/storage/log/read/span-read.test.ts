@@ -8,7 +8,7 @@ import { OpenFiles } from '../../../../storage/files/open-files.ts'
 import { Log } from '../../../../storage/log/log.ts'
 import { readSpan } from '../../../../storage/log/read/span-read.ts'
 import { sampleConfig } from '../../sample-config.ts'
-import { batchOf, surroundings } from '../fixture.ts'
+import { batchOf, logFixture } from '../fixture.ts'
 
 const MIB = 1 << 20
 const client = { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 } as const
@@ -18,7 +18,7 @@ async function filled(filesMax = 40) {
   const sendfile = { cachedBytes: (): number => 3 * MIB, send: () => 0, disablePacing() {} }
   const files = Object.assign(new MemoryFiles(), { sendfile })
   const openFiles = new OpenFiles(files, filesMax)
-  const { options, clock } = await surroundings({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
+  const { options, clock } = await logFixture({ files, openFiles, config: sampleConfig({ segmentBytes: 3 * MIB }) })
   const log = await Log.open(options)
   for (let i = 0; i < 300; i++)
     log.appendAsLeader(batchOf({ count: 3, valueBytes: [5, 30_000, 400, 9, 2000][i % 5]! }), client)
