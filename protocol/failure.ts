@@ -56,6 +56,11 @@ export function isBug(error: unknown): boolean {
   return typeof code !== 'string' || code.startsWith('ERR_')
 }
 
+/** Narrower than `isBug`: no input can make an assertion fail, whereas unforeseen input may cause a RangeError. */
+export function isFailedAssertion(error: unknown): boolean {
+  return (error as { code?: unknown } | null | undefined)?.code === 'ERR_ASSERTION'
+}
+
 /** True for a MoldauError with the given code. Compares the name instead of the class, because a program may have
  *  loaded this package twice. */
 export function isFailure(error: unknown, code?: FailureCode): error is MoldauError {

@@ -27,6 +27,7 @@ export interface OpenPartitionsOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly lagMs: () => number
+  readonly onFailedAssertion: (error: unknown) => void
   /** Null if this broker sends no AlterPartition requests. */
   readonly isrUpdates: IsrUpdates | null
 }
@@ -52,6 +53,7 @@ export class OpenPartitions {
       clock,
       lagMs,
       logger,
+      onFailedAssertion: o.onFailedAssertion,
       onHighWatermark: each => catalog.memberOf(each.log).recordHighWatermark(each.log.name, each.highWatermark),
       ...(isrUpdates
         ? {

@@ -1,7 +1,9 @@
 // All partitions of this broker. Follows the committed metadata: creates logs, begins and ends leaderships, deletes
 // topics. Changes are applied in order. A topic is ready once its logs on this broker are open.
+
 import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { isFailedAssertion, MoldauError } from '../../protocol/failure.ts'
 import { type LeaderEpoch, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
@@ -41,6 +43,8 @@ export interface PartitionsOptions {
   readonly config: BrokerConfig
   readonly clock: Clock
   readonly logger: Logger
+  /** Called when an invariant of replication is violated. */
+  readonly onFatal?: (reason: MoldauError) => void
 }
 
 export class Partitions {
@@ -79,7 +83,8 @@ export class Partitions {
     this.directories = new ReplicaDirectories(withOpen)
     this.moves = new DirectoryMoves(withOpen, this.directories)
     const homeOf = (topic: Topic, index: number) => this.directories.homeOf(topic, index)
-    this.#open = new OpenPartitions({ ...options, homeOf, lagMs, isrUpdates: this.#isrUpdates })
+    const onFailedAssertion = (error: unknown): void => this.#assertionFailed(error)
+    this.#open = new OpenPartitions({ ...options, homeOf, lagMs, onFailedAssertion, isrUpdates: this.#isrUpdates })
     this.#roles = new RoleChanges({
       metadata: options.metadata,
       config,
@@ -287,8 +292,14 @@ export class Partitions {
 
   #enqueue(work: () => Promise<void>): void {
     this.#work = this.#work.then(work).catch(error => {
-      this.#options.logger.error({ err: error }, 'metadata-change-failed')
+      if (isFailedAssertion(error)) this.#assertionFailed(error)
+      else this.#options.logger.error({ err: error }, 'metadata-change-failed')
     })
+  }
+
+  #assertionFailed(error: unknown): void {
+    this.#options.logger.error({ err: error }, 'invariant-violated')
+    this.#options.onFatal?.(new MoldauError('ERR_CLOSED', `replication: ${error}`, { cause: error }))
   }
 
   async #follow(image: MetadataImage, delta: MetadataDelta): Promise<void> {

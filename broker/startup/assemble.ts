@@ -121,6 +121,7 @@ export async function assemble(
     config,
     clock,
     logger,
+    onFatal,
     directoryChannel: channel,
     replication: countedReplication(measures, metadata, {
       brokerEpoch: () => registration.brokerEpoch,

@@ -3,7 +3,7 @@
 // cache or the segment files. Invariants: (1) A Log object never assigns the same offset to two different batches,
 // because a failed write or sync takes the log offline permanently. (2) An end offset is reported as synced only when
 // all data below it is synced. (3) Readers get only whole batches.
-import type { MoldauError } from '../../protocol/failure.ts'
+import { isFailedAssertion, type MoldauError } from '../../protocol/failure.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
 import type { LeaderEpoch, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type AppendOptions, type AppendResult, appendAsFollower, appendAsLeader } from './append.ts'
@@ -167,11 +167,26 @@ export class Log {
   }
 
   appendAsLeader(records: Buffer, o: AppendOptions): AppendResult {
-    return appendAsLeader(this.state, records, o)
+    try {
+      return appendAsLeader(this.state, records, o)
+    } catch (error) {
+      this.#appendFailed(error)
+      throw error
+    }
   }
 
   appendAsFollower(records: Buffer, leaderEpoch: LeaderEpoch): void {
-    appendAsFollower(this.state, records, leaderEpoch)
+    try {
+      appendAsFollower(this.state, records, leaderEpoch)
+    } catch (error) {
+      this.#appendFailed(error)
+      throw error
+    }
+  }
+
+  /** A failed assertion may leave a batch half appended, so it counts as a failed write. */
+  #appendFailed(error: unknown): void {
+    if (isFailedAssertion(error)) this.state.writer.fail(error, 'write')
   }
 
   /** Returns whole batches, beginning with the batch that contains `from`. Throws ERR_OUT_OF_RANGE or

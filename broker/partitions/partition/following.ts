@@ -36,6 +36,8 @@ export interface FollowingOptions {
   readonly logger: Logger | null
   readonly onHighWatermark: () => void
   readonly onLogStart: () => void
+  /** Called before the error of a step is rethrown. */
+  readonly onStepFailed: (error: unknown) => void
 }
 
 export class Following {
@@ -138,7 +140,14 @@ export class Following {
   }
 
   #step(input: Input): void {
-    for (const effect of step(this.#follower, input)) this.#perform(effect)
+    let effects: Effect[]
+    try {
+      effects = step(this.#follower, input)
+    } catch (error) {
+      this.#o.onStepFailed(error)
+      throw error
+    }
+    for (const effect of effects) this.#perform(effect)
     if (this.#follower.failures === 0) this.backoffFailures = 0
   }
 

@@ -4,9 +4,10 @@
 // when their records are committed. An idle partition runs no code.
 import { strict as assert } from 'node:assert'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
+import { isFailedAssertion, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import {
+  type Effect,
   hasTooFewWritableReplicas,
   highWatermarkOnceSynced,
   type Input,
@@ -37,6 +38,8 @@ export interface PartitionOptions {
   readonly highWatermark: Offset
   readonly logger?: Logger
   readonly onHighWatermark: (partition: Partition) => void
+  /** Called when an invariant of replication is violated. The broker must stop. */
+  readonly onFailedAssertion: (error: unknown) => void
   /** Proposes an in-sync set to the controller. Missing on a single broker. */
   readonly proposeIsr?: (
     partition: Partition,
@@ -59,6 +62,8 @@ export class Partition {
   #settled: Promise<void> = Promise.resolve()
   #leaderEpoch: LeaderEpoch = -1
   #leaderId = -1
+  /** True after a failed assertion. The partition then never leads again in this process. */
+  #isHalted = false
   /** The last high watermark that this broker knew. The value is kept while this broker does not lead, so that a later
    *  leadership does not start below it. */
   #highWatermark: Offset
@@ -175,6 +180,7 @@ export class Partition {
   /** Begins a leadership, or applies a new in-sync set within the current one. */
   becomeLeader(role: LeaderRole): void {
     assert(role.leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
+    if (this.#isHalted) return
     const nowMs = this.#o.lagMs()
     this.#minIsrMax = role.minIsrMax
     if (this.#leader !== null && this.#leaderEpoch === role.leaderEpoch) {
@@ -223,7 +229,8 @@ export class Partition {
       highWatermark: this.#highWatermark,
       logger: this.#o.logger ?? null,
       onHighWatermark: () => this.#advanced(following.highWatermark),
-      onLogStart: () => this.consumers.wake()
+      onLogStart: () => this.consumers.wake(),
+      onStepFailed: error => this.#stepFailed(error)
     })
     this.#following = following
     this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -356,10 +363,29 @@ export class Partition {
   #step(input: Input): void {
     const leader = this.#leader
     if (leader === null) return
-    for (const effect of step(leader, input)) {
+    let effects: Effect[]
+    try {
+      effects = step(leader, input)
+    } catch (error) {
+      this.#stepFailed(error)
+      throw error
+    }
+    for (const effect of effects) {
       if (effect.kind === 'advance-high-watermark') this.#advanced(effect.to)
       else this.#propose(leader, effect)
     }
+  }
+
+  /** A step changes its state before it checks the invariants, and the caller may be a request handler or a fetch loop
+   *  that survives errors. So the role ends here, with the last high watermark that has passed the checks. */
+  #stepFailed(error: unknown): void {
+    if (!isFailedAssertion(error)) return
+    const highWatermark = this.#highWatermark
+    this.#isHalted = true
+    this.#endRole(this.#leaderEpoch, -1)
+    this.#highWatermark = highWatermark
+    this.#o.onFailedAssertion(error)
+    this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   #propose(leader: Leader, proposal: IsrProposal): void {
