@@ -59,13 +59,13 @@ export class Dispatch {
     }
     const [lowest, highest] = found.api.versions
     if (header.apiVersion < lowest || header.apiVersion > highest) return this.#refuseVersion(found.api, header)
-    const body = bodyOf(found.api, frame, header, limits)
+    const body = bodyOf(found, frame, header, limits)
     const elementsMax = body.elementsLeft
     let request: RequestOf<Api>
     try {
       request = readRequest(found.api, header.apiVersion, body)
     } catch (error) {
-      return refuseUndecoded(found.api, header, error, limits)
+      return refuseUndecoded(found, header, error, limits)
     }
     const elements = elementsMax - body.elementsLeft
     const answer = this.#answer(found, header, request, frame, connection, listener, meteredSinceMs)

@@ -40,7 +40,7 @@ export function envelopeHandler(handlers: () => readonly Handler[]) {
       const { apiVersion, correlationId, clientId } = header
       const [lowest, highest] = found.api.versions
       if (apiVersion < lowest || apiVersion > highest) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
-      const inner = requestIn(found.api, header, frame, services)
+      const inner = requestIn(found, header, frame, services)
       if (!inner) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
       if (!services.controller.isActive) return { errorCode: ErrorCode.NOT_CONTROLLER }
       const client = { apiVersion, correlationId, clientId, ...principal, clientHost, isForwarded: true }
@@ -91,9 +91,9 @@ function headerOf(frame: Buffer): RequestHeader | null {
   }
 }
 
-function requestIn(api: Api, header: RequestHeader, frame: Buffer, { limits }: Services): RequestOf<Api> | null {
+function requestIn(found: Handler, header: RequestHeader, frame: Buffer, { limits }: Services): RequestOf<Api> | null {
   try {
-    return readRequest(api, header.apiVersion, bodyOf(api, frame, header, limits))
+    return readRequest(found.api, header.apiVersion, bodyOf(found, frame, header, limits))
   } catch (error) {
     if (isFailure(error)) return null
     throw error

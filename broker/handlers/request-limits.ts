@@ -9,37 +9,26 @@ import { ELEMENT_BYTES, type Limits } from '../limits/limits.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import { type Answer, DeferredRequest } from '../net/slot.ts'
 import { isLater, Later } from '../runtime/later.ts'
+import type { Handler } from './base/handler.ts'
 
-/** These requests may name all partitions of a broker or of a group, and take little time for each. */
-const OF_ALL_PARTITIONS = new Set([
-  ...['Fetch', 'Metadata', 'ListOffsets', 'OffsetForLeaderEpoch', 'OffsetCommit', 'OffsetFetch', 'DescribeLogDirs'],
-  ...['ElectLeaders', 'ListPartitionReassignments', 'DescribeProducers', 'WriteTxnMarkers', 'ConsumerGroupHeartbeat']
-])
-/** The limit for all other requests, however much memory there is. It keeps the time short in which one request stops
- *  all others. */
-const SLOW_ELEMENTS_MAX = 40_000
-/** The filters of ListGroups are applied to each partition of a coordinator. */
-const FILTERS_MAX = 1000
-
-function elementsMaxOf(api: Api, limits: Limits): number {
+function elementsMaxOf({ api, elementsMax }: Handler, limits: Limits): number {
   // Only nodes send these, and the controller must hear about every partition.
   if (!api.listeners.includes('broker')) return ARRAY_ELEMENTS_MAX * 16
-  const fitting = Math.floor(limits.request.maxBytes / ELEMENT_BYTES)
-  if (OF_ALL_PARTITIONS.has(api.name)) return fitting
-  return Math.min(fitting, api.name === 'ListGroups' ? FILTERS_MAX : SLOW_ELEMENTS_MAX)
+  return Math.min(elementsMax, Math.floor(limits.request.maxBytes / ELEMENT_BYTES))
 }
 
 /** A cursor at the body of a request, with the limit on elements. */
-export function bodyOf(api: Api, frame: Buffer, header: RequestHeader, limits: Limits): Cursor {
-  return new Cursor(frame, header.position, elementsMaxOf(api, limits))
+export function bodyOf(handler: Handler, frame: Buffer, header: RequestHeader, limits: Limits): Cursor {
+  return new Cursor(frame, header.position, elementsMaxOf(handler, limits))
 }
 
 /** Called if a request cannot be decoded. If it has too many elements, and its response has an error code for the whole
  *  request, returns that response. Otherwise throws, which closes the connection. */
-export function refuseUndecoded(api: Api, header: RequestHeader, error: unknown, limits: Limits): Buffer[] {
+export function refuseUndecoded(handler: Handler, header: RequestHeader, error: unknown, limits: Limits): Buffer[] {
   if (!isFailure(error, 'ERR_LIMIT')) throw error
+  const { api } = handler
   const errorMessage = limits.request.reached(
-    `a ${api.name} request has more than ${elementsMaxOf(api, limits)} elements: send smaller requests (docs/limits.md)`
+    `a ${api.name} request has more than ${elementsMaxOf(handler, limits)} elements: send smaller requests (docs/limits.md)`
   )
   const { errorCode } = api.response.fields
   if (errorCode === undefined || !isPresent(errorCode, header.apiVersion)) {

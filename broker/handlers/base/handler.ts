@@ -16,10 +16,17 @@ export interface Handler<A extends Api = Api, Key extends string = string> exten
   /** Whether only the active controller can respond (KIP-590). 'whole' means that the request is forwarded unchanged.
    *  'parts' means that the handler itself forwards only what the controller has to decide. */
   readonly forwards: 'no' | 'whole' | 'parts'
+  /** The most array elements in one request, however much memory there is. */
+  readonly elementsMax: number
 }
 
+/** The `elementsMax` of requests that may name all partitions of a broker or of a group, and take little time for each. */
+export const ALL_THAT_FIT = Number.POSITIVE_INFINITY
+/** The default of `elementsMax`. It keeps the time short in which one request stops all others. */
+const SLOW_ELEMENTS_MAX = 40_000
+
 /** The fields of a handler that have defaults. */
-type Optional = 'isBulky' | 'isOfBroker' | 'forwards' | 'refuse'
+type Optional = 'isBulky' | 'isOfBroker' | 'forwards' | 'refuse' | 'elementsMax'
 
 type Definition<A extends Api, Key extends string> = Pick<Handler<A, Key>, 'api' | 'rights'> &
   NoInfer<Pick<Handler<A, Key>, 'guard' | 'handle'> & Partial<Pick<Handler<A, Key>, Optional>>>
@@ -29,7 +36,8 @@ const NO = (): boolean => false
 /** Defines an API. The keys of `rights` are the only ones that `guard` can ask for. */
 export function handler<A extends Api, Key extends string>(definition: Definition<A, Key>): Handler<A, Key> {
   const { api, rights, guard, handle, isBulky = false, isOfBroker = NO, forwards = 'no', refuse = null } = definition
-  return { api, rights, guard, handle, isBulky, isOfBroker, forwards, refuse }
+  const { elementsMax = SLOW_ELEMENTS_MAX } = definition
+  return { api, rights, guard, handle, isBulky, isOfBroker, forwards, refuse, elementsMax }
 }
 
 /** Puts the guard in front of `handle`. Without an authorizer, `handle` is called directly. */

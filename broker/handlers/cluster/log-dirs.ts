@@ -10,7 +10,7 @@ import { isCordonedDirectory, isSamePath } from '../../config/directories.ts'
 import { localReplica } from '../../partitions/local-replica.ts'
 import type { Refuse } from '../base/answer.ts'
 import { guardCluster, on, partitionErrors } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -20,6 +20,7 @@ type Needs = Pick<Services, 'partitions' | 'catalog' | 'metadata' | 'config'>
  *  and the free space of the volume (KIP-827), version 5 whether the directory is cordoned (KIP-1066). */
 export const onDescribeLogDirs = handler({
   api: describeLogDirs,
+  elementsMax: ALL_THAT_FIT,
   rights: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: guardCluster,
   handle: async (request, _context, services: Needs) => {

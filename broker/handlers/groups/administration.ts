@@ -48,6 +48,8 @@ export const onDescribeGroups = handler({
 /** ListGroups, versions 0-5: lists the groups that this broker coordinates. */
 export const onListGroups = handler({
   api: listGroups,
+  // The filters are applied to each partition of a coordinator.
+  elementsMax: 1000,
   rights: {
     group: on('GROUP', 'DESCRIBE', 'to see it in the response'),
     all: on('CLUSTER', 'DESCRIBE', 'to see all groups')

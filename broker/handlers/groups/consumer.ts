@@ -11,7 +11,7 @@ import type { Resolver } from '../../groups/consumer/regexes.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { inSlices } from '../../runtime/slices.ts'
 import { on } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import { matcherOf } from '../base/patterns.ts'
 import type { Services } from '../base/services.ts'
 import { describeEach, describeGuard, disabledRefusal, heartbeatGuard } from './assigned.ts'
@@ -27,6 +27,7 @@ const PATTERN_SIZE_MAX = 10_000
  *  and can subscribe by regular expression. */
 export const onConsumerGroupHeartbeat = handler({
   api: consumerGroupHeartbeat,
+  elementsMax: ALL_THAT_FIT,
   rights: {
     group: on('GROUP', 'READ'),
     topic: on('TOPIC', 'DESCRIBE')

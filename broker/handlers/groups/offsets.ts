@@ -9,7 +9,7 @@ import { type FetchedTopic, noOffset } from '../../groups/offsets.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { type Check, divide, on, partitionErrors } from '../base/check.ts'
 import { commitKnownTopics } from '../base/committed-topics.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -23,6 +23,7 @@ const TOPIC_IDS_SINCE = 10
  *  since version 10. The stored records contain both the name and the id. */
 export const onOffsetCommit = handler({
   api: offsetCommit,
+  elementsMax: ALL_THAT_FIT,
   rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
   /** `removeMembers` needs no further right, because Read on the group also allows removing members with LeaveGroup. */
   guard: async (request, check) => {
@@ -66,6 +67,7 @@ const SEVERAL_GROUPS_SINCE = 8
  *  and version 10 uses topic ids. Here, the requests of all versions are converted to lists of groups. */
 export const onOffsetFetch = handler({
   api: offsetFetch,
+  elementsMax: ALL_THAT_FIT,
   rights: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE') },
   guard: guardOffsetFetch,
   handle: async (request, { apiVersion }, services: Needs) => {

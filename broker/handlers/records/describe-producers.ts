@@ -6,7 +6,7 @@ import { topicNameRefusal } from '../../../replication/controller/topic-names.ts
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { localReplica } from '../../partitions/local-replica.ts'
 import { divide, on, partitionErrors } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -14,6 +14,7 @@ type Needs = Pick<Services, 'metadata' | 'partitions' | 'limits'>
 
 export const onDescribeProducers = handler({
   api: describeProducers,
+  elementsMax: ALL_THAT_FIT,
   rights: { topic: on('TOPIC', 'READ') },
   guard: async (request, check) => {
     const { allowed, merged } = divide(

@@ -20,7 +20,7 @@ import type { Measures, TopicCounts } from '../../runtime/measures.ts'
 import type { Answer, Response } from '../base/answer.ts'
 import { on } from '../base/check.ts'
 import { endpointOf } from '../base/endpoints.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -46,6 +46,7 @@ const TOPIC_IDS_SINCE = 13
 
 export const onFetch = handler({
   api: fetch,
+  elementsMax: ALL_THAT_FIT,
   isBulky: true,
   isOfBroker,
   rights: {

@@ -15,7 +15,7 @@ import { refusalOf } from '../../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../../partitions/local-replica.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import { divide, on, partitionErrors } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -46,6 +46,7 @@ const NOTHING: Found = { timestamp: -1, offset: -1, leaderEpoch: -1 }
 
 export const onListOffsets = handler({
   api: listOffsets,
+  elementsMax: ALL_THAT_FIT,
   rights: {
     topic: on('TOPIC', 'DESCRIBE'),
     group: on('GROUP', 'DESCRIBE', 'to see the state of a share group')

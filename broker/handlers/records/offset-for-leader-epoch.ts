@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
 import { divide, on } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -12,6 +12,7 @@ type Needs = Pick<Services, 'partitions'>
 
 export const onOffsetForLeaderEpoch = handler({
   api: offsetForLeaderEpoch,
+  elementsMax: ALL_THAT_FIT,
   rights: {
     topic: on('TOPIC', 'DESCRIBE'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'as an alternative')

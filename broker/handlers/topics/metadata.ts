@@ -15,7 +15,7 @@ import { isInternalTopic } from '../../partitions/partitions.ts'
 import type { Response } from '../base/answer.ts'
 import { divide, on } from '../base/check.ts'
 import { liveEndpoints, offlineReplicas } from '../base/endpoints.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -32,6 +32,7 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
 
 export const onMetadata = handler({
   api: metadata,
+  elementsMax: ALL_THAT_FIT,
   rights: {
     topic: on('TOPIC', 'DESCRIBE'),
     create: on('TOPIC', 'CREATE', 'to create it on first use'),

@@ -10,7 +10,7 @@ import {
 } from '../../../replication/controller/reassignments.ts'
 import type { Refuse } from '../base/answer.ts'
 import { guardCluster, on, partitionErrors } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 
 const refuseReassignments: Refuse<typeof alterPartitionReassignments> = ({ topics }, outcome) => ({
   ...outcome,
@@ -43,6 +43,7 @@ const refuseReassignmentList: Refuse<typeof listPartitionReassignments> = ({ top
 /** ListPartitionReassignments, version 0: returns the reassignments that are in progress (KIP-455). */
 export const onListPartitionReassignments = handler({
   api: listPartitionReassignments,
+  elementsMax: ALL_THAT_FIT,
   forwards: 'whole',
   rights: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseReassignmentList),
@@ -54,6 +55,7 @@ export const onListPartitionReassignments = handler({
  *  unclean election, in which any live replica can become the leader and records can be lost (KIP-460). */
 export const onElectLeaders = handler({
   api: electLeaders,
+  elementsMax: ALL_THAT_FIT,
   forwards: 'whole',
   rights: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,

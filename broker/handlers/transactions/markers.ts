@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { on } from '../base/check.ts'
-import { handler } from '../base/handler.ts'
+import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
@@ -21,6 +21,7 @@ const PARTITIONS_MAX = 100_000
 
 export const onWriteTxnMarkers = handler({
   api: writeTxnMarkers,
+  elementsMax: ALL_THAT_FIT,
   rights: {
     node: on('CLUSTER', 'CLUSTER_ACTION'),
     admin: on('CLUSTER', 'ALTER', 'as an alternative')
