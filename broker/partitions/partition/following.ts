@@ -47,7 +47,7 @@ export class Following {
   readonly #follower: Follower
   /** Number of consecutive responses without progress. If it is 0, the next fetch is sent at once. */
   backoffFailures = 0
-  /** Called when the result of `position` may have changed. Set by the replica fetcher. */
+  /** Called when the result of `ask` may have changed. Set by the replica fetcher. */
   onChange: () => void = () => {}
   #hasEnded = false
   #cutting: Promise<void> | null = null
@@ -94,7 +94,7 @@ export class Following {
     return this.#hasEnded || this.#startsUnderWay > 0 ? null : askOf(this.#follower)
   }
 
-  /** Called with the leader's response to `position`. The response is ignored if the log has changed since the request. */
+  /** Called with the leader's response to `ask`. The response is ignored if the log has changed since the request. */
   answered(ask: FetchAsk, answer: FetchedPartition): void {
     if (this.#hasEnded || this.#cutting !== null) return
     const { log } = this.#o
