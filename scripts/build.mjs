@@ -54,7 +54,7 @@ function hashOfInputs() {
   const { include } = JSON.parse(fs.readFileSync(join(root, 'tsconfig.json'), 'utf8'))
   const sources = include.flatMap(folder =>
     filesUnder(join(root, folder))
-      .filter(path => /\.([cm]?ts|mjs|css|html|svg)$/.test(path))
+      .filter(path => /\.([cm]?ts|tsx|mjs|css|html|svg)$/.test(path))
       .map(path => join(folder, path))
   )
   const hash = createHash('sha256')
@@ -154,7 +154,7 @@ async function buildPage(build) {
     await build({
       absWorkingDir: root,
       entryPoints: [
-        { in: join(page, 'main.ts'), out: 'console' },
+        { in: join(page, 'main.tsx'), out: 'console' },
         { in: join(page, 'console.css'), out: 'console' }
       ],
       outdir,

@@ -39,7 +39,7 @@ const PINO_ROOM = 'broker/runtime/logger.ts'
 const MAX_LINES = 600
 const VAGUE = /(^|[/-])(utils?|helpers?|manager|misc|common)([-.]|$)/
 
-const sources = (tree: Tree): [string, string][] => [...tree].filter(([path]) => path.endsWith('.ts'))
+const sources = (tree: Tree): [string, string][] => [...tree].filter(([path]) => /\.tsx?$/.test(path))
 const folderOf = (path: string): string => path.split('/')[0] ?? ''
 const isProduct = (path: string): boolean => !/^(test|scripts)\//.test(path)
 
@@ -88,6 +88,11 @@ const ORDERS: Record<string, readonly string[]> = {
     ...['version.ts', 'runtime', 'net', 'config', 'limits', 'security', 'quotas', 'quorum', 'partitions', 'controller'],
     ...['coordination', 'fetch', 'shares', 'groups', 'transactions', 'handlers', 'startup', 'broker.ts', 'metrics'],
     ...['http', 'start.ts']
+  ],
+  'clients/console/api': ['records', 'cluster', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
+  'clients/console/page': [
+    ...['text', 'state', 'components', 'records', 'topics', 'groups', 'security'],
+    ...['overview.tsx', 'main.tsx']
   ],
   // dev comes last, so that production code does not import it.
   'clients/launch': ['processes', 'in-process', 'machine', 'dev']
@@ -271,7 +276,7 @@ const namedFiles: Rule = tree =>
   [...tree]
     .filter(([path]) => /(^|\/)(README|ARCHITECTURE|CONTRIBUTING)\.md$/.test(path))
     .flatMap(([path, text]) =>
-      [...text.replace(/<!-- (\w+) -->.*?<!-- \/\1 -->/gs, '').matchAll(/[\w./-]+\.(?:ts|cts|mjs|cjs)\b/g)]
+      [...text.replace(/<!-- (\w+) -->.*?<!-- \/\1 -->/gs, '').matchAll(/[\w./-]+\.(?:tsx?|cts|mjs|cjs)\b/g)]
         .map(([name]) => name)
         .filter(name => !name.startsWith('build/') && !tree.has(name) && !tree.has(resolveFrom(path, name)))
         .map(name => `${path} names ${name}, which does not exist`)
@@ -323,7 +328,7 @@ const OFFENCES: Record<string, [string, string]> = {
 
 function readTree(): Tree {
   const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], { encoding: 'utf8' })
-  const paths = listed.split('\0').filter(path => /\.([cm]?ts|[cm]js|md)$/.test(path))
+  const paths = listed.split('\0').filter(path => /\.([cm]?ts|tsx|[cm]js|md)$/.test(path))
   const tree = new Map<string, string>()
   for (const path of paths) {
     try {

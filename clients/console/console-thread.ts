@@ -4,8 +4,8 @@
 import { Worker } from 'node:worker_threads'
 import type { Logger } from '../../broker/runtime/logger.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { ConsoleOptions, RequestSecurity } from './api/cluster.ts'
-import type { RunningReplay } from './api/replays.ts'
+import type { ConsoleOptions, RequestSecurity } from './api/cluster/cluster.ts'
+import type { RunningReplay } from './api/records/replays.ts'
 
 export interface ApiRequest {
   readonly method: string

@@ -3,7 +3,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { buildApi } from './api/app.ts'
 import { Callers } from './api/callers.ts'
-import { Cluster, type ConsoleOptions } from './api/cluster.ts'
+import { ClusterAccess, type ConsoleOptions } from './api/cluster/cluster.ts'
 import type { ApiRequest, FromThread, ToThread } from './console-thread.ts'
 
 const IDLE_MS = 120_000
@@ -14,7 +14,7 @@ const port = parentPort
 if (port === null) throw new Error('this program runs only as a thread')
 
 const options = workerData as ConsoleOptions
-const callers = new Callers(() => new Cluster(options))
+const callers = new Callers(() => new ClusterAccess(options))
 const api = await buildApi(callers, options.version)
 let open = 0
 let usedMs = performance.now()

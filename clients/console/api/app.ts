@@ -16,16 +16,16 @@ import { isDenied } from '../../remote/denied.ts'
 import { ResponseError } from '../../remote/remote.ts'
 import { Failure } from '../contract/contract.ts'
 import type { Callers } from './callers.ts'
-import type { Cluster, RequestSecurity } from './cluster.ts'
-import { clusterRoutes } from './cluster-routes.ts'
-import { Download } from './download.ts'
-import { groupRoutes } from './group-routes.ts'
+import type { ClusterAccess, RequestSecurity } from './cluster/cluster.ts'
 import { hasTooManyValues, JSON_VALUES_MAX } from './json-size.ts'
-import { recordRoutes } from './record-routes.ts'
-import { replayRoutes } from './replay-routes.ts'
-import type { Route } from './route.ts'
-import { securityRoutes } from './security-routes.ts'
-import { topicRoutes } from './topic-routes.ts'
+import { clusterRoutes } from './routes/cluster-routes.ts'
+import { Download } from './routes/download.ts'
+import { groupRoutes } from './routes/group-routes.ts'
+import { recordRoutes } from './routes/record-routes.ts'
+import { replayRoutes } from './routes/replay-routes.ts'
+import type { Route } from './routes/route.ts'
+import { securityRoutes } from './routes/security-routes.ts'
+import { topicRoutes } from './routes/topic-routes.ts'
 
 export interface Api {
   respond(id: number, security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
@@ -36,7 +36,7 @@ const BODY_BYTES = 32 * 1024 * 1024
 /** A route uses this header to look up the caller of a request. Only `respond` sets the header. */
 const REQUEST_ID = 'request-id'
 
-export async function buildApi(callers: Callers<Cluster>, version: string): Promise<Api> {
+export async function buildApi(callers: Callers<ClusterAccess>, version: string): Promise<Api> {
   const open = new Map<unknown, RequestSecurity | null>()
   const app = Fastify({ logger: false, bodyLimit: BODY_BYTES, ajv: { customOptions: { coerceTypes: 'array' } } })
   // Responses are not checked against their schemas while the broker runs. Only the tests check them.
@@ -96,7 +96,7 @@ async function run(
   route: Route,
   request: FastifyRequest,
   security: RequestSecurity | null,
-  callers: Callers<Cluster>
+  callers: Callers<ClusterAccess>
 ): Promise<unknown> {
   try {
     const result = await callers.use(security?.caller ?? null, cluster => {

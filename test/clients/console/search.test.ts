@@ -1,8 +1,8 @@
 // Searches all partitions of a topic. With any page size, the result must equal a sorted list of the matching records.
 import fc from 'fast-check'
 import { test } from 'tap'
-import { cursorText, parseCursor } from '../../../clients/console/api/cursor.ts'
-import { type Found, type Order, type Range, type Read, search } from '../../../clients/console/api/search.ts'
+import { cursorText, parseCursor } from '../../../clients/console/api/records/cursor.ts'
+import { type Found, type Order, type Range, type Read, search } from '../../../clients/console/api/records/search.ts'
 
 interface Stored extends Found {
   readonly isMatch: boolean

@@ -1,0 +1,34 @@
+// Finds groups that need attention because they are far behind and not catching up.
+import type { Finding } from '../../../admin/checks/finding.ts'
+import { isProgressGroup } from '../../../admin/dead-letters.ts'
+import { ageText } from '../../../admin/quantities.ts'
+import type { GroupLag, Lags } from './lags.ts'
+
+/** A group is reported only if it lags by more than this time. */
+const TOLERATED_MS = 60_000
+const REPORTED_MAX = 5
+
+export function groupFindings(lags: Pick<Lags, 'groups' | 'trendOf'>): readonly Finding[] {
+  const late = lags.groups
+    .filter(each => !isProgressGroup(each) && (each.behindMs ?? 0) > TOLERATED_MS && (each.lag ?? 0) > 0)
+    .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
+  return late.flatMap(each => findingOf(each, lags.trendOf(each.group))).slice(0, REPORTED_MAX)
+}
+
+function findingOf({ group, type, members, lag, behindMs }: GroupLag, trend: number | null): readonly Finding[] {
+  const behind = `group ${group} is ${ageText(behindMs ?? 0)} behind, ${(lag ?? 0).toLocaleString('en-US')} records`
+  if (members === 0) {
+    const advice = 'start its consumers, or delete the group if it is not used any more'
+    return [{ level: 'warning', text: `${behind}, and has no running member`, advice }]
+  }
+  if (trend !== null && trend < 0) {
+    const advice = `at this rate it is up to date in ${ageText(((lag ?? 0) / -trend) * 1000)}`
+    return [{ level: 'warning', text: `${behind}, and is catching up`, advice }]
+  }
+  const text = trend === null ? behind : `${behind}, and does not catch up`
+  const advice =
+    type === 'share'
+      ? 'open the page of the group, and add workers unless the oldest records are "delayed" or "in work"'
+      : 'add members up to the number of partitions, or look for what slows down its consumers'
+  return [{ level: 'warning', text, advice }]
+}

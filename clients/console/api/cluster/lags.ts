@@ -1,0 +1,138 @@
+// How far the groups are behind, and whether they catch up. The positions of all groups are read only while a page is
+// open.
+import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
+import { endsOf, timesAt } from '../../../admin/group-positions.ts'
+import { type ListedGroup, lagOf, listedGroups } from '../../../remote/groups.ts'
+import type { Remote } from '../../../remote/remote.ts'
+import { keyOf } from '../../../remote/topics.ts'
+import type { Group } from '../../contract/groups.ts'
+
+interface Point {
+  readonly atMs: number
+  readonly lag: number
+  readonly behindMs: number | null
+}
+
+export interface GroupLag extends Omit<ListedGroup, 'committed'> {
+  readonly lag: number | null
+  readonly behindMs: number | null
+  /** The lag in each topic, keyed by topic name. */
+  readonly topics: ReadonlyMap<string, { readonly lag: number; readonly behindMs: number | null }>
+}
+
+interface Behind extends TopicPartition {
+  readonly group: string
+  readonly offset: Offset
+  readonly lag: number
+}
+
+const POINTS_MAX = 360
+/** The maximum number of partitions whose time lag is measured in one pass, because each measurement fetches a batch.
+ *  The partitions with the most unread records come first. */
+const TIMES_MAX = 200
+/** The length of the time window over which the lag trend is computed. */
+const TREND_MS = 120_000
+
+export class Lags {
+  #groups: readonly GroupLag[] = []
+  readonly #points = new Map<string, Point[]>()
+  /** For each group and partition, the offset and timestamp of the next record that the group will read. */
+  #times = new Map<string, { readonly offset: Offset; readonly timestamp: TimestampMs }>()
+
+  get groups(): readonly GroupLag[] {
+    return this.#groups
+  }
+
+  async measure(remote: Remote): Promise<void> {
+    const listed = await listedGroups(remote)
+    const ends = await endsOf(
+      remote,
+      listed.flatMap(each => each.committed)
+    )
+    const behind = listed
+      .flatMap(({ group, committed }) =>
+        committed.map((each): Behind => {
+          const end = ends.get(keyOf(each))
+          return { ...each, group, lag: end === undefined ? 0 : lagOf(each, end) }
+        })
+      )
+      .filter(each => each.lag > 0)
+    await this.#findTimes(remote, behind)
+    this.add(listed, ends, Date.now())
+  }
+
+  /** Records the lag of all groups as measured at `nowMs`. */
+  add(listed: readonly ListedGroup[], ends: ReadonlyMap<string, Offset>, nowMs: number): void {
+    this.#groups = listed.map(({ committed, ...group }) => {
+      const topics = new Map<string, { lag: number; behindMs: number | null }>()
+      for (const each of committed) {
+        const end = ends.get(keyOf(each))
+        if (end === undefined) continue
+        const time = this.#times.get(timeKey(group.group, each))
+        const behindMs = time?.offset === each.offset ? Math.max(0, nowMs - time.timestamp) : null
+        const known = topics.get(each.topic) ?? { lag: 0, behindMs: null }
+        topics.set(each.topic, {
+          lag: known.lag + lagOf(each, end),
+          behindMs: largest(known.behindMs, behindMs)
+        })
+      }
+      const parts = [...topics.values()]
+      const lag = parts.length === 0 ? null : parts.reduce((sum, each) => sum + each.lag, 0)
+      const behindMs = lag === 0 ? 0 : parts.reduce<number | null>((most, each) => largest(most, each.behindMs), null)
+      return { ...group, lag, behindMs, topics }
+    })
+    for (const { group, lag, behindMs } of this.#groups) {
+      if (lag === null) continue
+      const points = this.#points.get(group) ?? []
+      points.push({ atMs: nowMs, lag, behindMs })
+      if (points.length > POINTS_MAX) points.shift()
+      this.#points.set(group, points)
+    }
+    const names = new Set(listed.map(each => each.group))
+    for (const name of this.#points.keys()) if (!names.has(name)) this.#points.delete(name)
+  }
+
+  /** Returns the growth of the lag in records per second, or null until the lag has been observed for a few seconds. */
+  trendOf(group: string): number | null {
+    const points = this.#points.get(group) ?? []
+    const last = points.at(-1)
+    const first = points.find(each => last !== undefined && last.atMs - each.atMs <= TREND_MS)
+    if (last === undefined || first === undefined || last.atMs - first.atMs < 5000) return null
+    return ((last.lag - first.lag) * 1000) / (last.atMs - first.atMs)
+  }
+
+  seriesOf(group: string): Group['lagSeries'] {
+    const points = this.#points.get(group) ?? []
+    return {
+      atMs: points.map(each => each.atMs),
+      lag: points.map(each => each.lag),
+      behindMs: points.map(each => each.behindMs)
+    }
+  }
+
+  async #findTimes(remote: Remote, behind: readonly Behind[]): Promise<void> {
+    const known = this.#times
+    this.#times = new Map()
+    const unknown: Behind[] = []
+    for (const each of behind) {
+      const key = timeKey(each.group, each)
+      const time = known.get(key)
+      if (time?.offset === each.offset) this.#times.set(key, time)
+      else unknown.push(each)
+    }
+    const asked = unknown.sort((a, b) => b.lag - a.lag).slice(0, TIMES_MAX)
+    const times = await timesAt(remote, asked)
+    for (const [index, each] of asked.entries()) {
+      const timestamp = times[index] ?? null
+      if (timestamp !== null) this.#times.set(timeKey(each.group, each), { offset: each.offset, timestamp })
+    }
+  }
+}
+
+function timeKey(group: string, partition: TopicPartition): string {
+  return `${group}\0${keyOf(partition)}`
+}
+
+function largest(a: number | null, b: number | null): number | null {
+  return a === null ? b : b === null ? a : Math.max(a, b)
+}

@@ -1,0 +1,52 @@
+// The size of each topic and partition on the disks of all brokers.
+import { isFailure } from '../../../../protocol/failure.ts'
+import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
+import type { ResponseOf } from '../../../../protocol/schema.ts'
+import type { BrokerId } from '../../../../protocol/types.ts'
+import type { Remote } from '../../../remote/remote.ts'
+import { keyOf } from '../../../remote/topics.ts'
+
+export interface Sizes {
+  /** Bytes of all replicas. */
+  readonly topics: ReadonlyMap<string, number>
+  /** Bytes by partition and broker. */
+  readonly replicas: ReadonlyMap<string, ReadonlyMap<BrokerId, number>>
+}
+
+const TIMEOUT_MS = 5000
+
+export async function topicSizes(remote: Remote): Promise<Sizes> {
+  const { brokers } = await remote.metadata([])
+  const topics = new Map<string, number>()
+  const replicas = new Map<string, Map<BrokerId, number>>()
+  await Promise.all(
+    brokers.map(async ({ nodeId }) => {
+      for (const { name, partitions } of await replicasOn(remote, nodeId, null)) {
+        for (const { partitionIndex: partition, partitionSize } of partitions) {
+          topics.set(name, (topics.get(name) ?? 0) + partitionSize)
+          const key = keyOf({ topic: name, partition })
+          replicas.set(key, (replicas.get(key) ?? new Map<BrokerId, number>()).set(nodeId, partitionSize))
+        }
+      }
+    })
+  )
+  return { topics, replicas }
+}
+
+/** Returns the replicas on a broker's disks. The list is empty if the broker does not respond. */
+export async function replicasOn(
+  remote: Remote,
+  broker: BrokerId,
+  topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[] | null
+): Promise<ResponseOf<typeof describeLogDirs>['results'][number]['topics']> {
+  try {
+    const request = { topics, includeOldestSegments: topics !== null }
+    const { results } = await remote.to(broker, describeLogDirs, request, { timeoutMs: TIMEOUT_MS })
+    return results
+      .flatMap(each => each.topics)
+      .map(topic => ({ ...topic, partitions: topic.partitions.filter(each => !each.isFutureKey) }))
+  } catch (error) {
+    if (isFailure(error)) return []
+    throw error
+  }
+}

@@ -1,0 +1,30 @@
+// The cursor with which a page asks for more records. It encodes the order, the block size and the offset ranges that
+// remain to be searched: `newest:256:0@10-20,3@0-7`.
+import { MoldauError } from '../../../../protocol/failure.ts'
+import type { Order, Range } from './search.ts'
+
+export interface Position {
+  readonly order: Order
+  /** How many offsets of a partition are read at once. */
+  readonly block: number
+  readonly ranges: readonly Range[]
+}
+
+const RANGE = /^(\d{1,9})@(\d{1,15})-(\d{1,15})$/
+
+export function cursorText({ order, block, ranges }: Position): string {
+  return `${order}:${block}:${ranges.map(({ partition, from, to }) => `${partition}@${from}-${to}`).join(',')}`
+}
+
+/** Throws ERR_USAGE if the text was not produced by `cursorText`. */
+export function parseCursor(text: string): Position {
+  const refuse = (): never => {
+    throw new MoldauError('ERR_USAGE', 'invalid cursor; use the cursor of a previous response')
+  }
+  const [, order, block, parts = ''] = /^(newest|oldest):(\d{1,6}):(.*)$/.exec(text) ?? refuse()
+  const ranges = parts.split(',').map(part => {
+    const [, partition, from, to] = RANGE.exec(part) ?? refuse()
+    return { partition: Number(partition), from: Number(from), to: Number(to) }
+  })
+  return { order: order as Order, block: Number(block), ranges }
+}

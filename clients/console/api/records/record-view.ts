@@ -1,0 +1,39 @@
+// Records as the page shows them. Large values are truncated, so that a list of records stays small.
+import { isUtf8 } from 'node:buffer'
+import type { LogRecord } from '../../../../protocol/records/records.ts'
+import type { Bytes, RecordView } from '../../contract/contract.ts'
+
+/** The record list truncates each key, value and header to this many bytes. */
+export const LISTED_BYTES = 4096
+/** The view of a single record truncates to this many bytes. */
+export const SHOWN_BYTES = 1024 * 1024
+const HEADERS_MAX = 100
+
+export function recordView(partition: number, record: LogRecord, bytesMax: number): RecordView {
+  const { offset, timestamp, key, value, headers } = record
+  return {
+    partition,
+    offset,
+    timestamp,
+    key: bytesView(key, bytesMax),
+    value: bytesView(value, bytesMax),
+    headers: headers.slice(0, HEADERS_MAX).map(each => ({ key: each.key, value: bytesView(each.value, bytesMax) }))
+  }
+}
+
+/** Binary data is truncated to a quarter of the limit, because a hex dump needs more space than text. */
+export function bytesView(bytes: Buffer | null, bytesMax: number): Bytes | null {
+  if (bytes === null) return null
+  const size = bytes.length
+  const shown = bytes.subarray(0, endOfText(bytes, bytesMax))
+  if (isUtf8(shown)) return { size, text: shown.toString() }
+  return { size, base64: bytes.subarray(0, bytesMax / 4).toString('base64') }
+}
+
+/** Returns the position at which to truncate the text so that no UTF-8 character is split. */
+function endOfText(bytes: Buffer, bytesMax: number): number {
+  if (bytes.length <= bytesMax) return bytes.length
+  let end = bytesMax
+  while (end > bytesMax - 4 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--
+  return end
+}

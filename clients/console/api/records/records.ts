@@ -1,0 +1,152 @@
+// Reads the records of a topic for the page: a search in one direction, new records as they arrive, one record.
+import { MoldauError } from '../../../../protocol/failure.ts'
+import type { LogRecord } from '../../../../protocol/records/records.ts'
+import type { Offset } from '../../../../protocol/types.ts'
+import type { Filter } from '../../../records/filter.ts'
+import { type Bounds, boundsOf, offsetsOf, parsePlace } from '../../../remote/places.ts'
+import { readSpans } from '../../../remote/reader.ts'
+import type { Remote } from '../../../remote/remote.ts'
+import { partitionOf, topicsOf } from '../../../remote/topics.ts'
+import type { RecordPage, RecordView } from '../../contract/contract.ts'
+import { cursorText, parseCursor } from './cursor.ts'
+import { filterOf } from './filters.ts'
+import { LISTED_BYTES, recordView, SHOWN_BYTES } from './record-view.ts'
+import { type Order, type Range, type Read, search, sizeOf } from './search.ts'
+
+export interface RecordQuery {
+  readonly from?: string
+  readonly to?: string
+  readonly order?: Order
+  readonly partitions?: readonly number[]
+  readonly filters?: readonly string[]
+  readonly limit?: number
+  readonly cursor?: string
+}
+
+const ISOLATION = 'read_committed'
+const LIMIT = 50
+/** How many offsets of each partition a search reads in its first step. PAGE_BLOCK applies without a filter, and
+ *  FILTERED_BLOCK with a filter. PAGE_BLOCK is small, because records may be large. */
+const PAGE_BLOCK = 16
+const FILTERED_BLOCK = 4096
+/** One request searches for about this long. The page then shows the progress and sends another request. */
+const SEARCH_MS = 500
+
+/** Without `from`, the search begins with the newest records; otherwise at `from`. */
+export async function findRecords(remote: Remote, topic: string, query: RecordQuery): Promise<RecordPage> {
+  const matches = filterOf(query.filters)
+  const known = query.cursor === undefined ? await firstRanges(remote, topic, query) : parseCursor(query.cursor)
+  const { order, block, ranges } = known
+  const endMs = performance.now() + SEARCH_MS
+  const isTimeUp = (): boolean => performance.now() > endMs
+  const result = await search(ranges, {
+    order,
+    limit: query.limit ?? LIMIT,
+    isTimeUp,
+    block,
+    read: asked => readRanges(remote, topic, asked, matches, order === 'oldest' ? isTimeUp : () => false)
+  })
+  const { found, rest } = result
+  return {
+    records: [...found],
+    cursor: rest.length === 0 ? null : cursorText({ order, block: result.block, ranges: rest }),
+    searched: result.searched,
+    left: sizeOf(rest),
+    skipped: 0
+  }
+}
+
+async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
+  const { from, to } = query
+  const order = query.order ?? (from === undefined ? 'newest' : 'oldest')
+  const bounds = await boundsFor(remote, topic, query.partitions)
+  const starts = from === undefined ? bounds.map(each => each.start) : await placed(remote, bounds, from)
+  const ends = to === undefined ? bounds.map(each => each.end) : await placed(remote, bounds, to)
+  const ranges = bounds
+    .map(({ partition, start, end }, index) => ({ partition, from: starts[index] ?? start, to: ends[index] ?? end }))
+    .filter(each => each.from < each.to)
+  // A filtered search reads larger blocks, because few records are expected to match.
+  return { order, block: (query.filters ?? []).length === 0 ? PAGE_BLOCK : FILTERED_BLOCK, ranges }
+}
+
+const placed = (remote: Remote, bounds: readonly Bounds[], text: string): Promise<readonly Offset[]> =>
+  offsetsOf(remote, parsePlace(text), bounds, ISOLATION)
+
+/** Partitions without a leader are left out, so that the remaining partitions can still be read. */
+export async function boundsFor(
+  remote: Remote,
+  topic: string,
+  partitions: readonly number[] | undefined
+): Promise<readonly Bounds[]> {
+  const [info] = await topicsOf(remote, [topic])
+  if (info === undefined) return []
+  const chosen = partitions?.map(number => partitionOf(info, number)) ?? info.partitions
+  const led = chosen.filter(each => each.leader >= 0)
+  if (led.length === 0) {
+    throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic}: no partition has a leader; start the missing brokers`)
+  }
+  return await boundsOf(
+    remote,
+    led.map(({ partition }) => ({ topic, partition })),
+    ISOLATION
+  )
+}
+
+interface Progress {
+  readonly found: RecordView[]
+  next: Offset
+  first: number | null
+  last: number | null
+}
+
+export async function readRanges(
+  remote: Remote,
+  topic: string,
+  ranges: readonly Range[],
+  matches: Filter,
+  isTimeUp: () => boolean
+): Promise<readonly Read<RecordView>[]> {
+  const progress = new Map<number, Progress>(
+    ranges.map(({ partition, from }) => [partition, { found: [], next: from, first: null, last: null }])
+  )
+  const spans = ranges.map(each => ({ topic, ...each }))
+  let isWhole = true
+  for await (const { partition, records, nextOffset } of readSpans(remote, spans, { isolation: ISOLATION })) {
+    const lane = progress.get(partition) as Progress
+    note(lane, partition, records, matches)
+    lane.next = nextOffset
+    isWhole = !isTimeUp()
+    if (!isWhole) break
+  }
+  return ranges.map(({ partition, to }) => {
+    const lane = progress.get(partition) as Progress
+    return { partition, ...lane, next: isWhole ? to : Math.min(lane.next, to) }
+  })
+}
+
+function note(lane: Progress, partition: number, records: readonly LogRecord[], matches: Filter): void {
+  for (const record of records) if (matches(record)) lane.found.push(recordView(partition, record, LISTED_BYTES))
+  lane.first ??= records[0]?.timestamp ?? null
+  lane.last = records.at(-1)?.timestamp ?? lane.last
+}
+
+/** Fetches one record. Rejects if there is no record at the offset: the record was deleted or compacted away, or the
+ *  offset belongs to a transaction marker. */
+export async function oneRecord(
+  remote: Remote,
+  topic: string,
+  partition: number,
+  offset: Offset
+): Promise<{ readonly record: LogRecord; readonly view: RecordView }> {
+  const [bounds] = await boundsFor(remote, topic, [partition])
+  const where = `topic ${topic}, partition ${partition}, offset ${offset}`
+  if (bounds === undefined || offset < bounds.start || offset >= bounds.end) {
+    const has = bounds === undefined ? '' : `; the partition has the offsets ${bounds.start} to ${bounds.end - 1}`
+    throw new MoldauError('ERR_UNKNOWN_NAME', `${where}: there is no such record${has}`)
+  }
+  for await (const { records } of readSpans(remote, [{ topic, partition, from: offset, to: offset + 1 }])) {
+    const [record] = records
+    if (record !== undefined) return { record, view: recordView(partition, record, SHOWN_BYTES) }
+  }
+  throw new MoldauError('ERR_UNKNOWN_NAME', `${where}: there is no record; compaction or a transaction removed it`)
+}

@@ -1,0 +1,170 @@
+// The routes under /api/groups: list the groups; describe, configure or delete a group; reset a group's offsets; send
+// dead letters back to their original topic.
+import { Type } from 'typebox'
+import { MoldauError } from '../../../../protocol/failure.ts'
+import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
+import { groupReport } from '../../../admin/group-report.ts'
+import { applySeek, parseShift, parseTopicChoice, planSeek } from '../../../admin/group-seek.ts'
+import { redrive } from '../../../admin/redrive.ts'
+import { ofGroup, settingsOf } from '../../../remote/configs.ts'
+import { unlessDenied } from '../../../remote/denied.ts'
+import { knownGroup } from '../../../remote/groups.ts'
+import { parsePlace } from '../../../remote/places.ts'
+import {
+  Group,
+  GroupChange,
+  GroupList,
+  type GroupRow,
+  REDRIVE_MAX,
+  RedriveRequest,
+  RedriveResult,
+  SeekRequest,
+  SeekResult
+} from '../../contract/groups.ts'
+import type { ClusterAccess } from '../cluster/cluster.ts'
+import { Done, type Route, route } from './route.ts'
+
+const Named = Type.Object({ group: Type.String() })
+const SORTS = ['name', 'behind', 'lag', 'members'] as const
+
+export const groupRoutes: readonly Route[] = [
+  route({
+    method: 'GET',
+    url: '/api/groups',
+    summary: 'Groups of all types with their lag in records and in time',
+    needs: 'Describe on each group that is listed',
+    query: Type.Object({
+      search: Type.Optional(Type.String({ description: 'A part of the name' })),
+      state: Type.Optional(Type.String()),
+      sort: Type.Optional(Type.Union(SORTS.map(each => Type.Literal(each)))),
+      offset: Type.Optional(Type.Integer({ minimum: 0 })),
+      limit: Type.Optional(Type.Integer({ minimum: 1, maximum: 1000 }))
+    }),
+    response: GroupList,
+    handle: async ({ query }, cluster) => {
+      const { search = '', state, sort = 'name', offset = 0, limit = 100 } = query
+      const lags = await cluster.measuredLags()
+      const word = search.toLowerCase()
+      const rows = lags.groups
+        .filter(each => each.group.toLowerCase().includes(word) && (state === undefined || each.state === state))
+        .map((each): GroupRow => ({ ...each, trend: lags.trendOf(each.group), topics: [...each.topics.keys()].sort() }))
+      const values: Record<string, (row: GroupRow) => number> = {
+        behind: each => each.behindMs ?? -1,
+        lag: each => each.lag ?? -1,
+        members: each => each.members ?? -1
+      }
+      const amountOf = values[sort]
+      if (amountOf !== undefined) rows.sort((a, b) => amountOf(b) - amountOf(a))
+      return { total: rows.length, groups: rows.slice(offset, offset + limit) }
+    }
+  }),
+  route({
+    method: 'GET',
+    url: '/api/groups/:group',
+    summary: 'One group: members, positions, lag over time, and rebalances with their causes',
+    needs: 'Describe on group {group}',
+    params: Named,
+    response: Group,
+    handle: ({ params }, cluster) => groupView(params.group, cluster)
+  }),
+  route({
+    method: 'POST',
+    url: '/api/groups/:group/seek',
+    summary: 'Move the position of a group, even while its members run',
+    needs: 'Read on group {group} and on its topics',
+    params: Named,
+    body: SeekRequest,
+    response: SeekResult,
+    handle: async ({ params: { group }, body }, cluster) => {
+      const { to, by, topics, dryRun = false } = body
+      if ((to === undefined) === (by === undefined)) {
+        throw new MoldauError('ERR_USAGE', 'give either `to` or `by`')
+      }
+      const remote = await cluster.remote()
+      const info = await knownGroup(remote, group)
+      const moves = await planSeek(remote, info, {
+        to: to === undefined ? undefined : parsePlace(to),
+        by: by === undefined ? undefined : parseShift(by),
+        topic: topics?.map(parseTopicChoice)
+      })
+      if (!dryRun) await applySeek(remote, info, moves)
+      return { isChanged: !dryRun, members: info.members.length, partitions: [...moves] }
+    }
+  }),
+  route({
+    method: 'DELETE',
+    url: '/api/groups/:group',
+    summary: 'Delete an empty group and its committed offsets',
+    needs: 'Delete on group {group}',
+    params: Named,
+    response: Done,
+    handle: async ({ params: { group } }, cluster) => {
+      const remote = await cluster.remote()
+      await deleteGroup(remote, await knownGroup(remote, group))
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'PATCH',
+    url: '/api/groups/:group',
+    summary: 'Change settings of a group, or switch its dead letters on',
+    needs: 'AlterConfigs on group {group}, and Create or AlterConfigs on a dead-letter topic',
+    params: Named,
+    body: GroupChange,
+    response: Done,
+    handle: async ({ params, body }, cluster) => {
+      await configureGroup(await cluster.remote(), params.group, body)
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/groups/:group/redrive',
+    summary: 'Send the dead letters of a share group back to their topics',
+    needs:
+      'Describe on group {group} and DescribeConfigs on it, Read on group {group}.redrive and on the dead-letter topic, and Read and Write on the original topics',
+    params: Named,
+    body: RedriveRequest,
+    response: RedriveResult,
+    handle: async ({ params, body }, cluster) =>
+      await redrive(await cluster.remote(), params.group, { max: REDRIVE_MAX, ...body })
+  })
+]
+
+/** True if a group setting applies to this type of group. The name of a setting contains its group type, except for the
+ *  dead-letter settings, which apply to share groups. */
+function appliesTo(type: string, setting: string): boolean {
+  return setting.startsWith('errors.deadletterqueue.') ? type === 'share' : setting.split('.').includes(type)
+}
+
+async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
+  const remote = await cluster.remote()
+  const [info, [settings], lags] = await Promise.all([
+    groupReport(remote, name),
+    unlessDenied(settingsOf(remote, [ofGroup(name)]), []),
+    cluster.measuredLags()
+  ])
+  const nowMs = Date.now()
+  const partitions = info.partitions.map(({ nextTimestamp, ...each }) => ({
+    ...each,
+    behindMs: each.lag === 0 ? 0 : nextTimestamp === null ? null : Math.max(0, nowMs - nextTimestamp)
+  }))
+  const known = partitions.filter(each => each.lag !== null)
+  return {
+    group: name,
+    state: info.state,
+    protocol: info.protocol,
+    type: info.type,
+    queue: info.queue,
+    settings: settings?.filter(each => appliesTo(info.type, each.name)) ?? null,
+    members: info.members.map(({ clientHost, partitions: assigned, ...member }) => {
+      return { ...member, host: clientHost.replace(/^\//, ''), partitions: assigned.length }
+    }),
+    partitions,
+    lag: known.length === 0 ? null : known.reduce((sum, each) => sum + (each.lag ?? 0), 0),
+    behindMs: known.length === 0 ? null : Math.max(...known.map(each => each.behindMs ?? 0)),
+    trend: lags.trendOf(name),
+    lagSeries: lags.seriesOf(name),
+    history: [...info.rebalances]
+  }
+}

@@ -1,0 +1,115 @@
+// /api/topics/:topic/records: find records, follow new ones, read one, write one.
+import { Type } from 'typebox'
+import { MoldauError } from '../../../../protocol/failure.ts'
+import { RecordWriter } from '../../../remote/writer.ts'
+import { RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
+import { findRecords, oneRecord } from '../records/records.ts'
+import { Download } from './download.ts'
+import { Done, type Route, route } from './route.ts'
+
+const Named = Type.Object({ topic: Type.String() })
+const Placed = Type.Object({
+  topic: Type.String(),
+  partition: Type.Integer({ minimum: 0 }),
+  offset: Type.Integer({ minimum: 0 })
+})
+const Filters = Type.Array(Type.String(), {
+  description: 'key=customer-1, value=*paid*, header:source=web, value.customer.id=7, or a text that occurs anywhere'
+})
+const Partitions = Type.Array(Type.Integer({ minimum: 0 }))
+const Limit = Type.Integer({ minimum: 1, maximum: 500 })
+const Cursor = Type.String({ description: 'The cursor of the previous response' })
+
+export const recordRoutes: readonly Route[] = [
+  route({
+    method: 'GET',
+    url: '/api/topics/:topic/records',
+    summary: 'Find records. A long search returns early, with a cursor to continue it',
+    needs: 'Read on topic {topic}',
+    params: Named,
+    query: Type.Object({
+      from: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
+      to: Type.Optional(Type.String({ description: 'End before this place' })),
+      order: Type.Optional(Type.Union([Type.Literal('newest'), Type.Literal('oldest')])),
+      partition: Type.Optional(Partitions),
+      filter: Type.Optional(Filters),
+      limit: Type.Optional(Limit),
+      cursor: Type.Optional(Cursor)
+    }),
+    response: RecordPage,
+    handle: async ({ params, query }, cluster) => {
+      const { partition, filter, ...others } = query
+      const chosen = { ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
+      return await findRecords(await cluster.remote(), params.topic, { ...others, ...chosen })
+    }
+  }),
+  route({
+    method: 'GET',
+    url: '/api/topics/:topic/records/live',
+    summary: 'New records since the cursor. Waits up to a second for them',
+    needs: 'Read on topic {topic}',
+    params: Named,
+    query: Type.Object({
+      partition: Type.Optional(Partitions),
+      filter: Type.Optional(Filters),
+      cursor: Type.Optional(Cursor)
+    }),
+    response: RecordPage,
+    handle: async ({ params, query }, cluster) => {
+      const { partition, filter, ...others } = query
+      const chosen = { ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
+      return await cluster.feeds.next(await cluster.remote(), { topic: params.topic, ...others, ...chosen })
+    }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/topics/:topic/records',
+    summary: 'Write a record',
+    needs: 'Write on topic {topic}',
+    params: Named,
+    body: RecordDraft,
+    response: Done,
+    handle: async ({ params: { topic }, body }, cluster) => {
+      const { partition = null, key = null, value, headers = [], isBase64 = false } = body
+      const bytesOf = (text: string | null): Buffer | null => {
+        if (text === null) return null
+        const bytes = Buffer.from(text, isBase64 ? 'base64' : 'utf8')
+        if (!isBase64 || bytes.toString('base64') === text) return bytes
+        throw new MoldauError('ERR_USAGE', 'the key or the value is not valid base64')
+      }
+      const writer = await RecordWriter.open(await cluster.remote())
+      await writer.write({
+        topic,
+        partition,
+        key: bytesOf(key),
+        value: bytesOf(value),
+        headers: headers.map(each => ({ key: each.key, value: each.value === null ? null : Buffer.from(each.value) }))
+      })
+      await writer.flush()
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'GET',
+    url: '/api/topics/:topic/partitions/:partition/records/:offset',
+    summary: 'One record with up to 1 MiB of its value',
+    needs: 'Read on topic {topic}',
+    params: Placed,
+    response: RecordView,
+    handle: async ({ params: { topic, partition, offset } }, cluster) => {
+      return (await oneRecord(await cluster.remote(), topic, partition, offset)).view
+    }
+  }),
+  route({
+    method: 'GET',
+    url: '/api/topics/:topic/partitions/:partition/records/:offset/value',
+    summary: 'The whole value of a record as a file',
+    needs: 'Read on topic {topic}',
+    params: Placed,
+    response: null,
+    handle: async ({ params: { topic, partition, offset } }, cluster) => {
+      const { record } = await oneRecord(await cluster.remote(), topic, partition, offset)
+      return new Download(`${topic}-${partition}-${offset}`, record.value ?? Buffer.alloc(0))
+    }
+  })
+]

@@ -1,0 +1,142 @@
+// /api/replays: copies a range of a topic, with a preview and progress.
+import { Type } from 'typebox'
+import { MoldauError } from '../../../../protocol/failure.ts'
+import { Copy } from '../../../admin/replay-copy.ts'
+import { preview, rangesOf } from '../../../admin/replay-plan.ts'
+import { createLike, whenKnown } from '../../../admin/topics.ts'
+import { parseRate } from '../../../records/rate.ts'
+import { parsePlace } from '../../../remote/places.ts'
+import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
+import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
+import type { ClusterAccess } from '../cluster/cluster.ts'
+import { filterOf } from '../records/filters.ts'
+import { type Replays, rangeOf } from '../records/replays.ts'
+import { type Route, route, type Surroundings } from './route.ts'
+
+const Identified = Type.Object({ id: Type.String() })
+/** The maximum number of running replays for each caller, on a broker with security. */
+const RUNNING_MAX = 4
+const ALL_RUNNING_MAX = 32
+const OWNER_OR_ADMINISTRATOR = 'the user who started the replay, or Alter on the cluster'
+
+export const replayRoutes: readonly Route[] = [
+  route({
+    method: 'POST',
+    url: '/api/replays',
+    summary: 'Copy a range of records to another topic, or to the same topic again',
+    needs:
+      'Read on topic {topic} and Write on topic {into}; to create {into}, also Create on it and DescribeConfigs on {topic}',
+    body: ReplayRequest,
+    response: Replay,
+    handle: ({ body }, cluster, around) => start(body, cluster, around)
+  }),
+  route({
+    method: 'GET',
+    url: '/api/replays',
+    summary: 'The replays that are running on this broker',
+    needs: "nothing for one's own replays, and Alter on the cluster for those of other users",
+    response: RunningReplays,
+    handle: async (_, cluster, around) =>
+      visibleTo(cluster, around).flatMap(({ replays, caller }) =>
+        replays
+          .allRunning()
+          .map(({ id, topic, into }) => ({ ...viewOf(replays, id), topic, into, user: caller?.principal ?? null }))
+      )
+  }),
+  route({
+    method: 'GET',
+    url: '/api/replays/:id',
+    summary: 'The progress of a replay',
+    needs: OWNER_OR_ADMINISTRATOR,
+    params: Identified,
+    response: Replay,
+    handle: async ({ params }, cluster, around) => {
+      cluster.replays.renew(params.id, around.requestId)
+      return viewOf(replaysWith(params.id, cluster, around), params.id)
+    }
+  }),
+  route({
+    method: 'DELETE',
+    url: '/api/replays/:id',
+    summary: 'Stop a replay',
+    needs: OWNER_OR_ADMINISTRATOR,
+    params: Identified,
+    response: Replay,
+    handle: async ({ params }, cluster, around) => {
+      const replays = replaysWith(params.id, cluster, around)
+      replays.stop(params.id)
+      return viewOf(replays, params.id)
+    }
+  })
+]
+
+/** The callers whose replays `cluster` may see and stop. */
+function visibleTo(cluster: ClusterAccess, { clusters }: Surroundings): readonly ClusterAccess[] {
+  return clusters().filter(each => cluster.mayAlterCluster || each.caller?.principal === cluster.caller?.principal)
+}
+
+function replaysWith(id: string, cluster: ClusterAccess, around: Surroundings): Replays {
+  return (visibleTo(cluster, around).find(each => each.replays.view(id) !== null) ?? cluster).replays
+}
+
+function viewOf(replays: Replays, id: string): Replay {
+  const found = replays.view(id)
+  if (found !== null) return found
+  throw new MoldauError(
+    'ERR_UNKNOWN_NAME',
+    'this replay is not known; the broker was restarted, or another user started it'
+  )
+}
+
+async function start(
+  request: ReplayRequest,
+  cluster: ClusterAccess,
+  { requestId, clusters }: Surroundings
+): Promise<Replay> {
+  const { replays } = cluster
+  const { topic: name, into, filters = [], partitions, rate, to } = request
+  const matches = filterOf(filters)
+  const limit = rate === undefined ? null : parseRate(rate)
+  const remote = await cluster.another()
+  let isHandedOver = false
+  try {
+    const [topic] = (await topicsOf(remote, [name])) as [TopicInfo]
+    const known = (await topicsOf(remote, null)).find(each => each.name === into)
+    if (known === undefined && !request.create && !request.dryRun) {
+      throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
+    }
+    const ranges = await rangesOf(remote, topic, {
+      from: parsePlace(request.from),
+      ...(to !== undefined && { to: parsePlace(to) }),
+      ...(partitions !== undefined && { partition: partitions })
+    })
+    const { parts, compression } = await preview(remote, ranges)
+    if (request.dryRun) {
+      return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [] }
+    }
+    if (known === undefined) await createLike(remote, topic, into)
+    const target = known ?? (await whenKnown(remote, into))
+    if (cluster.caller !== null && replays.running >= RUNNING_MAX) {
+      throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; stop one or let one finish`)
+    }
+    if (clusters().reduce((sum, each) => sum + each.replays.running, 0) >= ALL_RUNNING_MAX) {
+      throw new MoldauError('ERR_TOO_LARGE', `${ALL_RUNNING_MAX} replays are running on this broker; let one finish`)
+    }
+    const stop = new AbortController()
+    const copy = new Copy(remote, ranges, {
+      into,
+      keepPartition: target.partitions.length === topic.partitions.length,
+      keepTimestamps: request.keepTimestamps === true,
+      matches,
+      rate: limit,
+      signal: stop.signal,
+      compression
+    })
+    isHandedOver = true
+    return replays.view(
+      replays.start({ requestId, topic: name, into }, copy, parts, stop, () => remote.close())
+    ) as Replay
+  } finally {
+    if (!isHandedOver) remote.close()
+  }
+}

@@ -1,0 +1,224 @@
+// The routes under /api/topics: list the topics, describe one with its partitions and settings, and make changes.
+import { Type } from 'typebox'
+import { plainValue } from '../../../admin/quantities.ts'
+import { splitChanges } from '../../../admin/settings.ts'
+import { addPartitions, createEach, deleteEach } from '../../../admin/topics.ts'
+import { alterSettings, ofTopic, settingsOf } from '../../../remote/configs.ts'
+import { unlessDenied } from '../../../remote/denied.ts'
+import { boundsOf } from '../../../remote/places.ts'
+import { keyOf, offsetsAt, type TopicInfo, topicsOf } from '../../../remote/topics.ts'
+import { Topic, TopicChange, TopicDraft, TopicList, type TopicRow } from '../../contract/contract.ts'
+import type { ClusterAccess } from '../cluster/cluster.ts'
+import { deletionOf, type OldestSegment, type Retention } from '../cluster/deletion.ts'
+import { replicasOn, type Sizes } from '../cluster/topic-sizes.ts'
+import { Done, type Route, route } from './route.ts'
+
+const Named = Type.Object({ topic: Type.String() })
+const LISTED_MAX = 1000
+/** ListOffsets with this timestamp returns the first record's offset together with its timestamp. */
+const FIRST_TIME = 0
+/** The time of the oldest record is shown only for topics with at most this many partitions, because finding that time
+ *  takes a lookup in each partition. */
+const ASKED_MAX = 1000
+
+const SORTS = ['name', 'records', 'bytes', 'partitions'] as const
+
+export const topicRoutes: readonly Route[] = [
+  route({
+    method: 'GET',
+    url: '/api/topics',
+    summary: 'Topics with their size and traffic',
+    needs: 'Describe on each topic that is listed',
+    query: Type.Object({
+      search: Type.Optional(Type.String({ description: 'A part of the name' })),
+      internal: Type.Optional(Type.Boolean({ description: 'Also list the internal topics' })),
+      sort: Type.Optional(Type.Union(SORTS.map(each => Type.Literal(each)))),
+      offset: Type.Optional(Type.Integer({ minimum: 0 })),
+      limit: Type.Optional(Type.Integer({ minimum: 1, maximum: LISTED_MAX }))
+    }),
+    response: TopicList,
+    handle: async ({ query }, cluster) => {
+      const { search = '', internal = false, sort = 'name', offset = 0, limit = 100 } = query
+      const [topics, sizes, lags] = await Promise.all([
+        cluster.topics.get(),
+        cluster.sizes.get(),
+        cluster.measuredLags()
+      ])
+      const groups = new Map<string, number>()
+      for (const each of lags.groups) {
+        for (const topic of each.topics.keys()) groups.set(topic, (groups.get(topic) ?? 0) + 1)
+      }
+      const word = search.toLowerCase()
+      const rows = topics
+        .filter(each => (internal || !each.isInternal) && each.name.toLowerCase().includes(word))
+        .map(each => rowOf(each, sizes, groups, cluster))
+      const values: Record<string, (row: TopicRow) => number> = {
+        records: each => each.recordsIn ?? 0,
+        bytes: each => each.bytes ?? 0,
+        partitions: each => each.partitions
+      }
+      const amountOf = values[sort]
+      if (amountOf !== undefined) rows.sort((a, b) => amountOf(b) - amountOf(a))
+      return { total: rows.length, topics: rows.slice(offset, offset + limit) }
+    }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/topics',
+    summary: 'Create a topic',
+    needs: 'Create on topic {name} or on the cluster',
+    body: TopicDraft,
+    response: Done,
+    handle: async ({ body }, cluster) => {
+      const settings = Object.entries(body.settings ?? {}).map(([name, value]) => {
+        return { name, value: plainValue(name, value) }
+      })
+      const [created] = await createEach(await cluster.remote(), [{ ...body, settings }])
+      if (created?.error) throw created.error
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'GET',
+    url: '/api/topics/:topic',
+    summary: 'One topic: partitions, settings, groups, and when its oldest records will be deleted',
+    needs: 'Describe on topic {topic}',
+    params: Named,
+    response: Topic,
+    handle: ({ params }, cluster) => topicView(params.topic, cluster)
+  }),
+  route({
+    method: 'PATCH',
+    url: '/api/topics/:topic',
+    summary: 'Add partitions, or change settings',
+    needs: 'AlterConfigs on topic {topic} to change settings, and Alter to add partitions',
+    params: Named,
+    body: TopicChange,
+    response: Done,
+    handle: async ({ params: { topic }, body }, cluster) => {
+      const remote = await cluster.remote()
+      await topicsOf(remote, [topic])
+      const { set, unset } = splitChanges(body.settings ?? {})
+      if (set.length + unset.length > 0) await alterSettings(remote, ofTopic(topic), set, unset)
+      if (body.partitions !== undefined) await addPartitions(remote, topic, body.partitions)
+      return { done: true }
+    }
+  }),
+  route({
+    method: 'DELETE',
+    url: '/api/topics/:topic',
+    summary: 'Delete a topic with all its records',
+    needs: 'Delete on topic {topic}',
+    params: Named,
+    response: Done,
+    handle: async ({ params }, cluster) => {
+      const [deleted] = await deleteEach(await cluster.remote(), [params.topic])
+      if (deleted?.error) throw deleted.error
+      return { done: true }
+    }
+  })
+]
+
+function rowOf(
+  { name, isInternal, partitions }: TopicInfo,
+  sizes: Sizes | null,
+  groups: ReadonlyMap<string, number>,
+  { traffic }: ClusterAccess
+): TopicRow {
+  const rates = traffic.ratesOfTopic(name)
+  return {
+    topic: name,
+    isInternal,
+    partitions: partitions.length,
+    replicas: partitions[0]?.replicas.length ?? 0,
+    outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length,
+    withoutLeader: partitions.filter(each => each.leader < 0).length,
+    bytes: sizes && (sizes.topics.get(name) ?? 0),
+    groups: groups.get(name) ?? 0,
+    recordsIn: rates?.recordsIn ?? null,
+    bytesIn: rates?.bytesIn ?? null,
+    bytesOut: rates?.bytesOut ?? null
+  }
+}
+
+async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
+  const remote = await cluster.remote()
+  const [info] = (await topicsOf(remote, [name])) as [TopicInfo]
+  const led = info.partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic: name, partition }))
+  const [bounds, [settings = null], sizes, lags, oldest, segments] = await Promise.all([
+    boundsOf(remote, led),
+    unlessDenied(settingsOf(remote, [ofTopic(name)]), []),
+    cluster.sizes.get(),
+    cluster.measuredLags(),
+    oldestTime(cluster, led),
+    cluster.mayDescribeCluster ? oldestSegments(cluster, info) : null
+  ])
+  const boundsBy = new Map(bounds.map(each => [each.partition, each]))
+  const rates = cluster.traffic.ratesOfTopic(name)
+  return {
+    topic: name,
+    isInternal: info.isInternal,
+    partitions: info.partitions.map(({ partition, leader, replicas, isr }) => ({
+      partition,
+      leader,
+      replicas: [...replicas],
+      inSync: [...isr],
+      start: boundsBy.get(partition)?.start ?? null,
+      end: boundsBy.get(partition)?.end ?? null,
+      bytes: sizes?.replicas.get(keyOf({ topic: name, partition }))?.get(leader) ?? null
+    })),
+    bytes: sizes && (sizes.topics.get(name) ?? 0),
+    recordsIn: rates?.recordsIn ?? null,
+    bytesIn: rates?.bytesIn ?? null,
+    bytesOut: rates?.bytesOut ?? null,
+    oldest,
+    deletion: settings && segments && deletionOf(retentionOf(settings), segments, Date.now()),
+    settings: settings && [...settings],
+    groups: lags.groups.flatMap(({ group, topics }) => {
+      const here = topics.get(name)
+      return here === undefined ? [] : [{ group, ...here }]
+    })
+  }
+}
+
+function retentionOf(settings: readonly { readonly name: string; readonly value: string | null }[]): Retention {
+  const textOf = (name: string): string | null => settings.find(each => each.name === name)?.value ?? null
+  return {
+    policy: textOf('cleanup.policy') ?? 'delete',
+    ms: Number(textOf('retention.ms') ?? -1),
+    bytes: Number(textOf('retention.bytes') ?? -1)
+  }
+}
+
+async function oldestTime(cluster: ClusterAccess, led: readonly { topic: string; partition: number }[]) {
+  if (led.length === 0 || led.length > ASKED_MAX) return null
+  const found = await offsetsAt(
+    await cluster.remote(),
+    led.map(each => ({ ...each, timestamp: FIRST_TIME }))
+  )
+  const times = found.map(each => each.timestamp).filter(each => each >= 0)
+  return times.length === 0 ? null : Math.min(...times)
+}
+
+async function oldestSegments(
+  cluster: ClusterAccess,
+  { name, partitions }: TopicInfo
+): Promise<readonly OldestSegment[]> {
+  const remote = await cluster.remote()
+  const byLeader = new Map<number, number[]>()
+  for (const { partition, leader } of partitions) {
+    if (leader >= 0) byLeader.set(leader, [...(byLeader.get(leader) ?? []), partition])
+  }
+  const found = await Promise.all(
+    [...byLeader].map(([leader, numbers]) => replicasOn(remote, leader, [{ topic: name, partitions: numbers }]))
+  )
+  return found
+    .flat()
+    .flatMap(each => each.partitions)
+    .filter(each => each.oldestSegmentBytes > 0)
+    .map(({ partitionSize, oldestSegmentBytes, oldestSegmentTimestamp }) => ({
+      partitionBytes: partitionSize,
+      segmentBytes: oldestSegmentBytes,
+      newestTimestamp: oldestSegmentTimestamp
+    }))
+}

@@ -1,0 +1,230 @@
+// Parts that several pages use: notices, tables, dialogs, and a box that shows the equivalent `moldau` command.
+
+import type { ComponentChildren } from 'preact'
+import { useContext, useEffect, useRef, useState } from 'preact/hooks'
+import { messageOf } from '../state/api.ts'
+import { CallerContext } from '../state/session.ts'
+
+/** Sets the title of the window, and moves the focus to the heading, so that screen readers announce the new page. */
+export function Title({ text, children }: { text: string; children?: ComponentChildren }) {
+  const heading = useRef<HTMLHeadingElement>(null)
+  useEffect(() => {
+    document.title = `${text} · moldau`
+    heading.current?.focus({ preventScroll: true })
+  }, [text])
+  return (
+    <div class="title">
+      <h1 ref={heading} tabindex={-1}>
+        {text}
+      </h1>
+      <div class="actions">{children}</div>
+    </div>
+  )
+}
+
+export function Loading() {
+  return (
+    <p class="loading" role="status">
+      Loading…
+    </p>
+  )
+}
+
+export function Problem({ text }: { text: string }) {
+  return (
+    <p class="notice problem" role="alert">
+      {text}
+    </p>
+  )
+}
+
+/** The placeholder that is shown instead of an empty list. */
+export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
+  return (
+    <div class="empty">
+      <strong>{title}</strong>
+      {children}
+    </div>
+  )
+}
+
+/** The placeholder for an empty list of topics or groups. With security, the list may be empty only because the user
+ *  may not see its entries. */
+export function NoneYet({ things, children }: { things: string; children?: ComponentChildren }) {
+  const end = useContext(CallerContext) === null ? 'yet' : 'that you may describe'
+  return <Empty title={`There are no ${things} ${end}.`}>{children}</Empty>
+}
+
+export interface Column<T> {
+  readonly name: string
+  readonly cell: (row: T) => ComponentChildren
+  readonly isNumber?: boolean
+  /** If true, the column is hidden on narrow screens. */
+  readonly isMinor?: boolean
+  /** The sort key for /api. Without it, the column cannot be sorted. */
+  readonly sort?: string
+}
+
+interface TableProps<T> {
+  readonly label: string
+  readonly columns: readonly Column<T>[]
+  readonly rows: readonly T[]
+  readonly keyOf: (row: T) => string | number
+  readonly sort?: string
+  readonly onSort?: (sort: string) => void
+}
+
+export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TableProps<T>) {
+  const classOf = ({ isNumber, isMinor }: Column<T>): string =>
+    `${isNumber ? 'number' : ''} ${isMinor ? 'minor' : ''}`.trim()
+  const heading = (column: Column<T>) => {
+    const isSorted = column.sort !== undefined && column.sort === sort
+    // Names are sorted from A to Z, and numbers in descending order.
+    const order = column.sort === 'name' ? 'ascending' : 'descending'
+    const arrow = order === 'ascending' ? '↑' : '↓'
+    const content =
+      column.sort === undefined || onSort === undefined ? (
+        column.name
+      ) : (
+        <button class="sort" onClick={() => onSort(column.sort as string)}>
+          {column.name}
+          {isSorted ? ` ${arrow}` : ''}
+        </button>
+      )
+    return (
+      <th scope="col" class={classOf(column)} aria-sort={isSorted ? order : undefined}>
+        {content}
+      </th>
+    )
+  }
+  return (
+    <div class="scroll" tabindex={0} role="region" aria-label={label}>
+      <table>
+        <thead>
+          <tr>{columns.map(heading)}</tr>
+        </thead>
+        <tbody>
+          {rows.map(row => (
+            <tr key={keyOf(row)}>
+              {columns.map(column => (
+                <td class={classOf(column)}>{column.cell(row)}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  )
+}
+
+/** Shows the equivalent `moldau` command, with a button that copies it. */
+export function Terminal({ command }: { command: string }) {
+  const whole = useContext(CallerContext) === null ? command : `${command} --config client.properties`
+  return (
+    <div class="terminal">
+      <span class="label">In the terminal</span>
+      <code>{whole}</code>
+      <CopyButton text={whole} />
+    </div>
+  )
+}
+
+export function CopyButton({ text, label = 'Copy' }: { text: string; label?: string }) {
+  const [isCopied, setCopied] = useState(false)
+  const copy = async (): Promise<void> => {
+    await copyText(text)
+    setCopied(true)
+    setTimeout(() => setCopied(false), 1500)
+  }
+  return (
+    <button type="button" class="small" onClick={copy}>
+      {isCopied ? 'Copied' : label}
+    </button>
+  )
+}
+
+/** Browsers offer the Clipboard API only to pages that are served from localhost or over HTTPS. */
+async function copyText(text: string): Promise<void> {
+  if (navigator.clipboard !== undefined) return await navigator.clipboard.writeText(text)
+  const area = document.createElement('textarea')
+  area.value = text
+  document.body.append(area)
+  area.select()
+  document.execCommand('copy')
+  area.remove()
+}
+
+interface DialogProps {
+  readonly title: string
+  readonly onClose: () => void
+  readonly children?: ComponentChildren
+}
+
+/** A dialog that closes when the user presses Escape or clicks outside it. */
+export function Dialog({ title, onClose, children }: DialogProps) {
+  const dialog = useRef<HTMLDialogElement>(null)
+  useEffect(() => {
+    const shown = dialog.current
+    shown?.showModal()
+    return () => shown?.close()
+  }, [])
+  const onClick = (event: MouseEvent): void => {
+    if (event.target === dialog.current) onClose()
+  }
+  return (
+    <dialog ref={dialog} aria-label={title} onCancel={onClose} onClick={onClick}>
+      <div class="dialog">
+        <header>
+          <h2>{title}</h2>
+          <button type="button" class="small" aria-label="Close" onClick={onClose}>
+            ✕
+          </button>
+        </header>
+        {children}
+      </div>
+    </dialog>
+  )
+}
+
+interface ActionState {
+  readonly isBusy: boolean
+  readonly error: string | null
+  readonly run: (work: () => Promise<void>) => Promise<void>
+}
+
+/** Runs an action, and stores its error so that the page can show it. */
+export function useAction(): ActionState {
+  const [isBusy, setBusy] = useState(false)
+  const [error, setError] = useState<string | null>(null)
+  const run = async (work: () => Promise<void>): Promise<void> => {
+    setBusy(true)
+    setError(null)
+    try {
+      await work()
+    } catch (failure) {
+      setError(messageOf(failure))
+    }
+    setBusy(false)
+  }
+  return { isBusy, error, run }
+}
+
+interface FieldProps {
+  readonly label: string
+  readonly hint?: string | undefined
+  readonly children?: ComponentChildren
+}
+
+export function Field({ label, hint, children }: FieldProps) {
+  return (
+    <label class="field">
+      <span>{label}</span>
+      {children}
+      {hint && <small>{hint}</small>}
+    </label>
+  )
+}
+
+export function inputOf(set: (value: string) => void) {
+  return (event: Event): void => set((event.currentTarget as HTMLInputElement).value)
+}

@@ -1,0 +1,251 @@
+// One group: how far it is behind, its partitions and members, and its rebalances with their causes.
+import { useState } from 'preact/hooks'
+import type { Group } from '../../contract/groups.ts'
+import { Chart } from '../components/chart.tsx'
+import { Settings } from '../components/settings.tsx'
+import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
+import { request, useData } from '../state/api.ts'
+import { goTo, linkTo } from '../state/router.ts'
+import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
+import { State, trendText, typeText } from './groups.tsx'
+import { QueueFacts, QueuePartitions, QueueRecords } from './queue.tsx'
+import { RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
+import { SeekDialog } from './seek.tsx'
+
+const REFRESH_MS = 3000
+
+export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
+  const { data, error, reload } = useData<Group>(`groups/${encodeURIComponent(group)}`, REFRESH_MS)
+  const [dialog, setDialog] = useState<'seek' | 'delete' | 'retries' | 'redrive' | null>(null)
+  const close = (): void => {
+    setDialog(null)
+    reload()
+  }
+  return (
+    <>
+      <p class="path">
+        <a href={linkTo(['groups'])}>Groups</a>
+      </p>
+      <Title text={group}>
+        {data?.queue?.deadLetters?.topic && (
+          <button onClick={() => setDialog('redrive')}>Send dead letters back</button>
+        )}
+        {data?.queue && <button onClick={() => setDialog('retries')}>Retries</button>}
+        <button onClick={() => setDialog('seek')}>Move its position</button>
+        {data?.members.length === 0 && (
+          <button class="danger" onClick={() => setDialog('delete')}>
+            Delete
+          </button>
+        )}
+      </Title>
+      {error !== null && <Problem text={error} />}
+      {data === null ? error === null && <Loading /> : <Details data={data} />}
+      {data !== null && data.type !== 'classic' && (
+        <section>
+          <h2>Settings</h2>
+          <Settings
+            owner={{ type: 'group', name: group }}
+            settings={data.settings}
+            bootstrap={bootstrap}
+            reload={reload}
+          />
+        </section>
+      )}
+      {data !== null && dialog === 'retries' && <RetriesDialog data={data} bootstrap={bootstrap} onClose={close} />}
+      {data !== null && dialog === 'redrive' && <RedriveDialog data={data} bootstrap={bootstrap} onClose={close} />}
+      {dialog === 'seek' && (
+        <SeekDialog group={group} isQueue={data?.type === 'share'} bootstrap={bootstrap} onClose={close} />
+      )}
+      {dialog === 'delete' && <Delete group={group} bootstrap={bootstrap} onClose={close} />}
+    </>
+  )
+}
+
+function Details({ data }: { data: Group }) {
+  const { lagSeries, queue } = data
+  return (
+    <>
+      {queue !== null && <QueueFacts queue={queue} />}
+      <dl class="facts">
+        <div>
+          <dt>Time behind</dt>
+          <dd>{data.lag === 0 ? '0 s' : duration(data.behindMs)}</dd>
+        </div>
+        <div>
+          <dt>Records behind</dt>
+          <dd>
+            {count(data.lag)} <small>{trendText(data)}</small>
+          </dd>
+        </div>
+        <div>
+          <dt>Members</dt>
+          <dd>
+            {count(data.members.length)} <small>type: {typeText(data.type)}</small>
+          </dd>
+        </div>
+        <div>
+          <dt>State</dt>
+          <dd>
+            <State state={data.state} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
+          </dd>
+        </div>
+      </dl>
+      {lagSeries.atMs.length > 1 && (
+        <section class="charts">
+          <Chart
+            title="Records behind"
+            atMs={lagSeries.atMs}
+            lines={[{ name: 'records', values: lagSeries.lag, color: '--blue' }]}
+            format={short}
+          />
+          <Chart
+            title="Time behind"
+            steps="time"
+            atMs={lagSeries.atMs}
+            lines={[{ name: 'time', values: lagSeries.behindMs, color: '--orange' }]}
+            format={duration}
+          />
+        </section>
+      )}
+      <section>
+        <h2>Partitions</h2>
+        {queue === null ? <Partitions data={data} /> : <QueuePartitions queue={queue} />}
+      </section>
+      {queue !== null && <QueueRecords queue={queue} members={data.members} />}
+      <section>
+        <h2>Members</h2>
+        {data.members.length === 0 ? <Empty title="No consumer of this group is running." /> : <Members data={data} />}
+      </section>
+      <section>
+        <h2>Rebalances</h2>
+        <Rebalances history={data.history} />
+      </section>
+    </>
+  )
+}
+
+type GroupPartition = Group['partitions'][number]
+
+function Partitions({ data }: { data: Group }) {
+  const names = new Map(data.members.map(each => [each.memberId, each.instanceId ?? shortIds(each.memberId)]))
+  const columns: readonly Column<GroupPartition>[] = [
+    { name: 'Topic', cell: each => <a href={linkTo(['topics', each.topic])}>{each.topic}</a> },
+    { name: 'Partition', isNumber: true, cell: each => each.partition },
+    { name: 'Time behind', isNumber: true, cell: each => duration(each.behindMs) },
+    { name: 'Records behind', isNumber: true, cell: each => count(each.lag) },
+    {
+      name: 'Position',
+      isNumber: true,
+      isMinor: true,
+      cell: each =>
+        each.committed === null ? (
+          'not committed yet'
+        ) : (
+          <>
+            <a
+              href={linkTo(['topics', each.topic], {
+                view: 'offset',
+                from: String(each.committed),
+                partition: String(each.partition)
+              })}
+            >
+              {count(each.committed)}
+            </a>{' '}
+            of {count(each.end)}
+          </>
+        )
+    },
+    {
+      name: 'Member',
+      isMinor: true,
+      cell: each => (each.memberId === null ? 'none' : (names.get(each.memberId) ?? each.memberId))
+    }
+  ]
+  if (data.partitions.length === 0) return <Empty title="The group has no position in any topic yet." />
+  const rows = [...data.partitions].sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
+  return (
+    <Table
+      label="Partitions"
+      columns={columns}
+      rows={rows.slice(0, 500)}
+      keyOf={(each: GroupPartition) => `${each.topic} ${each.partition}`}
+    />
+  )
+}
+
+type Member = Group['members'][number]
+
+const MEMBER_COLUMNS: readonly Column<Member>[] = [
+  {
+    name: 'Member',
+    cell: each => <span title={each.memberId}>{each.instanceId ?? shortIds(each.memberId)}</span>
+  },
+  { name: 'Client', isMinor: true, cell: each => each.clientId },
+  { name: 'Address', cell: each => each.host },
+  { name: 'Partitions', isNumber: true, cell: each => count(each.partitions) }
+]
+
+const TASK_COLUMNS: readonly Column<Member>[] = [
+  { name: 'Active tasks', isMinor: true, cell: each => each.tasks?.active.join(' ') },
+  { name: 'Standby tasks', isMinor: true, cell: each => each.tasks?.standby.join(' ') }
+]
+
+function Members({ data: { type, members } }: { data: Group }) {
+  const columns = type === 'streams' ? [...MEMBER_COLUMNS, ...TASK_COLUMNS] : MEMBER_COLUMNS
+  return <Table label="Members" columns={columns} rows={members} keyOf={(each: Member) => each.memberId} />
+}
+
+function Rebalances({ history }: Pick<Group, 'history'>) {
+  if (history.length === 0) {
+    return (
+      <Empty title="No rebalance is known.">
+        <span>The list covers only the time since the current coordinator took over.</span>
+      </Empty>
+    )
+  }
+  return (
+    <ol class="timeline">
+      {history.map(({ atMs, cause, generation, tookMs, note }) => (
+        <li key={`${atMs} ${generation}`}>
+          <time>{time(atMs)}</time>
+          <div>
+            <strong title={cause}>{capital(shortIds(cause))}</strong>
+            <span class="muted">
+              {tookMs === null ? 'under way' : `took ${duration(tookMs)}`}, generation {generation}
+              {note === null ? '' : `, ${shortIds(note)}`}
+            </span>
+          </div>
+        </li>
+      ))}
+    </ol>
+  )
+}
+
+function Delete({ group, bootstrap, onClose }: { group: string; bootstrap: string; onClose: () => void }) {
+  const { isBusy, error, run } = useAction()
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    void run(async () => {
+      await request('DELETE', `groups/${encodeURIComponent(group)}`)
+      goTo(linkTo(['groups']))
+    })
+  }
+  return (
+    <Dialog title={`Delete ${group}`} onClose={onClose}>
+      <form onSubmit={submit}>
+        <p>
+          This deletes the group with its committed offsets. Consumers that start again with this group id begin anew.
+          No record is deleted.
+        </p>
+        {error !== null && <Problem text={error} />}
+        <Terminal command={commandLine(bootstrap, ['group', 'delete', group])} />
+        <footer>
+          <button class="danger" disabled={isBusy}>
+            Delete the group
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  )
+}

@@ -1,0 +1,113 @@
+// The list of groups with their lag in records and in time.
+import type { GroupList, GroupRow } from '../../contract/groups.ts'
+import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
+import { queryText, useList } from '../state/api.ts'
+import { goTo, linkTo, type Place } from '../state/router.ts'
+import { count, duration, plural, short } from '../text/format.ts'
+
+const REFRESH_MS = 5000
+const SHOWN = 200
+
+/** Describes in words whether a group is catching up. */
+export function trendText({ trend, lag, behindMs }: Pick<GroupRow, 'trend' | 'lag' | 'behindMs'>): string {
+  if (lag === 0) return 'up to date'
+  // Small changes are ignored, because the lag of a healthy group rises and falls between its commits, which are 5
+  // seconds apart by default.
+  if (behindMs !== null && behindMs < 5000 && Math.abs(trend ?? 0) < 1) return 'keeping up'
+  if (trend === null) return 'measuring…'
+  if (Math.abs(trend) < 0.05) return 'constant'
+  return trend < 0 ? `catching up, ${short(-trend)}/s` : `falling behind, ${short(trend)}/s`
+}
+
+export const typeText = (type: string): string => (type === 'share' ? 'share (queue)' : type)
+
+const COLUMNS: readonly Column<GroupRow>[] = [
+  { name: 'Group', sort: 'name', cell: each => <a href={linkTo(['groups', each.group])}>{each.group}</a> },
+  { name: 'Type', isMinor: true, cell: each => typeText(each.type) },
+  { name: 'Time behind', sort: 'behind', isNumber: true, cell: each => duration(each.behindMs) },
+  { name: 'Records behind', sort: 'lag', isNumber: true, cell: each => count(each.lag) },
+  { name: 'Trend', isMinor: true, cell: each => trendText(each) },
+  { name: 'Members', sort: 'members', isNumber: true, isMinor: true, cell: each => count(each.members) },
+  { name: 'State', isMinor: true, cell: each => <State state={each.state} /> },
+  { name: 'Topics', isMinor: true, cell: each => <span class="cut">{each.topics.join(', ')}</span> }
+]
+
+/** Kafka's names of the states, with an explanation. */
+const STATES: Readonly<Record<string, string>> = {
+  Stable: 'Every member has its partitions.',
+  Empty: 'No member runs. The committed offsets are kept.',
+  PreparingRebalance: 'The partitions are about to be assigned anew. Members are joining.',
+  CompletingRebalance: 'The partitions are being assigned.',
+  Assigning: 'The coordinator computes a new assignment. The members go on reading.',
+  Reconciling: 'Some partitions are moving to other members.',
+  NotReady: 'Topics that the Streams application needs are missing or have the wrong number of partitions.'
+}
+
+export function State({ state }: { state: string }) {
+  const kind = state === 'Stable' ? 'ok' : state === 'Empty' ? '' : 'warning'
+  return (
+    <span class={`state ${kind}`} title={STATES[state]}>
+      {state}
+    </span>
+  )
+}
+
+export function GroupsPage({ place }: { place: Place }) {
+  const search = place.query.get('search') ?? ''
+  const sort = place.query.get('sort') ?? 'behind'
+  const { data, error } = useList<GroupList>(`groups${queryText({ search, sort, limit: SHOWN })}`, REFRESH_MS)
+  const show = (changes: Record<string, string>): void => {
+    goTo(linkTo(['groups'], { ...Object.fromEntries(place.query), ...changes }))
+  }
+  return (
+    <>
+      <Title text="Groups" />
+      <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
+        <input
+          type="search"
+          placeholder="Search by name"
+          aria-label="Search groups by name"
+          value={search}
+          onInput={inputOf(text => show({ search: text }))}
+        />
+      </form>
+      {error !== null && <Problem text={error} />}
+      {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
+    </>
+  )
+}
+
+interface ListProps {
+  readonly data: GroupList
+  readonly search: string
+  readonly sort: string
+  readonly show: (changes: Record<string, string>) => void
+}
+
+function List({ data: { groups, total }, search, sort, show }: ListProps) {
+  if (total === 0) {
+    return search === '' ? (
+      <NoneYet things="groups">
+        <span>A consumer with a group id creates one.</span>
+      </NoneYet>
+    ) : (
+      <Empty title={`No group has '${search}' in its name.`} />
+    )
+  }
+  return (
+    <>
+      <p class="muted" role="status">
+        {plural(total, 'group')}
+        {total > groups.length ? `, the first ${groups.length} are shown; search to find others` : ''}
+      </p>
+      <Table
+        label="Groups"
+        columns={COLUMNS}
+        rows={groups}
+        keyOf={(each: GroupRow) => each.group}
+        sort={sort}
+        onSort={(by: string) => show({ sort: by })}
+      />
+    </>
+  )
+}

@@ -1,0 +1,118 @@
+// The two dialogs of a queue. One configures what happens to failed records. The other sends dead letters back after a
+// preview.
+import { useEffect, useState } from 'preact/hooks'
+import type { Group, GroupChange, RedriveResult } from '../../contract/groups.ts'
+import { ActionDialog, Choice, ListStatus, TextField } from '../components/forms.tsx'
+import { type Column, Table, useAction } from '../components/ui.tsx'
+import { request } from '../state/api.ts'
+import { count, plural } from '../text/format.ts'
+import { commandLine, flag } from '../text/terminal.ts'
+
+interface Props {
+  readonly data: Group
+  readonly bootstrap: string
+  readonly onClose: () => void
+}
+
+type Example = RedriveResult['examples'][number]
+
+const DELIVERIES = 'share.delivery.count.limit'
+const PAUSE = 'moldau.share.retry.backoff.ms'
+const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
+const FAILED_RECORDS = { keep: 'Keep them as dead letters', skip: 'Skip them' }
+
+const COLUMNS: readonly Column<Example>[] = [
+  { name: 'Record', cell: each => `${each.topic}:${each.partition} at ${count(each.offset)}` },
+  { name: 'Reason', isMinor: true, cell: each => each.reason },
+  { name: 'Value', cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
+]
+
+export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }: Props) {
+  const current = (name: string): string => settings?.find(each => each.name === name)?.value ?? ''
+  const [deliveries, setDeliveries] = useState(current(DELIVERIES))
+  const [pause, setPause] = useState(current(PAUSE))
+  const wasKept = current(DEAD_LETTER_TOPIC) !== ''
+  const [failed, setFailed] = useState(wasKept ? 'keep' : 'skip')
+  const switchesOn = !wasKept && failed === 'keep'
+  const switchesOff = wasKept && failed === 'skip'
+  const change: GroupChange = {
+    settings: { [DELIVERIES]: deliveries, [PAUSE]: pause, ...(switchesOff && { [DEAD_LETTER_TOPIC]: null }) },
+    ...(switchesOn && { deadLetterTopic: '' })
+  }
+  const words = [
+    'group',
+    'configure',
+    group,
+    ...flag('--dead-letters', switchesOn),
+    ...flag('--no-dead-letters', switchesOff)
+  ]
+  const command = commandLine(bootstrap, words, { '--deliveries': deliveries, '--retry-pause': pause })
+  const save = async (): Promise<void> => {
+    await request('PATCH', `groups/${encodeURIComponent(group)}`, change)
+    onClose()
+  }
+  return (
+    <ActionDialog title={`Retries of ${group}`} verb="Save" command={command} action={save} onClose={onClose}>
+      <TextField
+        label="Deliveries"
+        hint="Give up on a record after this many deliveries"
+        type="number"
+        required
+        value={deliveries}
+        set={setDeliveries}
+      />
+      <TextField
+        label="Pause before a retry"
+        hint="Milliseconds, or 5s, 2m. It doubles each time; 0 for none"
+        required
+        value={pause}
+        set={setPause}
+      />
+      <Choice
+        label="Failed records"
+        hint="The dead-letter topic is created if needed"
+        options={FAILED_RECORDS}
+        value={failed}
+        set={setFailed}
+      />
+    </ActionDialog>
+  )
+}
+
+export function RedriveDialog({ data: { group }, bootstrap, onClose }: Props) {
+  const [result, setResult] = useState<RedriveResult | null>(null)
+  const preview = useAction()
+  const send = async (body: object): Promise<void> => {
+    setResult(await request('POST', `groups/${encodeURIComponent(group)}/redrive`, body))
+  }
+  useEffect(() => void preview.run(() => send({ dryRun: true })), [group])
+  // The limit keeps the redrive from sending more records than the preview has announced.
+  const max = result === null ? 0 : result.sent + result.unavailable
+  const isDone = result?.isChanged === true
+  return (
+    <ActionDialog
+      title={`Send the dead letters of ${group} back`}
+      verb={isDone ? 'Close' : `Send ${plural(result?.sent ?? 0, 'record')} back`}
+      isIncomplete={!isDone && max === 0}
+      command={commandLine(bootstrap, ['group', 'redrive', group])}
+      action={async () => (isDone ? onClose() : await send({ max }))}
+      onClose={onClose}
+    >
+      <ListStatus data={result} error={preview.error} />
+      {result !== null && <Result result={result} />}
+    </ActionDialog>
+  )
+}
+
+function Result({ result: { isChanged, sent, notes, examples } }: { result: RedriveResult }) {
+  const summary = isChanged ? `Sent ${plural(sent, 'record')} back.` : 'Nothing has changed yet.'
+  const keyOf = (each: Example): string => `${each.topic} ${each.partition} ${each.offset}`
+  return (
+    <>
+      <p class={isChanged ? 'notice ok' : 'notice'} role="status">
+        {[summary, ...notes].join(' ')}
+      </p>
+      {examples.length > 0 && <Table label="The first dead letters" columns={COLUMNS} rows={examples} keyOf={keyOf} />}
+    </>
+  )
+}

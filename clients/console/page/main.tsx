@@ -1,0 +1,110 @@
+// The layout shared by all views, and the choice of the view for each URL.
+import { render } from 'preact'
+import type { Overview } from '../contract/contract.ts'
+import { Empty, Loading } from './components/ui.tsx'
+import { GroupPage } from './groups/group.tsx'
+import { GroupsPage } from './groups/groups.tsx'
+import { OverviewPage } from './overview.tsx'
+import { Account, LoginPage } from './security/login.tsx'
+import { SecurityPage } from './security/security.tsx'
+import { useData, useLost } from './state/api.ts'
+import { linkTo, type Place, usePlace } from './state/router.ts'
+import { CallerContext, useSession } from './state/session.ts'
+import { time } from './text/format.ts'
+import { TopicPage } from './topics/topic.tsx'
+import { TopicsPage } from './topics/topics.tsx'
+
+const OVERVIEW_MS = 5000
+/** The interval for reloading the overview data while another view is open. Other views use little of this data. */
+const ELSEWHERE_MS = 60_000
+
+const SECTIONS = [
+  ['', 'Overview'],
+  ['topics', 'Topics'],
+  ['groups', 'Groups'],
+  ['security', 'Security']
+] as const
+
+function Page() {
+  const session = useSession()
+  const [section] = usePlace().path
+  if (session === 'loading') return <Loading />
+  if (session === 'missing') return <LoginPage />
+  if (section === 'login' && session.caller !== null) return <LoginPage isOptional />
+  // The `key` remounts the console when another user logs in, which drops the previous user's data.
+  return (
+    <CallerContext.Provider value={session.caller}>
+      <Console key={session.caller?.principal} />
+    </CallerContext.Provider>
+  )
+}
+
+function Console() {
+  const place = usePlace()
+  const lost = useLost()
+  const [section = ''] = place.path
+  const overview = useData<Overview>('overview', section === '' ? OVERVIEW_MS : ELSEWHERE_MS)
+  return (
+    <>
+      <a class="skip" href="#content" onClick={toContent}>
+        Skip to the content
+      </a>
+      <header class="bar">
+        <a class="brand" href="#/">
+          <img src="console.svg" alt="" width="24" height="24" /> moldau
+        </a>
+        <nav aria-label="Main">
+          {SECTIONS.map(([path, name]) => (
+            <a href={linkTo(path === '' ? [] : [path])} aria-current={section === path ? 'page' : undefined}>
+              {name}
+            </a>
+          ))}
+        </nav>
+        {overview.data && (
+          <span class="where" title="The address for clients">
+            {overview.data.bootstrap}
+          </span>
+        )}
+        <Account />
+      </header>
+      {lost !== null && (
+        <p class="notice problem" role="alert">
+          The broker has not responded since {time(lost).slice(11)}. This page shows older data and tries again.
+        </p>
+      )}
+      <main id="content" tabindex={-1}>
+        <View place={place} overview={overview} />
+      </main>
+      <footer class="muted page">Time zone: {Intl.DateTimeFormat().resolvedOptions().timeZone}</footer>
+    </>
+  )
+}
+
+/** Moves the focus to the content. A plain link to #content would change the URL fragment, which selects the view. */
+function toContent(event: Event): void {
+  event.preventDefault()
+  document.getElementById('content')?.focus()
+}
+
+function View({ place, overview }: { place: Place; overview: ReturnType<typeof useData<Overview>> }) {
+  const [section = '', name] = place.path
+  const bootstrap = overview.data?.bootstrap ?? 'localhost:9092'
+  if (section === '') return <OverviewPage {...overview} />
+  if (section === 'topics' && name === undefined) return <TopicsPage place={place} bootstrap={bootstrap} />
+  if (section === 'topics' && name !== undefined)
+    return <TopicPage key={name} topic={name} place={place} bootstrap={bootstrap} />
+  if (section === 'groups' && name === undefined) return <GroupsPage place={place} />
+  if (section === 'groups' && name !== undefined) return <GroupPage key={name} group={name} bootstrap={bootstrap} />
+  if (section === 'security') return <SecurityPage place={place} bootstrap={bootstrap} />
+  return (
+    <Empty title="There is no such page.">
+      <a href="#/">Go to the overview</a>
+    </Empty>
+  )
+}
+
+const root = document.getElementById('console')
+if (root !== null) {
+  root.replaceChildren()
+  render(<Page />, root)
+}

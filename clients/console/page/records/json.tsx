@@ -1,0 +1,96 @@
+// JSON as a tree that can be folded. Long lists are shown in parts, so that a large value does not freeze the page.
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
+
+const SHOWN = 100
+const OPEN_DEPTH = 2
+
+/** Parses a JSON object or array. Returns undefined for any other text, because that text is easier to read
+ *  unparsed. */
+export function parsedJson(text: string): unknown {
+  if (!/^\s*[[{]/.test(text)) return undefined
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+interface JsonProps {
+  readonly value: unknown
+  readonly name?: string
+  readonly depth?: number
+}
+
+export function Json({ value, name, depth = 0 }: JsonProps) {
+  const label =
+    name === undefined ? (
+      ''
+    ) : (
+      <>
+        <span class="name">{name}</span>:{' '}
+      </>
+    )
+  if (typeof value !== 'object' || value === null) {
+    return (
+      <div>
+        {label}
+        <span class={typeof value}>{JSON.stringify(value)}</span>
+      </div>
+    )
+  }
+  const entries = Object.entries(value)
+  const [open, close] = Array.isArray(value) ? ['[', ']'] : ['{', '}']
+  if (entries.length === 0)
+    return (
+      <div>
+        {label}
+        {open}
+        {close}
+      </div>
+    )
+  return <Folded label={label} open={open} close={close} entries={entries} depth={depth} />
+}
+
+interface FoldedProps {
+  readonly label: ComponentChildren
+  readonly open: string
+  readonly close: string
+  readonly entries: readonly [string, unknown][]
+  readonly depth: number
+}
+
+function Folded({ label, open, close, entries, depth }: FoldedProps) {
+  const [isOpen, setOpen] = useState(depth < OPEN_DEPTH)
+  const [shown, setShown] = useState(SHOWN)
+  const onToggle = (event: Event): void => setOpen((event.currentTarget as HTMLDetailsElement).open)
+  return (
+    <details open={isOpen} onToggle={onToggle}>
+      <summary>
+        {label}
+        {open}
+        {!isOpen && (
+          <>
+            {' '}
+            <span class="muted">{entries.length}</span> {close}
+          </>
+        )}
+      </summary>
+      {isOpen && (
+        <>
+          <div class="nested">
+            {entries.slice(0, shown).map(([key, each]) => (
+              <Json key={key} name={key} value={each} depth={depth + 1} />
+            ))}
+            {entries.length > shown && (
+              <button class="small" onClick={() => setShown(shown * 10)}>
+                {entries.length - shown} more
+              </button>
+            )}
+          </div>
+          {close}
+        </>
+      )}
+    </details>
+  )
+}

@@ -1,0 +1,105 @@
+// Shows new records as they arrive, the newest on top. If the topic grows too fast to show all of them, the page shows
+// the newest records and the number of skipped ones.
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { RecordPage, RecordView } from '../../contract/contract.ts'
+import { Empty, Problem } from '../components/ui.tsx'
+import { get, messageOf, queryText } from '../state/api.ts'
+import { count, short } from '../text/format.ts'
+import { apiQuery, type RecordsProps } from './question.ts'
+import { RecordList } from './record-list.tsx'
+
+const SHOWN_MAX = 200
+/** The minimum interval between two requests. */
+const INTERVAL_MS = 1000
+/** After this long without new records, the view polls less often, to keep the load on an idle broker low. */
+const QUIET_MS = 10_000
+const QUIET_INTERVAL_MS = 3000
+
+interface Live {
+  readonly records: readonly RecordView[]
+  readonly arrived: number
+  readonly skipped: number
+  readonly perSecond: number
+  readonly error: string | null
+  readonly hasBegun: boolean
+}
+
+const NOTHING: Live = { records: [], arrived: 0, skipped: 0, perSecond: 0, error: null, hasBegun: false }
+
+function after(before: Live, page: RecordPage, seconds: number): Live {
+  // The first response contains records from before the view was opened, so they do not count as arrivals.
+  const arrived = before.hasBegun ? page.records.length + page.skipped : 0
+  return {
+    records: [...[...page.records].reverse(), ...before.records].slice(0, SHOWN_MAX),
+    arrived: before.arrived + arrived,
+    skipped: before.hasBegun ? before.skipped + page.skipped : 0,
+    perSecond: arrived / seconds,
+    error: null,
+    hasBegun: true
+  }
+}
+
+export function LiveRecords(props: RecordsProps) {
+  const { topic, question } = props
+  const [live, setLive] = useState(NOTHING)
+  const [isPaused, setPaused] = useState(false)
+  const cursor = useRef<string | undefined>(undefined)
+  useEffect(() => {
+    if (isPaused) return
+    const stop = new AbortController()
+    const follow = async (): Promise<void> => {
+      let lastMs = performance.now()
+      let busyMs = lastMs
+      while (!stop.signal.aborted) {
+        try {
+          const query = { ...apiQuery(question), from: undefined, cursor: cursor.current }
+          const path = `topics/${encodeURIComponent(topic)}/records/live${queryText(query)}`
+          const page = await get<RecordPage>(path, stop.signal)
+          const nowMs = performance.now()
+          const seconds = Math.max(0.001, (nowMs - lastMs) / 1000)
+          lastMs = nowMs
+          // With a search filter, an empty response does not mean that the topic is idle. Polling stays fast then,
+          // because slower polling would skip more records.
+          if (page.records.length > 0 || question.search !== '') busyMs = nowMs
+          cursor.current = page.cursor ?? undefined
+          setLive(before => after(before, page, seconds))
+        } catch (failure) {
+          if (stop.signal.aborted) return
+          setLive(before => ({ ...before, error: messageOf(failure) }))
+        }
+        const intervalMs = lastMs - busyMs > QUIET_MS ? QUIET_INTERVAL_MS : INTERVAL_MS
+        const restMs = intervalMs - (performance.now() - lastMs)
+        await new Promise(resolve => setTimeout(resolve, Math.max(restMs, INTERVAL_MS / 2)))
+        if (document.hidden) await whenVisible()
+      }
+    }
+    void follow()
+    return () => stop.abort()
+  }, [isPaused])
+  return (
+    <>
+      {live.error !== null && <Problem text={live.error} />}
+      <p class="searching">
+        <span class={isPaused ? 'muted' : 'pulse'}>
+          {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {count(live.arrived)} since you opened this view
+          {live.skipped > 0 && `, ${count(live.skipped)} not shown`}
+        </span>
+        <button type="button" class="small" onClick={() => setPaused(!isPaused)}>
+          {isPaused ? 'Continue' : 'Pause'}
+        </button>
+      </p>
+      {live.records.length === 0 ? (
+        live.hasBegun && <Empty title="Waiting for new records…" />
+      ) : (
+        <RecordList {...props} records={live.records} />
+      )}
+    </>
+  )
+}
+
+/** Resolves when the browser tab is visible, so that a hidden tab does not poll for records. */
+function whenVisible(): Promise<void> {
+  return new Promise(resolve => {
+    document.addEventListener('visibilitychange', () => resolve(), { once: true })
+  })
+}

@@ -1,0 +1,129 @@
+// Shows the records of a topic: the newest records, the records from a given time or offset, or new records as they
+// arrive. The URL contains the whole query, so a link shows the same records again.
+import { useState } from 'preact/hooks'
+import { CopyButton, inputOf, Terminal } from '../components/ui.tsx'
+import { goTo, linkTo, type Place } from '../state/router.ts'
+import { localInput, plural, utcOf } from '../text/format.ts'
+import { LiveRecords } from './live-records.tsx'
+import { commandFor, type Question, questionIn, type RecordsProps, VIEWS } from './question.ts'
+import { RecordSearch } from './record-search.tsx'
+
+const AN_HOUR_MS = 3_600_000
+
+interface MessagesProps {
+  readonly topic: string
+  readonly partitions: number
+  readonly place: Place
+  readonly bootstrap: string
+}
+
+export function Messages({ topic, partitions, place, bootstrap }: MessagesProps) {
+  const question = questionIn(place)
+  const key = JSON.stringify(question)
+  const props: RecordsProps = { topic, partitions, bootstrap, question }
+  return (
+    <>
+      <QuestionForm key={`form ${key}`} {...props} />
+      {question.view === 'live' ? <LiveRecords key={key} {...props} /> : <RecordSearch key={key} {...props} />}
+      <Terminal command={commandFor(topic, bootstrap, question)} />
+    </>
+  )
+}
+
+function QuestionForm({ topic, partitions, question }: RecordsProps) {
+  const [draft, setDraft] = useState(question)
+  const set = (changes: Partial<Question>): void => setDraft({ ...draft, ...changes })
+  const ask = (asked: Question): void => {
+    const { view, from, until } = asked
+    const isPlaced = view === 'time' || view === 'offset'
+    const values = {
+      ...asked,
+      view: view === 'newest' ? '' : view,
+      from: isPlaced ? from : '',
+      until: view === 'time' ? until : ''
+    }
+    goTo(linkTo(['topics', topic], values))
+  }
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    ask(draft)
+  }
+  const choose = (event: Event): void => {
+    const view = (event.currentTarget as HTMLSelectElement).value as Question['view']
+    const from = view === 'time' ? new Date(Date.now() - AN_HOUR_MS).toISOString() : ''
+    const next = { ...draft, view, from, until: '' }
+    setDraft(next)
+    // The views 'time' and 'offset' load nothing until the user has entered a value.
+    if (view !== 'time' && view !== 'offset') ask(next)
+  }
+  return (
+    <form class="filter question" role="search" onSubmit={submit}>
+      <span class="muted">Show</span>
+      <select aria-label="Which records" value={draft.view} onChange={choose}>
+        {VIEWS.map(([name, text]) => (
+          <option value={name}>{text}</option>
+        ))}
+      </select>
+      <PlaceFields draft={draft} set={set} />
+      <input
+        type="search"
+        class="wide"
+        placeholder="Text, or key=customer-1 and value.total=12"
+        aria-label="Search in records"
+        title="A text that occurs in the key, the value or a header. Or conditions: key=…, value=*part*, value.customer.id=7, header:source=web. Combine them with 'and'."
+        value={draft.search}
+        onInput={inputOf(search => set({ search }))}
+      />
+      {partitions > 1 && (
+        <input
+          type="number"
+          min="0"
+          max={partitions - 1}
+          placeholder="All partitions"
+          aria-label={`Partition, from 0 to ${partitions - 1}; empty for all ${plural(partitions, 'partition')}`}
+          value={draft.partition}
+          onInput={inputOf(partition => set({ partition }))}
+        />
+      )}
+      <button class="main">Search</button>
+      <CopyButton label="Copy link" text={location.href} />
+    </form>
+  )
+}
+
+function PlaceFields({ draft, set }: { draft: Question; set: (changes: Partial<Question>) => void }) {
+  if (draft.view === 'offset') {
+    return (
+      <input
+        type="number"
+        min="0"
+        required
+        autofocus
+        aria-label="First offset"
+        placeholder="Offset"
+        value={draft.from}
+        onInput={inputOf(from => set({ from }))}
+      />
+    )
+  }
+  if (draft.view !== 'time') return null
+  return (
+    <>
+      <input
+        type="datetime-local"
+        required
+        autofocus
+        aria-label="From, in your time zone"
+        value={localInput(draft.from)}
+        onInput={inputOf(text => set({ from: utcOf(text) }))}
+      />
+      <span class="muted">to (optional)</span>
+      <input
+        type="datetime-local"
+        aria-label="To, in your time zone; empty for no end"
+        value={localInput(draft.until)}
+        onInput={inputOf(text => set({ until: utcOf(text) }))}
+      />
+    </>
+  )
+}

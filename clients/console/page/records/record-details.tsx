@@ -1,0 +1,140 @@
+// One record: its value as folded JSON, text or a hex dump, its headers, and what can be done with it.
+import { useEffect, useState } from 'preact/hooks'
+import type { Bytes, RecordView } from '../../contract/contract.ts'
+import { CopyButton, Problem } from '../components/ui.tsx'
+import { get, messageOf } from '../state/api.ts'
+import { linkTo } from '../state/router.ts'
+import { bytes, time } from '../text/format.ts'
+import { hexDump } from '../text/hex.ts'
+import { Json, parsedJson } from './json.tsx'
+import { Produce } from './produce.tsx'
+import type { RecordsProps } from './question.ts'
+
+const isCut = (of: Bytes | null): boolean => of !== null && (of.text === undefined || of.size > of.text.length)
+
+export function RecordDetails({
+  topic,
+  partitions,
+  bootstrap,
+  record
+}: RecordsProps & { readonly record: RecordView }) {
+  const { partition, offset } = record
+  const path = `topics/${encodeURIComponent(topic)}/partitions/${partition}/records/${offset}`
+  const [whole, setWhole] = useState(record)
+  const [error, setError] = useState<string | null>(null)
+  const [isCopying, setCopying] = useState(false)
+  useEffect(() => {
+    const stop = new AbortController()
+    // The record list truncates large keys and values, so a truncated record is fetched again with a higher limit.
+    if (isCut(record.key) || isCut(record.value)) {
+      get<RecordView>(path, stop.signal).then(setWhole, failure => {
+        if (!stop.signal.aborted) setError(messageOf(failure))
+      })
+    }
+    return () => stop.abort()
+  }, [])
+  const view = linkTo(['topics', topic], { view: 'offset', from: String(offset), partition: String(partition) })
+  return (
+    <div class="details">
+      <dl class="facts">
+        <div>
+          <dt>Time</dt>
+          <dd>{time(record.timestamp, true)}</dd>
+        </div>
+        <div>
+          <dt>Partition</dt>
+          <dd>{partition}</dd>
+        </div>
+        <div>
+          <dt>Offset</dt>
+          <dd>{offset}</dd>
+        </div>
+        <div>
+          <dt>Size</dt>
+          <dd>{bytes((whole.key?.size ?? 0) + (whole.value?.size ?? 0))}</dd>
+        </div>
+      </dl>
+      {error !== null && <Problem text={error} />}
+      {record.key !== null && (
+        <>
+          <h3>Key</h3>
+          <Content of={whole.key} />
+        </>
+      )}
+      <h3>Value</h3>
+      <Content of={whole.value} />
+      {record.headers.length > 0 && (
+        <>
+          <h3>Headers</h3>
+          <Headers headers={record.headers} />
+        </>
+      )}
+      <div class="actions">
+        {whole.value?.text !== undefined && <CopyButton label="Copy value" text={whole.value.text} />}
+        <CopyButton label="Copy link" text={`${location.href.split('#')[0]}${view}`} />
+        <a class="button small" href={view}>
+          Show what follows
+        </a>
+        {record.value !== null && (
+          <a class="button small" href={`api/${path}/value`} download>
+            Save value
+          </a>
+        )}
+        <button class="small" onClick={() => setCopying(true)}>
+          Write a copy
+        </button>
+      </div>
+      {isCopying && (
+        <Produce
+          topic={topic}
+          partitions={partitions}
+          bootstrap={bootstrap}
+          like={whole}
+          onClose={() => setCopying(false)}
+        />
+      )}
+    </div>
+  )
+}
+
+function Content({ of }: { of: Bytes | null }) {
+  if (of === null) return <p class="muted">null</p>
+  if (of.text === undefined) {
+    const shown = atob(of.base64 ?? '')
+    const note =
+      shown.length < of.size ? `The first ${bytes(shown.length)} of ${bytes(of.size)}` : `${bytes(of.size)}, binary`
+    return (
+      <>
+        <p class="muted">{note}</p>
+        <pre class="content">{hexDump(shown)}</pre>
+      </>
+    )
+  }
+  const json = parsedJson(of.text)
+  const cut = of.size > new TextEncoder().encode(of.text).length
+  return (
+    <>
+      {cut && <p class="muted">Only the start of {bytes(of.size)} is shown. Save the value to see it all.</p>}
+      {json === undefined ? (
+        <pre class="content">{of.text}</pre>
+      ) : (
+        <div class="content json">
+          <Json value={json} />
+        </div>
+      )}
+    </>
+  )
+}
+
+function Headers({ headers }: Pick<RecordView, 'headers'>) {
+  return (
+    <dl class="headers">
+      {headers.map(({ key, value }) => (
+        <>
+          <dt>{key}</dt>
+          <dd>{value === null ? <em>null</em> : (value.text ?? `${bytes(value.size)} binary`)}</dd>
+        </>
+      ))}
+    </dl>
+  )
+}

@@ -1,0 +1,163 @@
+// The list of ACLs, with dialogs that add and remove them.
+import { useState } from 'preact/hooks'
+import { OPERATIONS_OF, WILDCARD } from '../../../../protocol/acls.ts'
+import type { Acl, AclList } from '../../contract/security.ts'
+import { ActionDialog, ListStatus } from '../components/forms.tsx'
+import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
+import { queryText, request, useList } from '../state/api.ts'
+import { goTo, linkTo, type Place } from '../state/router.ts'
+import { capital, plural } from '../text/format.ts'
+import { flag } from '../text/terminal.ts'
+import { aclCommand, NO_SUBJECT, operationText, RESOURCES, SubjectFields } from './acl-fields.tsx'
+
+const REFRESH_MS = 5000
+
+const COLUMNS: readonly Column<Acl>[] = [
+  {
+    name: 'User',
+    cell: ({ principal, host }) => (
+      <span class="value">
+        {principal}
+        {host !== WILDCARD && <span class="muted"> from {host}</span>}
+      </span>
+    )
+  },
+  {
+    name: 'Rule',
+    cell: ({ permission, operation }) => (
+      <span class={permission === 'ALLOW' ? 'state ok' : 'state problem'}>
+        {permission.toLowerCase()} {operationText(operation)}
+      </span>
+    )
+  },
+  {
+    name: 'Resource',
+    cell: ({ resourceType, patternType, resourceName }) => (
+      <span class="value">
+        {RESOURCES[resourceType]}
+        {patternType === 'PREFIXED' && 's that begin with'} {resourceType !== 'CLUSTER' && <code>{resourceName}</code>}
+      </span>
+    )
+  }
+]
+
+export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) {
+  const search = place.query.get('search') ?? ''
+  const { data, error, reload } = useList<AclList>(`acls${queryText({ search })}`, REFRESH_MS)
+  const [dialog, setDialog] = useState<Acl['permission'] | Acl | null>(null)
+  const status = <ListStatus data={data} error={error} />
+  if (data === null) return status
+  const onClose = (): void => {
+    setDialog(null)
+    reload()
+  }
+  const remove = (acl: Acl) => (
+    <div class="actions">
+      <button class="small danger" aria-label="Remove" title="Remove" onClick={() => setDialog(acl)}>
+        ✕
+      </button>
+    </div>
+  )
+  const { total, acls } = data
+  return (
+    <>
+      {status}
+      <div class="filter">
+        <input
+          type="search"
+          placeholder="Search: alice write orders"
+          aria-label="Search ACLs"
+          value={search}
+          onInput={inputOf(text => goTo(linkTo(place.path, { search: text })))}
+        />
+        <div class="actions">
+          <button class="main" onClick={() => setDialog('ALLOW')}>
+            Allow…
+          </button>
+          <button onClick={() => setDialog('DENY')}>Deny…</button>
+        </div>
+      </div>
+      {total === 0 ? (
+        <Empty title="No ACL was found.">
+          <span>Users in super.users need none.</span>
+        </Empty>
+      ) : (
+        <>
+          <p class="muted" role="status">
+            {plural(total, 'ACL')}
+            {total > acls.length && `, the first ${acls.length} are shown; search to find others`}
+          </p>
+          <Table label="ACLs" columns={[...COLUMNS, { name: '', cell: remove }]} rows={acls} keyOf={JSON.stringify} />
+        </>
+      )}
+      {typeof dialog === 'string' ? (
+        <Add permission={dialog} bootstrap={bootstrap} onClose={onClose} />
+      ) : (
+        dialog !== null && <Remove acl={dialog} bootstrap={bootstrap} onClose={onClose} />
+      )}
+    </>
+  )
+}
+
+interface DialogProps {
+  readonly bootstrap: string
+  readonly onClose: () => void
+}
+
+const ADVICE = {
+  ALLOW: 'A producer needs Write on its topics. A consumer needs Read on its topics and on its group.',
+  DENY: 'A Deny ACL overrides every Allow ACL. It does not apply to super users.'
+}
+
+function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permission'>) {
+  const [subject, setSubject] = useState(NO_SUBJECT)
+  const [checked, setChecked] = useState<Readonly<Record<string, boolean>>>({})
+  const offered = [...OPERATIONS_OF[subject.resourceType], 'ALL' as const]
+  const operations = offered.filter(each => checked[each])
+  const acls = operations.map(
+    (operation): Acl => ({ ...subject, host: subject.host || WILDCARD, permission, operation })
+  )
+  const verb = permission.toLowerCase()
+  return (
+    <ActionDialog
+      title={`${capital(verb)} operations`}
+      verb={capital(verb)}
+      isIncomplete={acls.length === 0}
+      command={aclCommand(bootstrap, [verb], subject, operations)}
+      action={() => request('POST', 'acls', { acls }).then(onClose)}
+      onClose={onClose}
+    >
+      <SubjectFields subject={subject} set={setSubject} isPattern />
+      <fieldset class="operations">
+        <legend>Operations</legend>
+        {offered.map(each => (
+          <label class="check" key={each}>
+            <input
+              type="checkbox"
+              checked={checked[each] === true}
+              onChange={() => setChecked({ ...checked, [each]: !checked[each] })}
+            />
+            {operationText(each)}
+          </label>
+        ))}
+      </fieldset>
+      <p class="muted">{ADVICE[permission]}</p>
+    </ActionDialog>
+  )
+}
+
+function Remove({ acl, bootstrap, onClose }: DialogProps & { acl: Acl }) {
+  return (
+    <ActionDialog
+      title="Remove an ACL"
+      verb="Remove the ACL"
+      isDangerous
+      command={aclCommand(bootstrap, ['remove', ...flag('--deny', acl.permission === 'DENY')], acl, [acl.operation])}
+      action={() => request('DELETE', `acls${queryText(acl)}`).then(onClose)}
+      onClose={onClose}
+    >
+      <Table label="The ACL" columns={COLUMNS} rows={[acl]} keyOf={JSON.stringify} />
+      <p>The change also applies to clients that are connected.</p>
+    </ActionDialog>
+  )
+}

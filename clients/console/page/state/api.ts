@@ -1,0 +1,146 @@
+// Requests to /api. While a page is visible, it reloads its data periodically. If the broker does not respond, the last
+// data stays on the page, with a note.
+import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
+import type { Failure } from '../../contract/contract.ts'
+
+/** An error response of the console's API, with the broker's message. */
+export class ApiError extends Error {
+  readonly status: number
+
+  constructor(message: string, status: number) {
+    super(message)
+    this.status = status
+  }
+}
+
+/** The name of the event that is dispatched on `window` when a session begins or ends. */
+export const SESSION_CHANGED = 'session-changed'
+
+type Listener = (since: number | null) => void
+const listeners = new Set<Listener>()
+let lostSince: number | null = null
+
+function reached(isReached: boolean): void {
+  const since = isReached ? null : (lostSince ?? Date.now())
+  if (since === lostSince) return
+  lostSince = since
+  for (const each of listeners) each(since)
+}
+
+/** The time at which the broker stopped responding. Null while it responds. */
+export function useLost(): number | null {
+  const [since, setSince] = useState(lostSince)
+  useEffect(() => {
+    listeners.add(setSince)
+    return () => {
+      listeners.delete(setSince)
+    }
+  }, [])
+  return since
+}
+
+export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
+  let response: Response
+  try {
+    response = await fetch(`api/${path}`, {
+      method,
+      ...(signal && { signal }),
+      // X-Requested-With tells the broker not to trigger the browser's own password dialog.
+      headers: { 'x-requested-with': 'console', ...(body !== undefined && { 'content-type': 'application/json' }) },
+      ...(body !== undefined && { body: JSON.stringify(body) })
+    })
+  } catch (error) {
+    if (!signal?.aborted) reached(false)
+    throw error
+  }
+  reached(true)
+  if (response.status === 401 && path !== 'session') dispatchEvent(new Event(SESSION_CHANGED))
+  const text = await response.text()
+  if (response.ok) return JSON.parse(text) as T
+  throw new ApiError(reasonIn(text) ?? `the broker answered with status ${response.status}`, response.status)
+}
+
+function reasonIn(text: string): string | null {
+  try {
+    return (JSON.parse(text) as Failure).error
+  } catch {
+    return null
+  }
+}
+
+export function get<T>(path: string, signal?: AbortSignal): Promise<T> {
+  return request<T>('GET', path, undefined, signal)
+}
+
+/** Returns the message to show to the user for an error. */
+export function messageOf(error: unknown): string {
+  if (error instanceof ApiError) return error.message
+  return 'The broker does not respond. The page tries again by itself.'
+}
+
+export interface Data<T> {
+  /** Null until the first response. */
+  readonly data: T | null
+  readonly error: string | null
+  readonly reload: () => void
+}
+
+/** Requests a path now, and again after each `everyMs` while the page is visible. */
+export function useData<T>(path: string, everyMs: number): Data<T> {
+  const [state, setState] = useState<{ path: string; data: T | null; error: string | null }>({
+    path,
+    data: null,
+    error: null
+  })
+  const [turn, setTurn] = useState(0)
+  useEffect(() => {
+    const stop = new AbortController()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const load = async (): Promise<void> => {
+      clearTimeout(timer)
+      try {
+        const data = await get<T>(path, stop.signal)
+        if (!stop.signal.aborted) setState({ path, data, error: null })
+      } catch (error) {
+        if (stop.signal.aborted) return
+        const known = error instanceof ApiError && error.status < 500
+        setState(before => ({
+          path,
+          data: known || before.path !== path ? null : before.data,
+          error: messageOf(error)
+        }))
+      }
+      if (!stop.signal.aborted && !document.hidden) timer = setTimeout(() => void load(), everyMs)
+    }
+    const onVisible = (): void => {
+      if (!document.hidden) void load()
+    }
+    document.addEventListener('visibilitychange', onVisible)
+    void load()
+    return () => {
+      stop.abort()
+      clearTimeout(timer)
+      document.removeEventListener('visibilitychange', onVisible)
+    }
+  }, [path, everyMs, turn])
+  const reload = useCallback(() => setTurn(before => before + 1), [])
+  return { data: state.path === path ? state.data : null, error: state.error, reload }
+}
+
+/** Like `useData`, but keeps the previous data while a new path loads. Used for lists whose filter changes. */
+export function useList<T>(path: string, everyMs: number): Data<T> {
+  const found = useData<T>(path, everyMs)
+  const last = useRef<T | null>(null)
+  if (found.data !== null) last.current = found.data
+  return { ...found, data: found.data ?? last.current }
+}
+
+export function queryText(values: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>) {
+  const query = new URLSearchParams()
+  for (const [name, value] of Object.entries(values)) {
+    if (value === undefined || value === '' || value === false) continue
+    for (const each of Array.isArray(value) ? value : [value]) query.append(name, String(each))
+  }
+  const text = query.toString()
+  return text === '' ? '' : `?${text}`
+}

@@ -1,0 +1,120 @@
+// The partitions of a topic with their leaders and replicas, and the dialog that adds partitions.
+import { useState } from 'preact/hooks'
+import type { Partition, Topic } from '../../contract/contract.ts'
+import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
+import { request } from '../state/api.ts'
+import { linkTo } from '../state/router.ts'
+import { bytes, count, plural } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
+
+const SHOWN = 200
+
+export function Partitions({ data, bootstrap, reload }: { data: Topic; bootstrap: string; reload: () => void }) {
+  const [shown, setShown] = useState(SHOWN)
+  const [isAdding, setAdding] = useState(false)
+  const { topic, partitions } = data
+  const columns: readonly Column<Partition>[] = [
+    {
+      name: 'Partition',
+      cell: each => <a href={linkTo(['topics', topic], { partition: String(each.partition) })}>{each.partition}</a>
+    },
+    {
+      name: 'Leader',
+      cell: each => (each.leader < 0 ? <span class="state problem">none</span> : `broker ${each.leader}`)
+    },
+    { name: 'Replicas', cell: each => <Replicas partition={each} /> },
+    { name: 'Offsets', isNumber: true, isMinor: true, cell: each => `${count(each.start)} to ${count(each.end)}` },
+    { name: 'Records', isNumber: true, cell: each => count(each.end === null ? null : each.end - (each.start ?? 0)) },
+    { name: 'Size', isNumber: true, cell: each => bytes(each.bytes) }
+  ]
+  return (
+    <>
+      <div class="title">
+        <p class="muted">{plural(partitions.length, 'partition')}</p>
+        <div class="actions">
+          <button onClick={() => setAdding(true)}>Add partitions</button>
+        </div>
+      </div>
+      <Table
+        label="Partitions"
+        columns={columns}
+        rows={partitions.slice(0, shown)}
+        keyOf={(each: Partition) => each.partition}
+      />
+      {partitions.length > shown && (
+        <button onClick={() => setShown(shown * 4)}>
+          Show more of {plural(partitions.length - shown, 'further partition')}
+        </button>
+      )}
+      {isAdding && (
+        <Add
+          data={data}
+          bootstrap={bootstrap}
+          onClose={() => {
+            setAdding(false)
+            reload()
+          }}
+        />
+      )}
+    </>
+  )
+}
+
+function Replicas({ partition: { replicas, inSync } }: { partition: Partition }) {
+  return replicas.map((id, index) => {
+    const isIn = inSync.includes(id)
+    const comma = index === 0 ? '' : ', '
+    return isIn ? (
+      <>
+        {comma}
+        {id}
+      </>
+    ) : (
+      <>
+        {comma}
+        <span class="state warning" title="This replica is not in sync">
+          {id} (out of sync)
+        </span>
+      </>
+    )
+  })
+}
+
+function Add({
+  data: { topic, partitions },
+  bootstrap,
+  onClose
+}: {
+  data: Topic
+  bootstrap: string
+  onClose: () => void
+}) {
+  const [total, setTotal] = useState(String(partitions.length + 1))
+  const { isBusy, error, run } = useAction()
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    void run(async () => {
+      await request('PATCH', `topics/${encodeURIComponent(topic)}`, { partitions: Number(total) })
+      onClose()
+    })
+  }
+  return (
+    <Dialog title={`Add partitions to ${topic}`} onClose={onClose}>
+      <form onSubmit={submit}>
+        <Field
+          label="New number of partitions"
+          hint="It can only grow. Records with a key may then go to another partition than before."
+        >
+          <input type="number" min={partitions.length + 1} value={total} onInput={inputOf(setTotal)} />
+        </Field>
+        {error !== null && <Problem text={error} />}
+        <Terminal command={commandLine(bootstrap, ['topic', 'alter', topic], { '-p': total })} />
+        <footer>
+          <button class="main" disabled={isBusy}>
+            Add
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  )
+}

@@ -1,0 +1,164 @@
+// One topic: its records, partitions, groups and settings.
+import { useState } from 'preact/hooks'
+import type { Topic } from '../../contract/contract.ts'
+import { Settings } from '../components/settings.tsx'
+import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
+import { Messages } from '../records/messages.tsx'
+import { Produce } from '../records/produce.tsx'
+import { ReplayDialog } from '../records/replay.tsx'
+import { request, useData } from '../state/api.ts'
+import { goTo, linkTo, type Place } from '../state/router.ts'
+import { bytes, capital, count, duration, perSecond, plural, short, time } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
+import { Partitions } from './topic-partitions.tsx'
+
+const REFRESH_MS = 5000
+const TABS = ['records', 'partitions', 'groups', 'settings'] as const
+
+interface TopicProps {
+  readonly topic: string
+  readonly place: Place
+  readonly bootstrap: string
+}
+
+export function TopicPage({ topic, place, bootstrap }: TopicProps) {
+  const { data, error, reload } = useData<Topic>(`topics/${encodeURIComponent(topic)}`, REFRESH_MS)
+  const [dialog, setDialog] = useState<'produce' | 'replay' | 'delete' | null>(null)
+  const tab = place.path[2] ?? 'records'
+  const close = (): void => {
+    setDialog(null)
+    reload()
+  }
+  const common = { topic, bootstrap, onClose: close }
+  return (
+    <>
+      <p class="path">
+        <a href={linkTo(['topics'])}>Topics</a>
+      </p>
+      <Title text={topic}>
+        <button onClick={() => setDialog('produce')}>Write a record</button>
+        <button onClick={() => setDialog('replay')}>Replay</button>
+        <button class="danger" onClick={() => setDialog('delete')}>
+          Delete
+        </button>
+      </Title>
+      {error !== null && <Problem text={error} />}
+      {data !== null && <Facts data={data} />}
+      <nav class="tabs" aria-label="Parts of the topic">
+        {TABS.map(each => (
+          <a
+            href={linkTo(each === 'records' ? ['topics', topic] : ['topics', topic, each])}
+            aria-current={tab === each ? 'page' : undefined}
+          >
+            {capital(each)}
+          </a>
+        ))}
+      </nav>
+      {tab === 'records' ? (
+        <Messages topic={topic} partitions={data?.partitions.length ?? 1} place={place} bootstrap={bootstrap} />
+      ) : data === null ? (
+        error === null && <Loading />
+      ) : (
+        <Tab tab={tab} data={data} bootstrap={bootstrap} reload={reload} />
+      )}
+      {dialog === 'produce' && <Produce {...common} partitions={data?.partitions.length ?? 1} />}
+      {dialog === 'replay' && <ReplayDialog {...common} />}
+      {dialog === 'delete' && <Delete {...common} />}
+    </>
+  )
+}
+
+function Tab(props: { tab: string; data: Topic; bootstrap: string; reload: () => void }) {
+  const { tab, data } = props
+  if (tab === 'partitions') return <Partitions {...props} />
+  if (tab === 'groups') return <Groups data={data} />
+  if (tab === 'settings')
+    return <Settings {...props} owner={{ type: 'topic', name: data.topic }} settings={data.settings} />
+  return <Empty title="There is no such page." />
+}
+
+function Facts({ data }: { data: Topic }) {
+  const records = data.partitions.reduce((sum, { start, end }) => sum + (end ?? 0) - (start ?? 0), 0)
+  return (
+    <dl class="facts">
+      <div>
+        <dt>Records</dt>
+        <dd>{count(records)}</dd>
+      </div>
+      <div>
+        <dt>Size</dt>
+        <dd>{bytes(data.bytes)}</dd>
+      </div>
+      <div>
+        <dt>In</dt>
+        <dd>
+          {perSecond(short(data.recordsIn))}, {perSecond(bytes(data.bytesIn))}
+        </dd>
+      </div>
+      <div>
+        <dt>Oldest record</dt>
+        <dd>{time(data.oldest)}</dd>
+      </div>
+      {data.deletion !== null && <Deletion {...data.deletion} />}
+    </dl>
+  )
+}
+
+function Deletion({ atMs, why }: NonNullable<Topic['deletion']>) {
+  return (
+    <div>
+      <dt>Deleted next</dt>
+      <dd>
+        {atMs === null ? 'nothing' : atMs <= Date.now() ? 'within minutes' : time(atMs)} <small>{why}</small>
+      </dd>
+    </div>
+  )
+}
+
+type GroupOfTopic = Topic['groups'][number]
+
+const GROUP_COLUMNS: readonly Column<GroupOfTopic>[] = [
+  { name: 'Group', cell: each => <a href={linkTo(['groups', each.group])}>{each.group}</a> },
+  { name: 'Records behind', isNumber: true, cell: each => count(each.lag) },
+  { name: 'Time behind', isNumber: true, cell: each => (each.lag === 0 ? '0 s' : duration(each.behindMs)) }
+]
+
+function Groups({ data: { groups } }: { data: Topic }) {
+  if (groups.length === 0) return <Empty title="No group has read this topic." />
+  return <Table label="Groups" columns={GROUP_COLUMNS} rows={groups} keyOf={(each: GroupOfTopic) => each.group} />
+}
+
+function Delete({ topic, bootstrap, onClose }: { topic: string; bootstrap: string; onClose: () => void }) {
+  const [typed, setTyped] = useState('')
+  const { isBusy, error, run } = useAction()
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    void run(async () => {
+      await request('DELETE', `topics/${encodeURIComponent(topic)}`)
+      goTo(linkTo(['topics']))
+    })
+  }
+  return (
+    <Dialog title={`Delete ${topic}`} onClose={onClose}>
+      <form onSubmit={submit}>
+        <p>This deletes the topic with all its records. It cannot be undone.</p>
+        <label class="field">
+          <span>Type the name of the topic to confirm</span>
+          <input
+            autofocus
+            spellcheck={false}
+            value={typed}
+            onInput={(event: Event) => setTyped((event.currentTarget as HTMLInputElement).value)}
+          />
+        </label>
+        {error !== null && <Problem text={error} />}
+        <Terminal command={commandLine(bootstrap, ['topic', 'delete', topic])} />
+        <footer>
+          <button class="danger" disabled={isBusy || typed !== topic}>
+            Delete {plural(1, 'topic')}
+          </button>
+        </footer>
+      </form>
+    </Dialog>
+  )
+}

@@ -1,0 +1,117 @@
+// The list of topics. Searching, sorting and paging are done by the broker.
+import { useState } from 'preact/hooks'
+import type { TopicList, TopicRow } from '../../contract/contract.ts'
+import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
+import { queryText, useList } from '../state/api.ts'
+import { goTo, linkTo, type Place } from '../state/router.ts'
+import { bytes, count, perSecond, plural, short } from '../text/format.ts'
+import { CreateTopic } from './create-topic.tsx'
+
+const PAGE = 100
+const REFRESH_MS = 5000
+
+const COLUMNS: readonly Column<TopicRow>[] = [
+  { name: 'Topic', sort: 'name', cell: each => <a href={linkTo(['topics', each.topic])}>{each.topic}</a> },
+  { name: 'New records', sort: 'records', isNumber: true, cell: each => perSecond(short(each.recordsIn)) },
+  { name: 'Size', sort: 'bytes', isNumber: true, cell: each => bytes(each.bytes) },
+  { name: 'Partitions', sort: 'partitions', isNumber: true, isMinor: true, cell: each => count(each.partitions) },
+  { name: 'Replicas', isNumber: true, isMinor: true, cell: each => count(each.replicas) },
+  { name: 'Groups', isNumber: true, isMinor: true, cell: each => count(each.groups) },
+  { name: 'State', cell: each => <State topic={each} /> }
+]
+
+export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outOfSync'> }) {
+  const { withoutLeader, outOfSync } = topic
+  if (withoutLeader > 0) return <span class="state problem">{count(withoutLeader)} without leader</span>
+  if (outOfSync > 0) return <span class="state warning">{count(outOfSync)} out of sync</span>
+  return <span class="state ok">in sync</span>
+}
+
+export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: string }) {
+  const [isCreating, setCreating] = useState(false)
+  const search = place.query.get('search') ?? ''
+  const sort = place.query.get('sort') ?? 'name'
+  const internal = place.query.has('internal')
+  const shown = Number(place.query.get('shown') ?? PAGE)
+  const { data, error, reload } = useList<TopicList>(
+    `topics${queryText({ search, sort, internal, limit: Math.min(1000, shown) })}`,
+    REFRESH_MS
+  )
+  const show = (changes: Record<string, string>): void => {
+    goTo(linkTo(['topics'], { ...Object.fromEntries(place.query), ...changes }))
+  }
+  return (
+    <>
+      <Title text="Topics">
+        <button class="main" onClick={() => setCreating(true)}>
+          Create a topic
+        </button>
+      </Title>
+      <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
+        <input
+          type="search"
+          placeholder="Search by name"
+          aria-label="Search topics by name"
+          value={search}
+          onInput={inputOf(text => show({ search: text, shown: '' }))}
+        />
+        <label class="check">
+          <input type="checkbox" checked={internal} onChange={() => show({ internal: internal ? '' : 'yes' })} />
+          internal topics
+        </label>
+      </form>
+      {error !== null && <Problem text={error} />}
+      {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
+      {isCreating && (
+        <CreateTopic
+          bootstrap={bootstrap}
+          onClose={() => {
+            setCreating(false)
+            reload()
+          }}
+        />
+      )}
+    </>
+  )
+}
+
+interface ListProps {
+  readonly data: TopicList
+  readonly search: string
+  readonly sort: string
+  readonly show: (changes: Record<string, string>) => void
+}
+
+function List({ data: { topics, total }, search, sort, show }: ListProps) {
+  if (total === 0) {
+    return search === '' ? (
+      <NoneYet things="topics">
+        <span>Create one here, or let a producer write to a new topic.</span>
+      </NoneYet>
+    ) : (
+      <Empty title={`No topic has '${search}' in its name.`} />
+    )
+  }
+  const more = total - topics.length
+  return (
+    <>
+      <p class="muted" role="status">
+        {plural(total, 'topic')}
+      </p>
+      <Table
+        label="Topics"
+        columns={COLUMNS}
+        rows={topics}
+        keyOf={(each: TopicRow) => each.topic}
+        sort={sort}
+        onSort={(by: string) => show({ sort: by })}
+      />
+      {more > 0 && topics.length < 1000 && (
+        <button onClick={() => show({ shown: String(topics.length * 3) })}>
+          Show more of {plural(more, 'further topic')}
+        </button>
+      )}
+      {more > 0 && topics.length >= 1000 && <p class="muted">Search to find the other {count(more)}.</p>}
+    </>
+  )
+}
