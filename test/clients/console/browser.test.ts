@@ -7,7 +7,8 @@ import { createEach } from '../../../clients/admin/topics.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { shows } from '../../harness/shows.ts'
-import { openPage, startConsole, WITHOUT_CHROMIUM } from './console-process.ts'
+import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { startConsole } from './console-process.ts'
 import { foreignPage } from './foreign-page.ts'
 
 const HOUR_MS = 3_600_000

@@ -2,7 +2,8 @@
 import { test } from 'tap'
 import { shows } from '../../harness/shows.ts'
 import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
-import { openPage, startProcess, WITHOUT_CHROMIUM } from './console-process.ts'
+import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { startProcess } from './console-process.ts'
 
 test('the queue page can enable dead letters and redrive them', { skip: WITHOUT_CHROMIUM }, async t => {
   const { address, bootstrap } = await startProcess(

@@ -1,6 +1,6 @@
 // The login form and the Security area in Chromium.
 import { test } from 'tap'
-import { openPage, WITHOUT_CHROMIUM } from './console-process.ts'
+import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
 import { startSecured } from './secured-console.ts'
 
 test('an administrator adds a user with an ACL, and that user sees only the allowed topic', {

@@ -2,7 +2,8 @@
 import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
-import { openPage, startConsole, WITHOUT_CHROMIUM } from './console-process.ts'
+import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { startConsole } from './console-process.ts'
 
 const options = { skip: WITHOUT_CHROMIUM }
 
