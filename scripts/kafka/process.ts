@@ -19,6 +19,8 @@ export interface RunOptions {
   limitMs?: number
   /** Called with each complete line of stdout. */
   onLine?: (line: string) => void
+  /** Ends the program as soon as it prints a line that matches. */
+  lastLine?: RegExp
 }
 
 const living = new Set<ChildProcess>()
@@ -71,6 +73,8 @@ export function run(command: string, args: string[], options: RunOptions = {}): 
     outcome.stdout += text
   })
   if (options.onLine !== undefined) onLines(child, options.onLine)
+  const { lastLine } = options
+  if (lastLine !== undefined) onLines(child, line => lastLine.test(line) && end(child))
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
     outcome.stderr += text
   })

@@ -101,8 +101,6 @@ const suites: Suite[] = [
 /** These suites mostly wait for the timers of their clients. The fast run executes `WAITING_AT_ONCE` of them at a time,
  *  the longest first, and never together with a suite that keeps the processor busy. */
 const waitingSuites: Suite[] = [
-  librdkafkaAcls,
-  librdkafkaConsumerAcls,
   librdkafkaConsumer,
   librdkafka,
   librdkafkaShare,
@@ -114,7 +112,9 @@ const waitingSuites: Suite[] = [
   librdkafkaThree,
   kcat
 ]
-const WAITING_AT_ONCE = 4
+const WAITING_AT_ONCE = 3
+/** These wait too, but start a Java tool for each step. They run one after the other, beside `waitingSuites`. */
+const aclSuites: Suite[] = [librdkafkaAcls, librdkafkaConsumerAcls]
 
 interface Options {
   fast?: boolean
@@ -210,15 +210,16 @@ export async function interop(): Promise<number> {
   const folder = mkdtempSync(join(tmpdir(), 'moldau-interop-'))
   const done: Checks[] = []
   const mayOverlap = options.fast === true && kind.kind === 'moldau'
-  const waiting = waitingSuites.filter(suite => mayOverlap && chosen.includes(suite))
+  const overlapping = (list: Suite[]): Suite[] => list.filter(suite => mayOverlap && chosen.includes(suite))
+  const [waiting, acls] = [overlapping(waitingSuites), overlapping(aclSuites)]
   const lane = async (queue: Suite[]): Promise<void> => {
     for (let suite = queue.shift(); suite !== undefined; suite = queue.shift()) {
       done.push(await runSuite(suite, kind, folder, options, tools))
     }
   }
   try {
-    await lane(chosen.filter(suite => !waiting.includes(suite)))
-    await Promise.all(Array.from({ length: WAITING_AT_ONCE }, () => lane(waiting)))
+    await lane(chosen.filter(suite => ![...waiting, ...acls].includes(suite)))
+    await Promise.all([lane(acls), ...Array.from({ length: WAITING_AT_ONCE }, () => lane(waiting))])
   } finally {
     tools?.stop()
     endAll()

@@ -7,7 +7,7 @@ import { createEach } from '../../../clients/admin/topics.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { shows } from '../../harness/shows.ts'
-import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { LONG_IN_CHROMIUM, openPage, WITHOUT_CHROMIUM } from './chromium.ts'
 import { startConsole } from './console-process.ts'
 import { foreignPage } from './foreign-page.ts'
 
@@ -98,7 +98,7 @@ test('the console writes records, finds them by content and time, and shows them
   t.match(await records.first().textContent(), /"order":207/, 'a link opens the same view')
 })
 
-test('the live view shows new records, and stays usable while thousands arrive', options, async t => {
+test('the live view shows new records, and stays usable while thousands arrive', LONG_IN_CHROMIUM, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const page = await openPage(t, `${address}/#/topics/orders?view=live`)
@@ -117,7 +117,7 @@ test('the live view shows new records, and stays usable while thousands arrive',
   await page.getByText('Paused').waitFor()
 })
 
-test('the group page shows lag, members and causes of rebalances, and can reset offsets', options, async t => {
+test('the group page shows lag, members and causes of rebalances, and can reset offsets', LONG_IN_CHROMIUM, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const writer = await RecordWriter.open(remote)
@@ -155,7 +155,7 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
   await page.getByText('There are no groups yet.').waitFor()
 })
 
-test('the console previews a range of records, and replays it into a new topic', options, async t => {
+test('the console previews a range of records, and replays it into a new topic', LONG_IN_CHROMIUM, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 2 }])
   const writer = await RecordWriter.open(remote)
@@ -198,7 +198,7 @@ test('a web page of another origin can neither read nor change anything through 
   )
 })
 
-test('a topic page shows a message when the topic is deleted or the broker stops', options, async t => {
+test('a topic page shows a message when the topic is deleted or the broker stops', LONG_IN_CHROMIUM, async t => {
   const { address, remote, child } = await startConsole(t)
   await createEach(remote, [{ name: 'orders' }])
   const page = await openPage(t, `${address}/#/topics/orders`)

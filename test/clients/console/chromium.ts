@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import tap, { type Test } from 'tap'
+import { longOnly } from '../../form.ts'
 
 const PROGRAM = process.env.CHROMIUM ?? '/usr/bin/chromium'
 /** Without a graphics card, Chromium would spend processor time on emulating one. */
@@ -29,3 +30,6 @@ export async function openPage(t: Test, address: string, width = 1280): Promise<
   await page.goto(address)
   return page
 }
+
+/** The options of a test of a page that only the long form opens. */
+export const LONG_IN_CHROMIUM: { skip: string | false } = { skip: WITHOUT_CHROMIUM || longOnly.skip }

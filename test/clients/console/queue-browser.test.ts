@@ -2,10 +2,10 @@
 import { test } from 'tap'
 import { shows } from '../../harness/shows.ts'
 import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
-import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startProcess } from './console-process.ts'
 
-test('the queue page can enable dead letters and redrive them', { skip: WITHOUT_CHROMIUM }, async t => {
+test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM, async t => {
   const { address, bootstrap } = await startProcess(
     t,
     Object.entries(QUEUE_SETTINGS).map(each => each.join('='))

@@ -2,12 +2,10 @@
 import { test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
-import { openPage, WITHOUT_CHROMIUM } from './chromium.ts'
+import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startConsole } from './console-process.ts'
 
-const options = { skip: WITHOUT_CHROMIUM }
-
-test('the page truncates a 20 MB record, and says that the record is truncated', options, async t => {
+test('the page truncates a 20 MB record, and says that the record is truncated', LONG_IN_CHROMIUM, async t => {
   const { address, remote } = await startConsole(t, ['message.max.bytes=30000000'])
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const writer = await RecordWriter.open(remote, { compression: 'none' })
@@ -20,7 +18,7 @@ test('the page truncates a 20 MB record, and says that the record is truncated',
   await page.getByText('Only the start of 20 MB is shown.').waitFor()
 })
 
-test('the settings of a topic fit on a screen of 375 px, with their values and buttons', options, async t => {
+test('the settings of a topic fit on a screen of 375 px, with their values and buttons', LONG_IN_CHROMIUM, async t => {
   const { address, remote } = await startConsole(t)
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const page = await openPage(t, `${address}/#/topics/orders/settings`, 375)

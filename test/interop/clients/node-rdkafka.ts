@@ -73,11 +73,12 @@ async function runFile(target: Target, file: string, wanted: string[], flags: st
   const mocha = join(nodeRdkafkaFolder, '../.bin/mocha')
   const args = ['--exit', '--timeout', '60000', '--reporter', 'json-stream', ...flags, `e2e/${file}.spec.js`]
   const env = { KAFKA_HOST: target.bootstrap }
-  // After a failed test, mocha may hang in spite of --exit. The output until then still counts.
+  // If a test leaves a consumer running, mocha hangs after its last line in spite of --exit.
   const outcome = await run(process.execPath, [mocha, ...args], {
     cwd: nodeRdkafkaFolder,
     env,
     limitMs: 240_000,
+    lastLine: /^\["end"/,
     onLine
   })
   assert.ok(results.size > 0, `${file}: no result, status ${outcome.code}\n${outcome.stdout}${outcome.stderr}`)
